@@ -40,7 +40,7 @@ const prepareApiServers = asActivity(
   },
 );
 
-/** Runs an activity with the cluster's API server, and with the program and key for one on the backup. */
+/** Runs an activity with access to the cluster's API server, and with the binary and key to start an API server on the backup. */
 export const runObjectActivity = (
   name: 'objects.plan' | 'objects.restore',
   input: BackupObjectsInput,

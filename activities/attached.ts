@@ -1,4 +1,7 @@
-/** The activities of an attached cluster's Temporal worker: four of a border's, of which only the restore writes to the cluster. */
+/**
+ * The activities of an attached cluster's Temporal worker: a subset of a border's activities. Only the restore writes to the
+ * cluster.
+ */
 import type { S3Client } from '@aws-sdk/client-s3';
 import { etcdOfAllMembers, type Attachment } from '../domain/attached-cluster.ts';
 import { ZonewrightError } from '../domain/errors.ts';
@@ -20,7 +23,7 @@ export interface AttachedClusterSettings extends ClusterWithApiServer {
   readonly obtainTools: () => Promise<Pick<ScratchEtcdSettings, 'etcd' | 'etcdutl'>>;
   /** Called for each task, so that new settings and certificates need no restart. */
   readonly readAttachment: () => Attachment | undefined;
-  /** Saves the endpoints of etcd's members, for the day on which the configured one is down. */
+  /** Saves the endpoints of etcd's members, as a fallback for when the configured endpoints are down. */
   readonly rememberMembers: (members: readonly string[]) => void;
 }
 
@@ -34,7 +37,7 @@ export function createAttachedClusterActivities(cluster: AttachedClusterSettings
   const mutations = {
     'etcd.snapshot': async (input: SnapshotInput) => {
       const { attachment, access } = await loadAccess({ cluster, bucket: input.bucket, key: input.folder });
-      // The configured endpoints decide. After a restore, former members may still run the old cluster.
+      // Try the configured endpoints first. After a restore, former members may still run the old cluster.
       const members =
         (await findMemberEndpoints(attachment.etcd)) ??
         (await findMemberEndpoints(etcdOfAllMembers(attachment)));

@@ -1,4 +1,4 @@
-/** An application's view of its cluster: its bundle, its live objects, and its record. */
+/** Reads an application's bundle (its Kubernetes manifests) and live objects, and stores the application's record. */
 import { Context } from '@temporalio/activity';
 import { hash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
@@ -43,11 +43,11 @@ export interface LiveObject extends KubernetesObject {
   };
 }
 
-/** It is kept in the cluster, so that a restore brings it back together with the objects that it lists. */
+/** The record is kept in the cluster, so that a restore brings it back together with the objects that it lists. */
 export interface ApplicationRecord {
   /** The bundle whose objects were committed last. */
   readonly bundle?: string | undefined;
-  /** What the application may delete. Each object is listed before it is created. */
+  /** The objects that the application may delete. Each object is listed before it is created. */
   readonly objects: readonly ListedObject[];
   /** The releases that have begun, and have been neither committed nor undone. */
   readonly operations: readonly string[];

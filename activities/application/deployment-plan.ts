@@ -53,7 +53,7 @@ interface PlannedDeployment {
   readonly notes: readonly string[];
   /** True if an earlier release has left a trial. */
   readonly hasTrial: boolean;
-  /** The service's Deployment until now, if that has another name. */
+  /** The service's previous Deployment, if the new Deployment has a different name. */
   readonly replaced?: ListedObject | undefined;
 }
 
@@ -160,7 +160,7 @@ async function rolloutOf(
   };
 }
 
-/** Foresees the one lack of room that is certain. A trial finds out about the others itself. */
+/** Detects the only case in which extra pods certainly cannot be scheduled. A running trial detects the other cases. */
 async function whyNoRoom(
   cluster: ApplicationCluster,
   wanted: Deployment,
@@ -191,7 +191,7 @@ async function exclusiveClaimOf(
   return undefined;
 }
 
-/** Picks a hash whose pods get other instance numbers than those that run, so that routers can tell them apart. */
+/** Picks a `pod-template-hash` whose instance numbers no running ReplicaSet uses, so that routers can tell the pods apart. */
 function newTemplateHash(seed: string, running: readonly ReplicaSet[]): string {
   const taken = new Set(running.map((one) => blockOfTemplate(templateHashOf(one))));
   for (let attempt = 0; ; attempt++) {

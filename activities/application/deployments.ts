@@ -1,4 +1,4 @@
-/** Reads a service's Deployment, its ReplicaSets, and what it is to become. */
+/** Reads a service's Deployment, its ReplicaSets, and its desired state. */
 import type { BundledObject } from '../../domain/applications/bundle.ts';
 import { desiredDeployment, type Deployment } from '../../domain/applications/deployment.ts';
 import { mapAt, valueAt } from '../../domain/applications/references.ts';
@@ -50,7 +50,10 @@ export const listReplicaSets = (
 export const templateHashOf = ({ metadata }: LiveObject): string =>
   metadata.labels?.[TEMPLATE_HASH_LABEL] ?? '';
 
-/** A Deployment adopts every ReplicaSet that matches its selector and has no controller. So a trial's is its namespace. */
+/**
+ * A trial is the ReplicaSet of a new version that its Deployment does not own yet. Its controller reference points at its
+ * namespace, because a Deployment adopts every matching ReplicaSet that has no controller.
+ */
 export const isTrial = ({
   metadata,
 }: {
@@ -70,7 +73,7 @@ export interface WantedDeployment extends BundledObject {
   readonly isAutoscaled: boolean;
 }
 
-/** Works out the Deployments of one release. */
+/** Computes the desired Deployments of a release. */
 export class WantedDeployments {
   readonly #cluster: ApplicationCluster;
   readonly #restartedAt: string | undefined;
@@ -109,7 +112,10 @@ export class WantedDeployments {
   }
 }
 
-/** By Deployment. An autoscaler that has left the manifests does not count, but one that they never had does. */
+/**
+ * Returns `minReplicas` by Deployment. Counts the autoscalers in the bundle, and live autoscalers that the application does
+ * not own.
+ */
 async function minimumsOfAutoscalers(
   cluster: ApplicationCluster,
   bundle: readonly BundledObject[],

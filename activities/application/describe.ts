@@ -1,4 +1,4 @@
-/** Describes a service's Deployment in the terms of numbered services, with the border's own permissions. */
+/** Describes a service's Deployment in the same form as a service that runs as StatefulSets. Needs no admin access. */
 import {
   blockOf,
   blockOfTemplate,
@@ -18,7 +18,7 @@ import { readNamespaceMarker, type InstancePod } from '../service/instance-pods.
 import type { KubernetesClients } from '../service/stateful-sets.ts';
 import { isTrial } from './deployments.ts';
 
-/** One generation for the Deployment, and one for each trial. Empty for a service that is no Deployment. */
+/** One generation for the Deployment, and one for each trial. Empty for a service that is not a Deployment. */
 export async function deploymentGenerations(
   cluster: KubernetesClients,
   service: string,

@@ -38,7 +38,7 @@ export interface HookStep {
   readonly release: Release;
   readonly event: string;
   readonly stage: number;
-  /** Set for the wait that follows a stage. It is an activity of its own, so that polling applies nothing again. */
+  /** Wait for the stage instead of applying it. The wait is a separate activity call, so its retries apply nothing. */
   readonly waits?: true;
 }
 

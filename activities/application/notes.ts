@@ -85,7 +85,7 @@ async function servingProblem(object: KubernetesObject, all: Lister): Promise<st
   return undefined;
 }
 
-/** True for an existing volume of the claim's class. */
+/** True if the PersistentVolume has the claim's storage class. */
 const fits = (volume: KubernetesObject, claim: unknown): boolean =>
   (valueAt(volume, 'spec.storageClassName') ?? '') === (valueAt(claim, 'spec.storageClassName') ?? '');
 

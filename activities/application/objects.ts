@@ -1,4 +1,4 @@
-/** Applies one object of an application, or predicts what that would make of it. */
+/** Applies one object of an application, or predicts the result with a dry run. */
 import {
   isFilledAtRunTime,
   isJob,
@@ -33,7 +33,7 @@ export function asInstalled(one: BundledObject): InstalledObject {
   return { object, namespace, label: objectLabel(bundledRef(one)), isSecret: content.kind === 'Secret' };
 }
 
-/** The installer from which an apply takes the object over. Data that was added to an empty object is never taken. */
+/** Returns kubectl or Helm if an apply will take over that tool's fields. Objects that are filled at run time are exempt. */
 export const formerInstaller = (
   content: KubernetesObject,
   live: LiveObject | undefined,
@@ -70,7 +70,7 @@ export interface Prediction {
 }
 
 const REFUSED = [400, 403, 413, 422];
-/** What the release itself may put right before it applies the object. */
+/** Dry-run errors whose cause the release itself may fix before it applies the object. */
 const PREMATURE = /serviceaccount "[^"]*" not found|no PriorityClass|failed calling webhook/;
 
 /** Asks the API server, with a dry run. */
@@ -101,7 +101,7 @@ export async function predictObject(
   }
 }
 
-/** A creation is validated before the API server sees that its name is taken. */
+/** The API server validates a create request before it checks whether the name is taken. */
 async function predictCreation(
   cluster: ApplicationCluster,
   object: KubernetesObject,

@@ -32,7 +32,7 @@ import { planDeletions } from './pruning.ts';
 
 export interface PlanInput {
   readonly request: ReleaseRequest;
-  /** Absent for a client's plan. An operation's plan has no lines, which would put the objects into its history. */
+  /** Absent for a client's plan. An operation's plan omits the diff lines, which would put the objects into its history. */
   readonly operation?: string | undefined;
 }
 
@@ -151,7 +151,7 @@ class Comparison {
     const prediction = await predictObject(this.#cluster, one, live);
     const change = { index, label: objectLabel(ref), lines: [] };
     if (isJob(ref) && live === undefined && this.#hasRun(one)) return [];
-    // Only some fields of a Job can be changed, and one that has failed never runs again.
+    // Only some fields of a Job can be changed, and a failed Job never runs again.
     if (isJob(ref) && live && (prediction.refusal ?? jobFailureReason(ref, live)) !== undefined) {
       this.#check(one, await predictObject(this.#cluster, one, undefined));
       return [{ ...change, action: 'replace', uid: live.metadata.uid }];

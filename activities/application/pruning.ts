@@ -1,4 +1,4 @@
-/** Finds the objects that an application no longer needs. It never names one that another application or service uses. */
+/** Finds the objects that an application no longer needs, and that no other application or service uses. */
 import pMap from 'p-map';
 import { isNeverDeleted, type BundledObject } from '../../domain/applications/bundle.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
@@ -23,7 +23,7 @@ export const distinctObjects = (objects: readonly ListedObject[]): ListedObject[
 const keyInAnyNamespace = (ref: Parameters<typeof objectKey>[0]): string =>
   objectKey({ ...ref, namespace: '' });
 
-/** @param replaced Deployments whose service has another one now */
+/** @param replaced Deployments whose service has moved to a different Deployment */
 export async function planDeletions(
   cluster: ApplicationCluster,
   { isComplete, removed, formerObjects, deployments }: ReleaseRequest,
@@ -57,9 +57,10 @@ export async function planDeletions(
 }
 
 /**
- * Deletes the copies that no pod template names. Those of old ReplicaSets stay, so that `kubectl rollout undo` works.
+ * Deletes the versioned ConfigMaps and Secrets that no pod template references. The templates of old ReplicaSets count too,
+ * so that `kubectl rollout undo` works.
  *
- * @returns the other objects
+ * @returns the remaining objects
  */
 export async function deleteUnusedCopies(
   cluster: ApplicationCluster,

@@ -1,4 +1,4 @@
-/** Waits for all workloads of a release, and tells a release that is starting from one that has failed. */
+/** Waits for all workloads of a release, and distinguishes a slow start from a failure. */
 import pMap from 'p-map';
 import { rollingUpdateLimits } from '../../domain/applications/deployment.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
@@ -23,14 +23,14 @@ import { valueAt } from '../../domain/applications/references.ts';
 import { SERVING_READINESS_GATE } from '../../domain/discovery/values.ts';
 
 const DELAY_MS = 500;
-/** How long pods must lack room before a trial does without them. */
+/** How long a trial's pods must be unschedulable or over quota before `#makeRoom` acts. */
 const NO_ROOM_MS = 5_000;
 
 /** Passed from one attempt to the next in the heartbeat details. */
 interface Progress {
   /** When each workload was last seen starting, and not crashing: by service, and under "" for all others. */
   readonly startingAt: Record<string, number>;
-  /** By service. */
+  /** By service, since when its trial has had pods that are unschedulable or over quota. */
   readonly noRoomSince: Record<string, number | undefined>;
   /** The trials that are smaller than planned, for lack of room. */
   readonly shrunk: Record<string, number>;
@@ -64,9 +64,9 @@ export class ReleaseReadiness {
   }
 
   /**
-   * Returns the sizes of the trials. One that found no room at all has been handed to Kubernetes, and is left out.
+   * Returns the sizes of the trials. A trial that could schedule no pod has been handed to its Deployment, and is left out.
    *
-   * @throws {NotYet} until everything is ready, or `GateFailed` if something will not be
+   * @throws {NotYet} until everything is ready, or `GateFailed` if something cannot become ready
    */
   async check(): Promise<TrialSizes> {
     const { release, deployments, cluster, bundle } = this.#running;
@@ -98,7 +98,7 @@ export class ReleaseReadiness {
     const live = trial ? undefined : await cluster.read(ref);
     const wasTried = deployment.method === 'trial' && set === undefined;
     if (wasTried) throw new ZonewrightError('GateFailed', `The trial of ${objectLabel(ref)} was deleted`);
-    // A release that was interrupted while it handed over a trial without room has left the Deployment paused.
+    // An interrupted handover in `#makeRoom` leaves the Deployment paused, so finish the handover.
     if (startsNewPods(deployment) && valueAt(live, 'spec.paused')) await this.#running.handOver(deployment);
     const problem = trial ? await this.#trialProblem(deployment, trial) : notReadyReason(ref, live);
     if (problem === undefined) return [];
@@ -131,7 +131,7 @@ export class ReleaseReadiness {
     return available >= size ? undefined : `${available} of ${size} new pods are available`;
   }
 
-  /** A trial makes do with the pods that fit. If none does, old pods must go first. */
+  /** Shrinks a trial to the pods that could be scheduled. If no pod could, old pods must be stopped first. */
   async #makeRoom(
     deployment: ReleasedDeployment,
     trial: ReplicaSet,
@@ -192,7 +192,7 @@ const hasServed = ({ status }: InstancePod): boolean =>
 const isUnschedulable = ({ status }: InstancePod): boolean =>
   status.conditions?.some((one) => one.type === 'PodScheduled' && one.status === 'False') === true;
 
-/** When the latest run that has ended began. */
+/** The start time of the pod's most recent container that has terminated. */
 const lastCrashedStart = ({ status }: InstancePod): number =>
   Math.max(
     ...(status.containerStatuses ?? []).map(({ state, lastState }) =>

@@ -65,7 +65,7 @@ async function undoRelease(
     if (one.ref.kind === 'StatefulSet' && one.before) await replaceStuckPods(cluster, one);
   }
   for (const version of versions) await removeVersion(cluster, version, saved);
-  // A migration that is still running may need what the release has created. The next release deletes that.
+  // A migration that is still running may need what the release has created. The next release deletes those objects.
   const mustStay = (await hasRunningJob(cluster, record))
     ? ({ ref }: Snapshot) => !['Deployment', 'Service'].includes(ref.kind)
     : () => false;
@@ -109,7 +109,7 @@ async function removeVersion(
     await cluster.api.remove(ref);
     return;
   }
-  // A Deployment that was broken before may never finish its way back.
+  // A Deployment that was unhealthy before the release may never finish its rollback, so do not wait.
   if (snapshot === undefined || notReadyReason(snapshot.ref, snapshot.before) !== undefined) return;
   const live = await cluster.read(snapshot.ref);
   const problem =

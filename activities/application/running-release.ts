@@ -65,7 +65,7 @@ export class RunningRelease {
   async versionOf({ target, hash, count }: ReleasedDeployment): Promise<NewVersion> {
     const { restart, startedAt } = this.release;
     this.#wanted ??= new WantedDeployments(this.cluster, this.bundle, restart ? startedAt : undefined);
-    // The plan has counted the pods that the Deployment takes over from others.
+    // `count` already includes the pods that the Deployment takes over from other workloads.
     return { target, hash, wanted: await this.#wanted.of(target, count) };
   }
 
@@ -92,7 +92,7 @@ export class RunningRelease {
     await handOver(this.cluster, this.snapshots, await this.versionOf(deployment));
   }
 
-  /** Changes the Services that select a trial's pods. Until now, they have led to the old pods. */
+  /** Applies the Services that select a trial's pods. Until this call, those Services send traffic to the old pods. */
   applyServicesOf(deployment: ReleasedDeployment): Promise<void> {
     return this.#apply(this.release.live.changes.filter((change) => this.#isServiceOf(deployment, change)));
   }
@@ -149,7 +149,7 @@ export class RunningRelease {
       await installObjects(this.cluster.api, 'delete', [asInstalled(one)]);
       return applyObject(this.cluster, one, undefined);
     }
-    // An undo runs no Job again, shrinks no claim and deletes no data. Copies go when no pod template names them.
+    // An undo never reruns a Job, shrinks a claim or deletes data. `deleteUnusedCopies` removes the copies.
     const isUndone = live
       ? change.action === 'update' && ref.kind !== 'PersistentVolumeClaim'
       : one.role !== 'copy' && !isNeverDeleted(one.content);

@@ -3,7 +3,7 @@ import { referencesOf } from '../../domain/applications/references.ts';
 import type { ReleaseRequest } from '../../domain/applications/release.ts';
 import { hookOf } from '../../domain/zone/kubernetes/helm-hooks.ts';
 
-/** The places in the bundle of the objects that a release applies, apart from its Deployments and hooks. */
+/** The bundle indices of the objects that a release applies, apart from its Deployments and hooks. */
 export function indicesInScope(
   { scope, deployments }: ReleaseRequest,
   bundle: readonly BundledObject[],

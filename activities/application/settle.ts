@@ -51,7 +51,7 @@ async function settleDeployment(
   { target }: ReleasedDeployment,
 ): Promise<void> {
   await markService(cluster, target);
-  // A trial that is left now is that of a release which was kept or terminated.
+  // Any remaining trial belongs to an earlier release that was kept or terminated.
   for (const set of (await listReplicaSets(cluster, target)).filter(isTrial)) {
     const hash = templateHashOf(set);
     const { next } = await podsByVersion(cluster, { ...target, hash });

@@ -22,7 +22,7 @@ export interface Snapshot {
   readonly ref: ObjectRef;
   /** Absent if the release creates the object. */
   readonly before?: LiveObject | undefined;
-  /** Set if it decides which version gets requests. It is then put back before the user is asked about a failure. */
+  /** Set if the object decides which version gets requests. Such an object is restored before the user is asked about a failure. */
   readonly movesTraffic?: boolean;
   /** Set for a Deployment whose count an autoscaler controls. */
   readonly keepsReplicas?: boolean;
@@ -74,14 +74,14 @@ export class Snapshots {
     try {
       if (live === undefined) await api.create(object, ref.namespace ?? '');
       else if (!isSame(live, object)) await api.replace(object, ref.namespace ?? '');
-      // Otherwise the fields that were put back would belong to no apply, and never leave with a later manifest.
+      // Restore the field managers too. Otherwise a later server-side apply could never remove the restored fields.
       await api.patch(ref, { metadata: { managedFields } });
     } catch (error) {
       throw ref.kind === 'Secret' ? withoutContent(error) : error;
     }
   }
 
-  /** @param whose `all` includes those that kept or terminated releases have left */
+  /** @param whose `all` includes the snapshots that kept or terminated releases have left */
   async discard(whose: 'own' | 'all'): Promise<void> {
     const selector = whose === 'own' ? this.#selector : `${APPLICATION_LABEL}=${this.#cluster.application}`;
     const secrets = await this.#cluster.list(SECRETS, selector);

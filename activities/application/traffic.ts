@@ -23,7 +23,7 @@ export interface Versioned extends DeploymentName {
   readonly hash: string;
 }
 
-/** The pods of the new version, and the service's others. */
+/** Splits a service's pods into the new version's pods and all other pods. */
 export async function podsByVersion(
   cluster: ApplicationCluster,
   { service, hash }: Pick<Versioned, 'service' | 'hash'>,
@@ -35,7 +35,7 @@ export async function podsByVersion(
   return { next, old };
 }
 
-/** Makes the pods that a trial creates from now on start outside their Services, or with `null` inside. */
+/** Makes a trial's future pods start deregistered, and so outside their Services. An `operation` of `null` reverts that. */
 async function withholdFuturePods(
   cluster: ApplicationCluster,
   version: Versioned,
@@ -124,7 +124,8 @@ export async function withholdOldPods(
     .filter(({ length }) => length > 0);
   const isSelected = ({ labels }: InstancePod): boolean =>
     selectors.some((selector) => selector.every(([key, value]) => labels[key] === value));
-  // Pods that no Service selects stay registered, which makes the way back a single write. `service.retire` needs numbered ones out.
+  // Pods that no Service selects stay registered, so that a rollback takes a single write. StatefulSet pods are always
+  // deregistered, because `service.retire` requires that.
   const going = old.filter(
     (pod) => !pod.isWithdrawn && (isSelected(pod) || !(TEMPLATE_HASH_LABEL in pod.labels)),
   );
@@ -133,7 +134,8 @@ export async function withholdOldPods(
 }
 
 /**
- * Returns all requests to the old versions. A Deployment that has its new template gets the earlier one back.
+ * Returns all requests to the old versions. A Deployment that already has the new pod template gets its previous template
+ * back.
  *
  * @param sequence higher than that of every split that the release has written
  */
@@ -159,7 +161,7 @@ export async function goBack(
     await pMap(
       versions,
       async (version) => {
-        // The few old pods of a Deployment that Kubernetes is rolling back could not bear all requests.
+        // The few old pods of a Deployment that Kubernetes is rolling back could not handle all requests.
         const percent = (await isRolledBack(version)) ? undefined : 0;
         await changeTrafficSplit(cluster.access, version.service, (stored) =>
           stored?.operation === operation && stored.sequence < sequence
@@ -188,7 +190,7 @@ export async function goBack(
   }
 }
 
-/** Returns `undefined` if no old pod can serve. @throws {NotYet} until one is back in its Services */
+/** Returns `undefined` if no old pod can serve. @throws {NotYet} until an old pod is back in its Services */
 async function podsToWithhold(
   cluster: ApplicationCluster,
   version: Versioned,

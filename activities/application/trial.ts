@@ -51,7 +51,7 @@ export async function createReplicaSet(
   const { target, hash, wanted } = version;
   const [ref, { namespace }] = [replicaSetRef(target, hash), target];
   if (await cluster.read(ref)) return;
-  // The template must be exactly the Deployment's later one, with its defaults and the fields of other managers.
+  // The template must equal the Deployment's template after the handover, including defaults and other managers' fields.
   if (formerInstaller(wanted.content, wanted.live) !== undefined) await saveDeployment(snapshots, version);
   await takeOverFields(cluster, wanted, wanted.live);
   const { spec } = (await cluster.dryRun.applyAndRead(wanted.content, namespace)) as Deployment;
@@ -82,8 +82,8 @@ export async function createReplicaSet(
 }
 
 /**
- * Gives the Deployment its new template and that template's ReplicaSet. It is paused meanwhile, or it would create a
- * ReplicaSet of its own, or take this one for an old one. Each step can be repeated.
+ * Gives the Deployment its new template and that template's ReplicaSet. The Deployment is paused meanwhile. Otherwise its
+ * controller would create a second ReplicaSet, or treat the trial as an old version. Each step can be repeated.
  *
  * @throws {NotYet} until the Deployment controller has seen the ReplicaSet
  */
@@ -125,11 +125,12 @@ async function adopt(
   live: LiveObject & Deployment,
   set: ReplicaSet,
 ): Promise<void> {
-  // Of two ReplicaSets with its template, a Deployment takes the older. That is an empty one from its history.
+  // If two ReplicaSets match its template, a Deployment uses the older. So delete empty matches from its revision history.
   for (const other of await listReplicaSets(cluster, target))
     if (!isTrial(other) && other.spec.replicas === 0 && hasTemplate(other, live.spec.template))
       await cluster.api.remove({ ...replicaSetRef(target, hash), name: other.metadata.name });
-  // These tell a paused Deployment that a full trial is complete. It would otherwise shrink both versions to fit maxSurge.
+  // These annotations tell a paused Deployment that a full trial is complete. It would otherwise shrink both versions to fit
+  // maxSurge.
   const annotations = {
     [VERSION_ANNOTATION]: null,
     ...(set.spec.replicas === live.spec.replicas && {

@@ -34,7 +34,7 @@ export interface ProveBackupInput extends SnapshotInput {
   readonly apiServer?: BackupApiServerSettings;
 }
 
-// An attached cluster's backup needs neither, and is spared the memory of the Kubernetes client.
+// Loaded on demand: an attached cluster's backup needs neither module, which saves the Kubernetes client's memory.
 const loadApiServer = () => import('./backup-api-server.ts');
 const loadCanary = () => import('./backup-canary.ts');
 

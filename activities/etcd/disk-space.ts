@@ -35,7 +35,7 @@ async function isDiskOfNode(folder: string): Promise<boolean> {
   return signs.length > 0 && [...signs, ...runtimes].includes(dev);
 }
 
-/** @throws {ZonewrightError} `GateFailed` unless `bytes` fit on the disk, and leave what etcd and the kubelet need */
+/** @throws {ZonewrightError} `GateFailed` unless `bytes` fit on the disk, and leave the free space that etcd and the kubelet need */
 export async function requireDiskSpace(folder: string, bytes: number): Promise<void> {
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const { bavail, blocks, bsize } = await statfs(folder);

@@ -34,8 +34,8 @@ export async function hashAtRevision(client: Etcd3, revision: string) {
   const options = await fullReadDeadline(client);
   const hashAt = (at: string) =>
     pool.exec('Maintenance', 'HashKV', { revision: at }, options) as Promise<IHashKVResponse>;
-  // For its compaction revision, an old etcd refuses the request, and a new one returns a hash from before the compaction.
-  // If it is idle, revision 0 means the same revision and has neither problem.
+  // Old etcd versions refuse to hash at the compaction revision, and new versions return a hash from before the compaction.
+  // If etcd is idle, revision 0 means the same revision and has neither problem.
   const current = (await isCompactedUpTo(client, revision)) ? await hashAt('0') : undefined;
   const answer = current?.header.revision === revision ? current : await hashAt(revision);
   return { hash: String(answer.hash), compactRevision: answer.compact_revision };
@@ -56,7 +56,7 @@ export async function countKeysAtRevision(client: Etcd3, revision: string): Prom
   return (await client.kv.range(range, await fullReadDeadline(client))).count;
 }
 
-/** Where a sample reads. Leases change every few seconds, which ties the sample to its moment. */
+/** The keys at which sampling starts. Leases change every few seconds, which ties the sample to its moment. */
 const SAMPLED_FROM = [
   '\0',
   ...['configmaps', 'deployments', 'leases', 'namespaces', 'secrets'].map((kind) => `/registry/${kind}/`),

@@ -33,8 +33,8 @@ export interface SnapshotInput {
 }
 
 /**
- * etcd cannot reuse freed pages until it has sent the last byte, so its file grows meanwhile. The snapshot therefore goes
- * to the local disk at etcd's own speed, and the upload follows at the bucket's.
+ * etcd cannot reuse freed pages until it has sent the last byte, so its file grows meanwhile. The snapshot therefore goes to
+ * the local disk at etcd's own speed, and the upload follows at the bucket's speed.
  */
 export async function takeSnapshot(
   { s3, scratch, snapshotKeyFile, compresses }: BackupAccess,
@@ -51,7 +51,7 @@ export async function takeSnapshot(
   const reader = new SnapshotReader(member, mark, signal);
   const upload = async (workDir: string) => {
     await requireDiskSpace(scratch.folder, member.dbBytes);
-    // The upload begins before it reads, so a bucket that is down costs etcd nothing.
+    // The upload starts before the snapshot is read, so a bucket that is down puts no load on etcd.
     const plain = reader.read(join(workDir, 'snapshot.db'));
     const packed = compresses ? compressStream(plain) : plain;
     return uploadStream(s3, { bucket, key }, secret ? encryptStream(packed, secret) : packed, { signal });

@@ -11,11 +11,11 @@ import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 interface Seen {
   readonly since: number;
   readonly toldAt?: number;
-  /** What the holder waited for when it was last told. Telling it each time would fill its history. */
+  /** The holder's open question or pause at the last preemption signal. Signalling on every attempt would fill its history. */
   readonly toldDuring?: string;
 }
 
-/** Tells the holders that block an urgent request to make way. Returns those whose lease is to be revoked. */
+/** Signals the lock holders that an urgent request preempts. Returns the operations whose lease must be revoked. */
 export async function askHoldersToMakeWay(
   temporal: Client,
   holding: LockState,

@@ -47,7 +47,7 @@ export async function listLatestTerminated(
   return [];
 }
 
-/** Of the requests that are granted, returns the operations that must ask the user before they continue. */
+/** Returns the granted operations that must ask the user before they continue. */
 export async function findRevived(
   temporal: Client,
   holding: LockState,
@@ -55,7 +55,7 @@ export async function findRevived(
 ): Promise<string[]> {
   const startedBefore = (time = '') =>
     granted
-      // A parent that holds the lock has been asked for its children.
+      // Skip the children of a lock holder: the user's answer to the parent covers them.
       .filter(({ under }) => !holding.holders.some(({ workflowId }) => workflowId === under))
       .filter(({ startedAt, askedAt }) => (startedAt ?? askedAt) < time)
       .map(({ operation }) => operation);

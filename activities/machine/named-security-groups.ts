@@ -6,7 +6,7 @@ import { activityAgeMs } from '../runtime/clock.ts';
 /** How long a new security group may be missing from EC2's answers. */
 const VISIBLE_AFTER_MS = 60_000;
 
-/** The ids of all security groups of an instance. Those that its plan names are looked up in the VPC of the others. */
+/** Returns the ids of all security groups of an instance. `securityGroupNames` are looked up in the VPC of `securityGroupIds`. */
 export async function securityGroupIdsOf(
   ec2: EC2Client,
   { securityGroupIds, securityGroupNames }: PlanOf<'instance'>,

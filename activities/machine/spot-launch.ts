@@ -14,7 +14,7 @@ import { cloudErrorCode } from '../cloud/aws/errors.ts';
 const UNAVAILABLE =
   /^((Server\.)?Insufficient(Instance)?Capacity|UnfulfillableCapacity|SpotMaxPriceTooLow|MaxSpotInstanceCountExceeded|VcpuLimitExceeded|Unsupported)$/;
 
-/** A one-time request ends with its instance, so EC2 never launches another one by itself. */
+/** A one-time request ends with its instance, so EC2 never launches a replacement by itself. */
 const SPOT = {
   InstanceMarketOptions: {
     MarketType: 'spot',

@@ -15,7 +15,7 @@ import { lacksRoom } from './stand-ins.ts';
 import { stopStandIn } from '../service/stop-stand-ins.ts';
 import { chooseReplacementNodes, SUCCESSORS, successorsIn } from './successors.ts';
 
-/** Cordons one node at a time. Otherwise two nodes could choose each other, or the same node, as their successor. */
+/** Cordons one node at a time. Otherwise two nodes could choose each other, or the same node, as their takeover node. */
 export function serialCordonHandler(
   { kubernetes, discovery }: ServicesAccess,
   settings: Pick<HandlerSettings, 'pollMs'>,
@@ -32,7 +32,7 @@ export function serialCordonHandler(
   };
 }
 
-/** Lets the services that found no successor at the cordon use a node that has joined since. */
+/** Lets the services that found no takeover node at the cordon use a node that has joined since. */
 export async function addMissingSuccessors(
   { kubernetes }: ServicesAccess,
   node: V1Node,

@@ -128,7 +128,7 @@ async function advanceDrain(
   return reportOrWait(drain, ready, left, what);
 }
 
-/** @throws {NotYet} unless there is news for the workflow */
+/** @throws {NotYet} unless the node's readiness or its blocked pods have changed since the workflow's last call */
 function reportOrWait(
   { known, node }: DrainInput,
   ready: boolean,

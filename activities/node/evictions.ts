@@ -39,7 +39,7 @@ export interface EvictionOptions {
   readonly operation: string;
   /** Deletes pods instead of evicting them, which bypasses disruption budgets. */
   readonly skipBudgets?: boolean;
-  /** When AWS terminates the machine, ISO 8601. Shortly before, pods are deleted whatever they wait for. */
+  /** When AWS terminates the machine, ISO 8601. Shortly before that time, even blocked pods are deleted. */
   readonly terminatesAt?: string | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** Starts stand-ins before a drain evicts their originals, and stops them once those serve on other nodes. */
+/** Starts stand-ins before a drain evicts their originals, and stops them once the originals serve on other nodes. */
 import type { V1Pod } from '@kubernetes/client-node';
 import { isStandIn } from '../../domain/services/kubernetes/stand-ins.ts';
 import { httpStatusOfKubernetesError, kubernetesErrorReason } from '../cloud/kubernetes/errors.ts';
@@ -21,7 +21,7 @@ import { isRouted, stopStandIn, whyDown } from '../service/stop-stand-ins.ts';
 
 export interface StandInOptions extends EvictionOptions {
   readonly node: string;
-  /** The services that must get no stand-ins. If this is absent, no service gets any. */
+  /** The services that must get no stand-ins. If this is absent, stand-ins are disabled for all services. */
   readonly withoutSurge?: readonly string[] | undefined;
 }
 
@@ -46,7 +46,7 @@ export async function advanceStandIns(
   const lacking = pods.filter(
     (pod) => !standIns.some(({ original }) => original?.metadata?.uid === pod.metadata?.uid),
   );
-  // The drain that has started a stand-in on this node also stops it.
+  // Stand-ins that run on this node belong to another node's drain, which will stop them.
   const foreign = skipBudgets
     ? []
     : pods.filter((pod) => isStandIn(summarizePod(pod)) && !summarizePod(pod).withdrawn);
@@ -79,7 +79,7 @@ async function start({ cluster }: Drain, candidate: StandInCandidate): Promise<E
     await createStandIn(cluster, candidate);
     return held(pod, 'waiting for its stand-in to be created');
   } catch (error) {
-    // A quota or an admission policy can refuse it.
+    // A quota or an admission policy can refuse the stand-in.
     if (![400, 403, 422].includes(httpStatusOfKubernetesError(error) ?? 0)) throw error;
     return need === 'optional'
       ? undefined
@@ -87,7 +87,7 @@ async function start({ cluster }: Drain, candidate: StandInCandidate): Promise<E
   }
 }
 
-/** @param pods those that the drain still waits for */
+/** @param pods the pods that the drain still waits for */
 async function advance(
   drain: Drain,
   standIn: StandIn,
@@ -124,7 +124,7 @@ async function holdOriginal(
   }
   if (await isRouted(access, service, pod)) return undefined;
   const isLate = Date.now() > createdAt + (pod?.spec?.nodeName ? START_MS : NO_ROOM_MS);
-  // Before a termination by AWS, the machine's replacement may still bring room.
+  // If AWS is about to terminate the machine, keep trying: the replacement machine may still add capacity.
   if (terminatesAt === undefined && (skipBudgets || (isOptional && isLate)))
     await giveUpStandIn(cluster, standIn);
   return skipBudgets

@@ -23,7 +23,7 @@ export const successorsIn = ({ metadata }: V1Node): ReplacementNodes =>
   JSON.parse(metadata?.annotations?.[SUCCESSORS] ?? '{}') as ReplacementNodes;
 
 /**
- * A service that already uses all nodes of its group gets no successor, and its instances move to its remaining nodes.
+ * A service that already uses all nodes of its group gets no takeover node, and its instances move to its remaining nodes.
  *
  * @param prefersStandby the drain cannot record its choice, so other nodes would not get the service's secrets
  */
@@ -59,7 +59,7 @@ function chooseFor(
   const staying = [...open].flatMap(([worker, node]) =>
     isAssignedNode(labelsOf(node), service) ? [worker] : [],
   );
-  // A node that has taken over from an unreachable one already runs the instances.
+  // A node that has taken over from an unreachable node already runs the instances.
   const hasTakenOver = (node: V1Node): number => Number(key in labelsOf(node));
   const candidates = rankWorkers(service, workerNodesInGroup([...open.keys()], group))
     .filter((worker) => !staying.includes(worker))
@@ -77,12 +77,13 @@ function chooseFor(
   if (!prefersStandby) return candidates[0];
   const standby = standbyIds(service, group, [leaving, ...others]);
   return (
-    candidates.find((node) => taintCost(node) < REPELS && standby.includes(workerOf(node).instanceId)) ??
-    candidates[0]
+    candidates.find(
+      (node) => taintCost(node) < BLOCKING_TAINT_COST && standby.includes(workerOf(node).instanceId),
+    ) ?? candidates[0]
   );
 }
 
-/** Derives the standby nodes from the labels. A successor has the label, but is not assigned yet. */
+/** Derives the standby nodes from the labels. A takeover node has the placement label, but is not assigned yet. */
 function standbyIds(service: string, group: string, all: readonly V1Node[]): readonly string[] {
   const successors = new Set(all.map((node) => successorsIn(node)[service]));
   const assigned = all.filter(
@@ -91,16 +92,16 @@ function standbyIds(service: string, group: string, all: readonly V1Node[]): rea
   return standbyNodeIds(service, { group, nodes: nodesOf(assigned.map(workerOf)) }, all.map(workerOf));
 }
 
-const REPELS = 3;
+const BLOCKING_TAINT_COST = 3;
 
 /**
- * Worst is a taint that keeps the pod from starting, as on an unreachable node. Next is a soft one, as on a node that an
- * update will replace. A service tolerates the taints of its group's pools.
+ * Ranks a node by its worst taint; lower is better. A taint that blocks pods, as on an unreachable node, costs most. Next is
+ * a soft taint, as on a node that an update will replace. Pool taints cost least, because the service tolerates them.
  */
 const taintCost = (node: V1Node): number =>
   Math.max(
     0,
     ...(node.spec?.taints ?? []).map((taint) =>
-      isPoolTaint(taint, labelsOf(node)) ? 1 : repelsPods(taint) ? REPELS : 2,
+      isPoolTaint(taint, labelsOf(node)) ? 1 : repelsPods(taint) ? BLOCKING_TAINT_COST : 2,
     ),
   );

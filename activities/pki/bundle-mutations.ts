@@ -13,7 +13,7 @@ import { deliveryName } from '../../domain/applications/release.ts';
 
 interface Delivery {
   readonly zone: string;
-  /** A service, or with `purpose` an application. */
+  /** The name of a service, or of an application if `purpose` is set. */
   readonly service: string;
   readonly purpose?: 'plan' | 'release' | undefined;
   readonly wanted?: string | undefined;

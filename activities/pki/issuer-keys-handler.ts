@@ -65,7 +65,7 @@ export const issuerKeysHandler = (
       const { own } = await readKeySet(s3, { bucket, zone }, signal);
       return own.length === 0 ? [] : [{ id: zone, ref: { id: zone }, zone }];
     } catch (error) {
-      // The key set of an issuer is public and in this region, so the zone store has no issuer.
+      // An issuer's key set is public and in this region, so these errors mean that the zone store has no issuer.
       if (['AccessDenied', 'PermanentRedirect'].includes(cloudErrorCode(error))) return [];
       throw error;
     }
@@ -84,7 +84,7 @@ export async function publishIssuerKeys(
   const { manifest } = await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal);
   if (manifest.facts?.drill) throw refusal('the temporary zone of a drill gets no AWS roles');
   if (!manifest.made.some(({ step }) => step === ISSUER_KEYS_STEP)) throw refusal('it has no "awsRoles"');
-  // The key set is read before the keys, so its ETag stops an attempt that a later phase of a rotation has overtaken.
+  // Read the key set before the keys. If a later phase of a rotation overtakes this attempt, the stale ETag fails the write.
   const { name, etag, own, others } = await readKeySet(s3, place, signal);
   if (etag === undefined) throw refusal('there is no token issuer; run "zonewright aws issuer"');
   const keys = await currentKeys(s3, place, signal);

@@ -61,7 +61,7 @@ export const machineCertificatesHandler = (
   },
 
   async create(plan, { owner, tags, signal }) {
-    // A new attempt would also look for the certificates again.
+    // Poll within this attempt, because a Temporal retry would also repeat the lookup of the certificates.
     const requests = await retryWithinAttempt(() => readInitialCsrs(clients, plan, { pollMs, signal }), {
       isWaitedFor: (error) => error instanceof NotYet,
       pauseMs: pollMs,

@@ -34,7 +34,7 @@ interface RestoredServices extends BackupName {
   readonly running: Readonly<Record<string, readonly Generation[]>>;
 }
 
-/** The zone's services at the backup and since. Today's records stand in for those that the backup lacks. */
+/** Reads the zone's services as of the backup. If the backup lacks a service's record, the current record is used. */
 async function readServicesAtBackup(s3: WorkerAwsClients['s3'], { bucket, zone, backup }: BackupName) {
   const signal = Context.current().cancellationSignal;
   const state = await readActiveZoneState(s3, { bucket, zone }, signal);

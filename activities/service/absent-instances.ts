@@ -10,11 +10,11 @@ import type { KubernetesClients } from './stateful-sets.ts';
 const isIn = ({ first, count }: ServiceInstanceRange, { number }: InstancePod): boolean =>
   number >= first && number < first + count;
 
-/** The pods of a dead node keep their last status, so that alone does not tell. */
+/** Checks the node too, because the pods of a dead node keep their last status. */
 const works = ({ isUp, isLeaving, node }: InstancePod, lost: readonly string[]): boolean =>
   isUp && !isLeaving && !lost.includes(node);
 
-/** Whether a pod is on a dead node, or finds no node while one is dead. */
+/** Whether a pod is on a dead node, or is unschedulable while any node is dead. */
 const isStranded = ({ node, status }: InstancePod, lost: readonly string[]): boolean =>
   lost.includes(node) ||
   (lost.length > 0 &&
@@ -42,8 +42,8 @@ export async function countWorkingInstances(
 }
 
 /**
- * How many of the instances that an undo restarts can be expected to run. An unhealthy one counts until another pod of
- * its generation works, and it has either crashed or used up half of the undo's time.
+ * How many of the instances that an undo restarts can be expected to run. An unhealthy instance counts until another pod of
+ * its generation works, and the instance has either crashed or used up half of the undo's time.
  */
 export async function countRestartableInstances(
   cluster: KubernetesClients,
@@ -60,9 +60,10 @@ export async function countRestartableInstances(
 }
 
 /**
- * Has the StatefulSet start again the instances that are on a dead node, even if they still look healthy.
+ * Makes the StatefulSet recreate the instances that are on a dead node, even if they still look healthy.
  *
- * @param alsoUnhealthy also those that are down. Each is replaced only once, however often the activity is retried.
+ * @param alsoUnhealthy also recreate the instances that are down. Each is replaced only once, however often the activity is
+ * retried.
  */
 export async function replaceFailedInstances(
   cluster: KubernetesClients,

@@ -42,7 +42,7 @@ const PROBE_MS = 2_000;
 const REMEMBER_MS = 15_000;
 const probes = new Map<string, { readonly at: number; readonly isDead: Promise<boolean> }>();
 
-/** Whether a border takes no HTTP connections. One whose router has only stopped reporting still serves old routes. */
+/** Whether a border accepts no HTTP connections. A border whose router has only stopped reporting still serves old routes. */
 export function isBorderDead(address: string): Promise<boolean> {
   const last = probes.get(address);
   if (last && performance.now() - last.at < REMEMBER_MS) return last.isDead;

@@ -64,7 +64,7 @@ const podsIn = (namespace: string): string => `/api/v1/namespaces/${namespace}/p
 /** How many pods are patched at a time: enough to keep the API server busy, and few enough that it rejects none. */
 const CONCURRENT_PATCHES = 64;
 
-/** Remembered by signal, and so for one attempt of an activity. */
+/** Cached by abort signal, so an entry lasts for one activity attempt. */
 const namespaces = new WeakMap<AbortSignal, Map<string, string>>();
 
 /** Looks up the namespace of a service's pods. */

@@ -1,6 +1,6 @@
 /**
- * Keeps the requests that reach pods through Kubernetes Services. These follow a pod's `Ready` condition, which lags
- * behind its registration, and kube-proxy does not report when it has caught up.
+ * Avoids dropping requests that reach pods through Kubernetes Services. Endpoints follow a pod's `Ready` condition, which
+ * lags behind its registration, and kube-proxy does not report when it has caught up.
  */
 import { NotYet } from '../../domain/errors.ts';
 import type { PodStatusView } from '../../domain/failures/pod.ts';
@@ -44,13 +44,13 @@ const requireEndpoints =
       );
   };
 
-/** @throws {NotYet} until so many of these instances are ready */
+/** @throws {NotYet} until the given number of these instances are ready */
 export const requireInServices = requireEndpoints(true);
-/** @throws {NotYet} until so many pods besides these instances are ready */
+/** @throws {NotYet} until the given number of pods besides these instances are ready */
 export const requireOthersInServices = requireEndpoints(false);
 
 /** Whether a deregistered pod may still get new connections through a Service. */
-export function mayBeInServices(status: PodStatusView): boolean {
+export function mayStillBeServiceEndpoint(status: PodStatusView): boolean {
   const ready = readiness(status);
   if (ready === undefined) return false;
   if (ready.status === 'True') return activityAgeMs() < GIVE_UP_MS;
@@ -59,7 +59,7 @@ export function mayBeInServices(status: PodStatusView): boolean {
 
 /** @throws {NotYet} while one of these deregistered pods may still get new connections */
 export function requireOutOfServices(pods: readonly InstancePod[]): void {
-  const late = pods.find(({ status }) => mayBeInServices(status));
+  const late = pods.find(({ status }) => mayStillBeServiceEndpoint(status));
   if (late) throw new NotYet(`waiting for Kubernetes Services to drop ${late.name}`, DELAY_MS);
 }
 

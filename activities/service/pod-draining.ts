@@ -10,7 +10,7 @@ import {
   type KubernetesApis,
 } from '../cloud/kubernetes/pods.ts';
 import { checkDrainProgress } from './draining.ts';
-import { mayBeInServices } from './kubernetes-services.ts';
+import { mayStillBeServiceEndpoint } from './kubernetes-services.ts';
 import type { ServiceRouting } from './routing.ts';
 
 /** Status of a pod after an eviction request. Empty if the pod is gone. */
@@ -41,7 +41,7 @@ export async function drainStatus(
   );
   if (note !== known) await annotatePod(cluster, podNameOf(pod), { [UNROUTED_ANNOTATION]: note ?? null });
   if (because === undefined)
-    return SERVING_PORT_ANNOTATION in annotations && mayBeInServices(pod.status ?? {})
+    return SERVING_PORT_ANNOTATION in annotations && mayStillBeServiceEndpoint(pod.status ?? {})
       ? blockedByRouters(pod, 'Kubernetes Services may still send it requests')
       : undefined;
   return until === undefined ? blockedByRouters(pod, because) : { until };

@@ -16,9 +16,9 @@ export interface FailedCheck extends UnreachedInstance {
 /**
  * Lists each of these instances once for every router that has not reached it. Routers before 0.5.0 report no checks.
  *
- * While one router reaches them all, a fault in the network of another does not count, because it would block every
- * roll and rollback. That is a border that reaches none of the service's instances, old or new, or a worker node whose
- * checks time out, as they do under a NetworkPolicy that admits only borders.
+ * While one router reaches all the instances, a network fault of another router is ignored, because it would block every
+ * roll and rollback. A network fault is assumed for a border that reaches none of the service's instances, old or new, and
+ * for a worker node whose checks time out, as they do under a NetworkPolicy that admits only borders.
  */
 export function failedChecks(
   { routers, nodeRouters, service, hosts }: ServiceRouting,
@@ -45,7 +45,7 @@ export const failedCheckText = (service: string, { router, number, failure }: Fa
 /**
  * Checks that every router has reached `atLeast` of these instances. The routers must have loaded them.
  *
- * @throws {NotYet} until they have, or `GateFailed` if an instance keeps refusing a router
+ * @throws {NotYet} until the instances are reached, or `GateFailed` if an instance keeps refusing a router
  */
 export function requireReached(
   routing: ServiceRouting,

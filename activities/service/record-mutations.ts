@@ -48,7 +48,7 @@ interface ServicesMove extends ZoneServicesLocation {
 
 /** Updates a zone's services record. Users and planners read it, but the cluster is the source of truth. */
 export const servicesRecordMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
-  /** Notes the `successors` of a drained node, and updates the placement of services whose worker nodes have been removed. */
+  /** Records the takeover nodes of a drained node, and updates the placement of services whose worker nodes have been removed. */
   'services.moved': asActivity(
     'record the service placement',
     async ({ at, successors, ...name }: ServicesMove) => {

@@ -46,7 +46,7 @@ export interface StandIn extends PodName {
   readonly renewedAt: number;
   readonly pod: V1Pod | undefined;
   readonly originalName: string;
-  /** The instance that it stands in for, on the drained node or on its next one. */
+  /** The pod of the instance that is being moved, on the drained node or already on its new node. */
   readonly original: V1Pod | undefined;
   /** True if the service has been scaled down, so that the original does not return. */
   readonly isSurplus: boolean;
@@ -101,7 +101,7 @@ export async function findStandInCandidates(
     const [set, ...others] = sets.filter(
       ({ metadata, spec }) => metadata?.labels?.[SERVICE_LABEL] === service && spec?.replicas !== 0,
     );
-    // In an unfinished roll, routers before 0.4.0 would take every stand-in for the new version.
+    // In an unfinished roll, routers before 0.4.0 would mistake every stand-in for the new version.
     if (!set?.spec || others.length > 0 || set.spec.template.spec?.nodeName) return [];
     const need = standInNeed(view, set.spec.replicas ?? 0, budgets, isUrgent);
     return need === undefined ? [] : [{ pod, service, set, need }];

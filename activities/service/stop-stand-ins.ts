@@ -92,8 +92,8 @@ const EVERY_MS = 20_000;
 const ABANDONED_MS = 60_000;
 
 /**
- * Stops the stand-ins that no drain looks after: those of a terminated operation, of a machine that died during its
- * drain, or from a restored backup. Every border runs this. It needs no zone lock, because it touches only stand-ins.
+ * Stops the stand-ins that a terminated operation, a machine's death during its drain, or a restore has left behind. Every
+ * border runs this. It needs no zone lock, because it touches only stand-ins.
  */
 export async function keepStoppingAbandonedStandIns(
   access: ServicesAccess,

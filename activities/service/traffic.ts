@@ -52,7 +52,7 @@ export const changeTrafficSplit = (
     }
   });
 
-/** Writes a roll's split, unless the roll has already written this one or a later one. */
+/** Writes a roll's split, unless the roll has already written this split or a later split. */
 export const advanceSplit = (
   access: ServicesAccess,
   service: string,
@@ -90,9 +90,9 @@ export const serviceTrafficHandler = (
 interface Shift {
   readonly service: string;
   readonly split: TrafficSplit;
-  /** Instances that every router must have reached before the traffic moves. The way back names none. */
+  /** Instances that every router must have reached before the traffic moves. Absent for a rollback. */
   readonly onto?: Generation;
-  /** The new generation, if it also leaves its Kubernetes Services while the traffic is back with the old one. */
+  /** In a rollback: the new generation, if it must also be removed from its Kubernetes Services. */
   readonly withheld?: number;
 }
 
@@ -168,7 +168,7 @@ async function requireReady(access: ServicesAccess, service: string, instances: 
   requireReached(routing, instanceNumbers(instances));
 }
 
-/** @throws {NotYet} until every router applies this split, or a later one of its roll */
+/** @throws {NotYet} until every router applies this split, or a later split of the same roll */
 export async function requireApplied(
   { discovery }: ServicesAccess,
   service: string,

@@ -14,7 +14,7 @@ import { decompressStream, isZstd, through } from '../../connections/backups/zst
 type Content = AsyncIterable<Uint8Array>;
 
 export interface ArchiveEntry {
-  /** Absent for the one content of a compressed or encrypted file. */
+  /** Absent for a compressed or encrypted file, which has a single unnamed entry. */
   readonly name?: string | undefined;
   /** Valid until the next entry is requested. It need not be read to its end. */
   readonly content: Content;
@@ -42,7 +42,7 @@ const hasMagic =
   (head: Buffer): boolean =>
     head.toString('hex', at, at + hex.length / 2) === hex;
 
-/** For a format that wraps one content. */
+/** For a format that wraps a single stream. */
 const wrapping = (
   unwrap: (packed: Content, options: UnpackOptions) => AsyncGenerator<Uint8Array, void>,
 ): ArchiveFormat['unpack'] =>
@@ -111,7 +111,7 @@ async function* throughProgram(packed: Content, program: string): AsyncGenerator
 }
 
 async function* unzip(_packed: Content, { asFile }: UnpackOptions): AsyncGenerator<ArchiveEntry, void> {
-  // Names are only shown, so the library need not refuse those with an absolute path.
+  // Names are only shown, so the library need not refuse entries with an absolute path.
   const archive = await (await import('yauzl')).openPromise(await asFile(), { decodeStrings: false });
   for await (const entry of archive.eachEntry()) {
     const name = entry.fileNameRaw.toString();

@@ -1,4 +1,4 @@
-/** Turns a user's file into one that etcdutl can restore. The format is told by the content, not by the name. */
+/** Converts a user's file into a snapshot that etcdutl can restore. The format is detected from the content, not the name. */
 import { createWriteStream } from 'node:fs';
 import { open, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -88,7 +88,7 @@ function describeDatabase(head: Buffer, bytes: number): Pick<SnapshotFile, 'byte
 
 class EndlessArchive extends SnapshotRejected {}
 
-/** Looks through all layers of a file for databases. It writes only those to disk, and zip files inside other archives. */
+/** Searches nested archives for etcd databases. Only databases, and zip files inside other archives, are written to disk. */
 class Search {
   readonly #workDir: string;
   readonly #keys: readonly SnapshotKey[];

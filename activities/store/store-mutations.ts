@@ -80,7 +80,7 @@ export const storeMutations = (
 
   /**
    * Writes an operation's record. Records are immutable, so a second, different record gets the next number. Readers take
-   * the latest, so an operation that a restored Temporal database has revived must not add one.
+   * the latest, so an operation that a restored Temporal database has revived must not add a record.
    */
   'record.write': asActivity('write the operation record', async (record: WriteOperationRecordInput) => {
     const { operation, number, fence, stepPages = 0 } = record;

@@ -25,9 +25,10 @@ const ADMIN_ONLY_PATH = `/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/
 type Activities = Readonly<Record<string, (input: object) => Promise<unknown>>>;
 
 /**
- * Creates activities with `create`. Those that need `cluster-admin` are created again for each call, with that access.
+ * Creates activities with `create`. The activities that need `cluster-admin` are created again for each call, with that
+ * access.
  *
- * @param permits for activities that check their own lease, which then also covers the connecting
+ * @param permits for activities that check their own lease, which then also covers connecting to the API server
  */
 export function withAdminAccess<A extends object>(
   settings: ZoneConnectionSettings,

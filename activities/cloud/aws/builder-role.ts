@@ -16,7 +16,7 @@ export const policyName = ({ environment, operation }: BakeOwner): string => `${
 export const roleNameOf = async (iam: IAMClient): Promise<string> =>
   builderRoleName(await iam.config.region());
 
-/** Returns `undefined` if the account has no role for builders. A worker may then not list its policies either. */
+/** Returns `undefined` if the account has no role for builders. IAM would then deny the request to list the policies. */
 export async function listPolicies(iam: IAMClient, abortSignal: AbortSignal): Promise<string[] | undefined> {
   const RoleName = await roleNameOf(iam);
   const profile = new GetInstanceProfileCommand({ InstanceProfileName: RoleName });
@@ -25,7 +25,7 @@ export async function listPolicies(iam: IAMClient, abortSignal: AbortSignal): Pr
   return (await iam.send(new ListRolePoliciesCommand({ RoleName }), { abortSignal })).PolicyNames ?? [];
 }
 
-/** The inline policies of a role share 10,240 characters, which is room for twice as many. */
+/** The inline policies of a role share 10,240 characters, which is room for twice as many policies. */
 const MAX_POLICIES = 5;
 
 /** Returns the builders' instance profile, or `undefined` if this bake needs a role of its own. */

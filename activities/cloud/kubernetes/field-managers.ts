@@ -46,7 +46,7 @@ export function installerOf(entries: readonly ManagedFields[]): 'kubectl' | 'Hel
   return installer && (installer.manager === 'helm' ? 'Helm' : 'kubectl');
 }
 
-/** Removes from an object what only installers and `manager` have set. A list in which they have a part goes as a whole. */
+/** Removes the fields that only kubectl, Helm or `manager` own. A list that they partly own is removed entirely. */
 export function withoutInstalledFields(
   object: object,
   entries: readonly ManagedFields[],

@@ -23,7 +23,7 @@ import { podNameOf, statusWithLastOutput } from './pods.ts';
 export interface InstalledObject {
   readonly object: KubernetesObject;
   readonly label: string;
-  /** For an object that names none. */
+  /** The default for an object that specifies no namespace. */
   readonly namespace: string;
   /** If set, an error does not quote the API server. */
   readonly isSecret?: boolean;
@@ -75,7 +75,7 @@ async function podsOf(api: KubernetesObjectClient, ref: ObjectRef): Promise<V1Po
 }
 
 /**
- * Says of each object that is not ready why it is not.
+ * Returns a reason for each object that is not ready.
  *
  * @param lastExits by label. The caller keeps it between calls, because a Job that fails can delete its pods.
  * @throws {ZonewrightError} `GateFailed` with the end of its log, if a Job or a Pod has failed

@@ -33,7 +33,7 @@ interface ApiResourceList {
 }
 
 interface ObjectClientOptions {
-  /** The field manager for server-side apply. The default marks an object as one of the zone file. */
+  /** The field manager for server-side apply. The default marks an object as belonging to the zone file's `resources`. */
   readonly manager?: string;
   /** The API server validates each write, but stores nothing. */
   readonly dryRun?: boolean;

@@ -162,9 +162,9 @@ async function createKeyIfNeverUsed(
 }
 
 /**
- * Creates the KMS key and its alias. CreateKey has no idempotency token, so if Temporal workers race, one gets the
- * alias. The others delete their keys if they may: IAM cannot tell such a key from another team's, so the workers'
- * policy does not allow it.
+ * Creates the KMS key and its alias. CreateKey has no idempotency token, so if Temporal workers race, one gets the alias.
+ * The other workers try to delete their keys: IAM cannot tell such a key from another team's, so the workers' policy does
+ * not allow it.
  */
 async function createAliasedKey(kms: KMSClient): Promise<void> {
   const create = new CreateKeyCommand({

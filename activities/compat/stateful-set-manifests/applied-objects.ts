@@ -1,4 +1,7 @@
-/** Writes the objects of a service's manifests. Services can share an object, so each records who uses and who changed it. */
+/**
+ * Writes the objects of a service's manifests. Services can share an object, so each object records the services that use it
+ * and the step that changed it.
+ */
 import { NotYet } from '../../../domain/errors.ts';
 import type { KubernetesObject, ObjectRef } from '../../../domain/zone/kubernetes/initial-resources.ts';
 import type { KubernetesAccess } from '../../cloud/kubernetes/client.ts';
@@ -67,7 +70,8 @@ export class AppliedObjects {
       await this.api.remove(object);
       throw new NotYet(`replacing Job "${name}"`, 100);
     }
-    // The plan names only changed objects, and does not show the fields that go. Those of an object to keep may be data.
+    // Taking over can remove fields. Skip unchanged objects, which the plan does not list, and `keep` objects, which may
+    // hold data.
     if (live && before.digest !== digest && !object.keep) live = await this.#takeOverFields(object, live);
     const change = by === undefined ? undefined : { by, created: live === undefined };
     const applied: Applied = {
@@ -96,7 +100,7 @@ export class AppliedObjects {
     return (await this.api.patch(ref, { metadata: { resourceVersion, managedFields } })) as LiveObject;
   }
 
-  /** Ends the service's use of an object. The last service deletes it, unless it is one to keep. */
+  /** Ends the service's use of an object. The last service deletes it, unless `keep` is set. */
   async release(object: ObjectRef & Pick<ListedObject, 'keep'>): Promise<void> {
     const live = await this.read(object);
     const applied = appliedOf(live);

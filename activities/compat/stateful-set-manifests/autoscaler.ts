@@ -6,7 +6,7 @@ import type { ObjectWithContent } from './bundles.ts';
 import { autoscalerOf } from '../../../domain/services/spec/deployment.ts';
 import type { ServiceObjects } from '../../../domain/resources/service-objects.ts';
 
-/** An autoscaler has no switch, but does nothing while its target does not exist. */
+/** An autoscaler cannot be paused, but does nothing while its target does not exist. */
 const PAUSED = '-paused-for-a-roll';
 
 export const isPausedTarget = (name: string): boolean => name.endsWith(PAUSED);

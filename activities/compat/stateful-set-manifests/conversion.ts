@@ -10,7 +10,7 @@ import type { KubernetesObject } from '../../../domain/zone/kubernetes/initial-r
 export const APPLIED_ANNOTATION = 'zonewright.dev/applied';
 export const BORDER_ROLE = 'zonewright:border';
 
-/** Leaves out its Jobs, which have run already. */
+/** Leaves out the bundle's Jobs, which have run already. */
 export function objectsOfOlderBundle(text: string, namespace: string): BundledObject[] {
   const { objects } = parseExactJson(text) as { objects: KubernetesObject[] };
   return objects

@@ -27,7 +27,7 @@ export type CheckedDeployment = Pick<ServiceDeployment, 'name' | 'namespace' | '
 
 export interface PodCheck {
   readonly refusal?: string | undefined;
-  /** True if the Deployment also runs as such. */
+  /** True if the cluster has a Deployment with this name. */
   readonly exists: boolean;
 }
 
@@ -47,7 +47,7 @@ export const manifestDryRunQueries = (access: ManifestsAccess) => {
         const api = connect();
         return Promise.all(
           deployments.map(async ({ name, namespace, template }) => ({
-            // The policies of this namespace are not those of the service, so only an invalid pod counts.
+            // The dry run uses another namespace, whose admission policies may differ, so only validation errors count.
             refusal: await refusalOf(api.create(podOf(name, template), SERVICES_NAMESPACE)).then((text) =>
               /is invalid|cannot be handled/.test(text ?? '') ? text : undefined,
             ),
@@ -155,7 +155,7 @@ async function objectRefusal(
   const isCreated =
     namespace === from.namespace || all.some((one) => one.kind === 'Namespace' && one.name === namespace);
   if (!hasNamespace && !isCreated) return `namespace "${namespace}" does not exist`;
-  // A creation is validated before the API server sees that the name is taken.
+  // The API server validates a create request before it checks whether the name is taken.
   const request = hasNamespace
     ? api[isJob(object) ? 'create' : 'apply'](content, namespace)
     : api.create({ ...content, metadata: { ...content.metadata, namespace: undefined } }, SERVICES_NAMESPACE);

@@ -1,4 +1,4 @@
-/** Prepares a namespace for a service's pods: the border's permissions there, and the marker that leads to it. */
+/** Prepares a namespace for a service's pods: the border's permissions there, and the marker that points at the namespace. */
 import { canonicalJson, sha256Hex } from '../../../domain/hash.ts';
 import { OPERATORS_GROUP } from '../../../domain/machines/zone-worker.ts';
 import { namespaceMarker } from '../../../domain/services/kubernetes/namespace-marker.ts';
