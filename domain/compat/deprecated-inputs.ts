@@ -1,4 +1,4 @@
-/** Workflow input fields that 0.1.0 had. Programs and schedules still send them; `docs/control-plane/release-notes.md` lists them. */
+/** Workflow input fields that 0.1.0 had. Programs and schedules still send them; `docs/reference/deprecations.md` lists them. */
 import { retentionSchema } from '../etcd/retention.ts';
 import { parse } from '../input/parse.ts';
 import { withoutUnrunnableServices } from './deprecated-services.ts';

@@ -1,4 +1,4 @@
-/** Deprecated keys of contexts and Slack policies. They still work; `docs/control-plane/release-notes.md` lists them. */
+/** Deprecated keys of contexts and Slack policies. They still work; `docs/reference/deprecations.md` lists them. */
 import { z } from 'zod';
 
 const FROM_MACHINES = 'use "zoneProxy.address"';

@@ -1,4 +1,4 @@
-/** What 0.1.0 allowed in `services.yml`. It is still accepted; `docs/control-plane/release-notes.md` lists it. */
+/** What 0.1.0 allowed in `services.yml`. It is still accepted; `docs/reference/deprecations.md` lists it. */
 import { isMachineName } from '../discovery/names.ts';
 import { InvalidInput } from '../errors.ts';
 import { defaultSoakSeconds } from '../plans/service/rollout-settings.ts';

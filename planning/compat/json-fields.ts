@@ -1,6 +1,6 @@
 /**
  * Fields of `--json` documents that an earlier release printed, derived from the ones that replaced them. No note is
- * printed, because a command cannot know which fields its caller reads; `docs/control-plane/release-notes.md` lists them.
+ * printed, because a command cannot know which fields its caller reads; `docs/reference/deprecations.md` lists them.
  */
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import type { SnapshotRecord } from '../../domain/etcd/backup.ts';

@@ -1,6 +1,6 @@
 /**
  * Lines of a release's surface that today's code lacks on purpose. `surface.test.ts` fails for any other, and for an entry
- * here that matches nothing. A new entry needs a reason why no program breaks, or a row in `docs/control-plane/release-notes.md`.
+ * here that matches nothing. A new entry needs a reason why no program breaks, or an entry on its release's page in `docs/releases/`.
  */
 import type { Section } from './sections.ts';
 

@@ -17,6 +17,7 @@ import { EXCEPTIONS } from './exceptions.ts';
 import { recordRelease } from './record.ts';
 import { exampleUser, fieldsOfValue, type OutputSample } from './samples.ts';
 import { SECTIONS, type Section } from './sections.ts';
+import { releasedVersions } from './pages.ts';
 import { breaksBetween, RELEASES, ROOT } from './surface.ts';
 import { RELEASE_COMMITS } from './commits.ts';
 import { findTests, selectTests } from '../runner/files.ts';
@@ -36,9 +37,10 @@ const REFUSED_FILES: Readonly<Record<string, RegExp>> = {
   '0.1.0/files/context/docker-compose.yaml': /"temporal\.plaintext: true" allows connecting without TLS/,
 };
 
-test('every release in the changelog has samples', () => {
-  const released = readFileSync(join(ROOT, 'CHANGELOG.md'), 'utf8').match(/(?<=^## )\d+\.\d+\.\d+/gm) ?? [];
-  const missing = ['0.1.0', ...released].filter((release) => !releases.includes(release));
+test('every release with a release date has samples', () => {
+  const released = releasedVersions();
+  assert.ok(released.includes('0.1.0'));
+  const missing = released.filter((release) => !releases.includes(release));
   assert.deepEqual(missing, [], 'run "npm run record-release" on that release');
 });
 

@@ -4,6 +4,7 @@ import protos from '@temporalio/proto';
 import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { TRACE_HEADER } from '../../../domain/tracing.ts';
+import { releasedVersions } from '../../releases/pages.ts';
 
 const { History } = protos.temporal.api.history.v1;
 
@@ -72,11 +73,10 @@ export function inTrace(recorded: Recorded): Recorded {
   return { ...recorded, history };
 }
 
-/** @throws {Error} if the version has been released: it has a heading in the changelog, or its samples are recorded */
+/** @throws {Error} if the version has been released: its release page has a date, or its samples are recorded */
 export function assertUnreleased(release: string = PRESENT): void {
-  const headings = readFileSync(join(root, 'CHANGELOG.md'), 'utf8').match(/^## \S+/gm) ?? [];
   const hasSamples = existsSync(join(root, 'test/fixtures/releases', release));
-  if (hasSamples || headings.some((heading) => heading === `## ${release}`))
+  if (hasSamples || releasedVersions().includes(release))
     throw new Error(`Cannot record for ${release}: it has been released; raise the version in package.json`);
 }
 
