@@ -55,7 +55,7 @@ export const withAws = <T>(
 
 /**
  * Like `withAws`, for a server beside the Temporal workers. It reads renewed credentials, and uses the `aws` worker's role
- * if it may, because the machine's own credentials might allow nothing else.
+ * if it can assume that role, because the machine's own credentials might allow nothing else.
  */
 export async function withServerAws<T>(
   context: ZonewrightContext,
@@ -149,7 +149,7 @@ const NOT_PERMITTED = new Set([
 export const areCredentialsBad = (error: unknown): boolean =>
   error instanceof Error && (BAD_CREDENTIALS.has(error.name) || areCredentialsBad(error.cause));
 
-/** The SDK cannot ask for a code, and would need a new one for each command. The AWS CLI keeps the session. */
+/** The SDK cannot prompt for an MFA code, and would need a new code for each command. The AWS CLI caches the session. */
 const MFA_ADVICE =
   'a second profile with "credential_process = aws configure export-credentials --profile <the profile with mfa_serial>"';
 

@@ -4,7 +4,7 @@ import { outboundFetch } from './proxy.ts';
 
 const VARIABLE = 'ZONEWRIGHT_BACKUP_PING_URL';
 
-/** @throws {ClientError} naming the variable, but not its value, unless each ping URL is one */
+/** @throws {ClientError} if a ping URL is invalid. The error names the variable, but not its value. */
 export function assertPingUrlsValid(): void {
   for (const [name, value] of Object.entries(process.env))
     if (

@@ -27,7 +27,7 @@ import { readFileUpToLimit } from './read-limited.ts';
 
 export interface ZonewrightContext extends ContextFile {
   readonly name: string;
-  /** Used instead of the credentials that the file selects. A Temporal worker passes those of its role. */
+  /** Used instead of the credentials that the file selects. A Temporal worker passes its role's credentials. */
   readonly awsCredentials?: AwsCredentialIdentityProvider;
 }
 

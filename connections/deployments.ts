@@ -78,8 +78,8 @@ export const openRunsQuery = (version: string): string =>
   `TemporalWorkerDeploymentVersion = '${WORKER_DEPLOYMENT_NAME}:${version}' AND TemporalWorkflowVersioningBehavior = 'Pinned' AND ExecutionStatus = 'Running'`;
 
 /**
- * Lists the current version and those with open runs. The runs are counted, because Temporal calls a version `draining`
- * for minutes after its last run has left.
+ * Lists the current version and the versions with open runs. The runs are counted, because Temporal calls a version
+ * `draining` for minutes after its last run has left.
  */
 export async function versionsInUse(client: Client): Promise<WorkerVersion[]> {
   const inUse: WorkerVersion[] = [];

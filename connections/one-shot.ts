@@ -1,4 +1,4 @@
-/** What a one-shot command asks of `workers/one-shot.ts`, which it loads by path. */
+/** The interface of `workers/one-shot.ts`, which a one-shot command loads by path. */
 import type { TemporalSession } from './session.ts';
 
 export interface OneShotWorkers {

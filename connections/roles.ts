@@ -53,7 +53,7 @@ function stsWithCurrentFiles(own: Connection): STSClient {
   return new STSClient(config);
 }
 
-/** For a process that runs for long. Credentials in a file have no expiry, but their user can replace them. */
+/** For a long-running process. Credentials in a file have no expiry, but their user can replace them. */
 export function withReloadedCredentials(
   connection: Connection,
 ): Connection & Pick<STSClient['config'], 'credentials'> {

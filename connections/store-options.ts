@@ -18,7 +18,7 @@ export function bucketOf(store: string): string {
   });
 }
 
-/** Returns the content of a context file. It spells out the settings of the AWS CLI, because `serve` may run without those. */
+/** Returns the content of a context file. It copies the AWS CLI's settings, because `serve` may not see that configuration. */
 export async function storeContextDocument(
   name: string,
   store: string,
@@ -61,7 +61,7 @@ const regionOfBucket = (context: ZonewrightContext): Promise<string | undefined>
     ),
   );
 
-/** Returns the current context, or with `--store` one that needs no file. */
+/** Returns the current context or, with `--store`, a context that needs no file. */
 export async function contextOfStoreOptions(options: StoreOptions): Promise<ZonewrightContext> {
   const { store, storeEndpoint, storeRegion, storeCacert } = options;
   if (store !== undefined)

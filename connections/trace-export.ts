@@ -83,7 +83,7 @@ async function httpExporter(): Promise<SpanExporter> {
     ? import('@opentelemetry/exporter-trace-otlp-http')
     : import('@opentelemetry/exporter-trace-otlp-proto'));
   if (!hasProxy(process.env)) return new OTLPTraceExporter();
-  // Only a custom HTTP agent follows the proxy variables, and with one the exporter no longer reads these.
+  // Only a custom HTTP agent follows the proxy variables, but the exporter then ignores its TLS variables, so read them here.
   const [ca, cert, key] = ['CERTIFICATE', 'CLIENT_CERTIFICATE', 'CLIENT_KEY'].map((name) => {
     const path = otlpSetting(name);
     return path ? readFileSync(path) : undefined;

@@ -113,7 +113,7 @@ export const printableName = (commonName: string): Asn1 =>
 
 const fieldsOf = ({ raw }: X509Certificate): Asn1[] => itemsOf(itemsOf(fromDer(raw))[0]);
 
-/** A CA's subject exactly as it has it, because clients compare bytes to build the chain. */
+/** A CA's subject exactly as its certificate encodes it, because clients compare bytes to build the chain. */
 const subjectOf = (authority: X509Certificate): Asn1 =>
   fieldsOf(authority).filter(({ tagClass }) => tagClass === Class.UNIVERSAL)[4]!;
 

@@ -58,7 +58,7 @@ export async function prepareHost(home: string, options: ObtainOptions): Promise
 
 async function loadModules(): Promise<void> {
   const wasFilteringBridges = existsSync(BRIDGE_SETTINGS);
-  // modprobe fails on a kernel that has them built in and no list of modules, so the probes decide.
+  // modprobe fails on a kernel that has the modules built in and no module index, so the probes decide.
   await runHostCommand('modprobe', ['--all', ...MODULES], { lenient: true });
   if (wasFilteringBridges || !existsSync(BRIDGE_SETTINGS)) return;
   // The module would also send the host's own bridged traffic through its firewall, where Docker's rules drop it.

@@ -23,7 +23,7 @@ export interface SandboxService {
   readonly name: string;
   /** The external programs that the service needs. It starts once they are downloaded or built. */
   readonly tools: readonly ToolName[];
-  /** Work that needs no other service, and so is done while the service waits for its turn. */
+  /** Work that needs no other service, and so is done while the service waits to start. */
   readonly prepare?: (signal: AbortSignal) => Promise<unknown>;
   launch(context: ServiceContext): LaunchCommand;
   /** Readiness probe. Default: the service is ready as soon as it runs. */

@@ -86,7 +86,7 @@ function liveProcesses(home: string): readonly SandboxProcess[] {
   return state === undefined || state.starting ? [] : state.processes.filter(isAlive);
 }
 
-/** Whether the sandbox that runs in `home` is a light one; undefined if none runs. */
+/** Whether the sandbox that runs in `home` is a light sandbox; undefined if no sandbox runs. */
 export const isLightSandbox = (home: string): boolean | undefined =>
   liveProcesses(home).length === 0 ? undefined : stateOf(home).light !== undefined;
 

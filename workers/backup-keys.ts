@@ -1,4 +1,7 @@
-/** Reads the encryption keys of backups and the manifests of services, which the `pki` worker delivers to a border's folder in the zone store. */
+/**
+ * Reads the encryption keys of backups and the Kubernetes manifests of services, which the `pki` worker delivers to a
+ * border's folder in the zone store.
+ */
 import { readFile } from 'node:fs/promises';
 import { decryptForMachine } from '../agents/host/open-sealed.ts';
 import type { MachineStore } from '../agents/host/store.ts';

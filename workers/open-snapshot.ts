@@ -1,4 +1,4 @@
-/** The work of `etcd open`. It joins the toolchain to the code of activities as a worker does, but in the CLI's process. */
+/** Implements `etcd open`. It calls activity code with the toolchain's programs, in the CLI's process and without Temporal. */
 import { access, constants, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, resolve } from 'node:path';
@@ -150,7 +150,7 @@ const summaryOf = (
 
 const minorOf = (version: string): number => Number(version.split('.')[1]);
 
-/** An API server reads what older ones stored, but silently drops the fields of newer ones. */
+/** An API server can read objects that older versions stored, but silently drops fields that newer versions added. */
 export const apiServerVersionFor = (cluster = SANDBOX_KUBERNETES): string =>
   [SANDBOX_KUBERNETES, DEFAULT_KUBERNETES_VERSION].find((version) => minorOf(version) >= minorOf(cluster)) ??
   cluster;

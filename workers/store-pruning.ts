@@ -1,4 +1,7 @@
-/** The background loop of the `aws` worker that deletes old versions of zone documents, expired records, and unneeded manifests. */
+/**
+ * The background loop of the `aws` worker that deletes old versions of zone documents, expired records, and unused
+ * Kubernetes manifests.
+ */
 import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { deleteS3ObjectVersions, listDatedObjectVersions } from '../activities/cloud/store/objects.ts';
@@ -42,7 +45,7 @@ export async function pruneStore(
   return versions.length;
 }
 
-/** Searches the text, so that a document of any release counts. If one cannot be read, nothing is deleted. */
+/** Searches the text, so that a document of any release counts. If a document cannot be read, nothing is deleted. */
 async function digestsIn(
   s3: S3Client,
   Bucket: string,

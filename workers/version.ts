@@ -75,7 +75,7 @@ interface MaintainedVersion {
   readonly replay: () => ReplayWorkerOptions;
 }
 
-/** A worker's start waits this long for the first takeover, so that a worker that is ready answers for all operations. */
+/** A worker's start waits this long for the first takeover, so that a worker that is ready serves all operations. */
 const FIRST_CHECK_MS = 60_000;
 
 /**

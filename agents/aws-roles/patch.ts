@@ -3,7 +3,7 @@ import { STS_AUDIENCE } from '../../domain/aws/token-issuer.ts';
 
 const VOLUME = 'aws-iam-token';
 const FOLDER = '/var/run/secrets/eks.amazonaws.com/serviceaccount';
-/** Kubernetes issues no shorter token, and a hardened zone no longer one. */
+/** Kubernetes sets the minimum token lifetime, and a hardened zone sets the maximum. */
 const LIFETIME_SECONDS = { least: 600, most: 86_400 };
 
 export interface Annotated {

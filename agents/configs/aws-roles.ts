@@ -35,7 +35,7 @@ const WEBHOOK = {
   admissionReviewVersions: ['v1'],
 };
 
-/** Every new director applies this file, so one without `awsRoles` turns the webhook off. */
+/** Every new director applies this file. Without `awsRoles` the list is empty, which removes the webhook. */
 export const awsRolesWebhookFile = (config: MachineConfig): MachineFile => ({
   path: '/etc/kubernetes/bootstrap/aws-roles.yaml',
   text: stringify({

@@ -30,14 +30,14 @@ export interface ReconcileLoopOptions {
   readonly signal: AbortSignal;
   /** Resync interval: the loop runs at least this often, to catch missed events. */
   readonly everyMs: number;
-  /** Rests after each run, the longer the slower it was, so that a stream of changes is handled in batches. */
+  /** Pause after each run, and longer after a slow run, so that a stream of changes is handled in batches. */
   readonly isPaced?: boolean;
 }
 
 /** The longest rest of a paced loop, and so the longest that pacing delays a change. */
 const MAX_REST_MS = 400;
 const MIN_REST_MS = 10;
-/** A run this quick costs little, and a rest would only delay a roll. */
+/** A run this quick costs little, and a pause would only delay a roll. */
 const QUICK_RUN_MS = 40;
 
 /**

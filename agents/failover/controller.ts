@@ -1,11 +1,11 @@
 /**
- * Makes the instances of an unreachable node start elsewhere when a Deployment's pods would. Kubernetes decides when to
- * evict a pod and where its replacement runs. This controller removes the two things that would keep it waiting:
+ * Makes the instances of an unreachable node restart elsewhere as soon as a Deployment's pods would. Kubernetes decides when
+ * to evict a pod and where its replacement runs. This controller removes the two things that would block the replacement:
  *
- * - A StatefulSet replaces an evicted pod only after its kubelet has confirmed the deletion.
- * - A service may run only on its assigned nodes, which can all be unreachable or full.
+ * - A StatefulSet replaces an evicted pod only after its kubelet has confirmed the deletion. - A service may run only on its
+ * assigned nodes, which can all be unreachable or full.
  *
- * Every director runs it, without a leader election: each write has a precondition, and is safe to repeat.
+ * Every director runs the controller, without a leader election: each write has a precondition, and is safe to repeat.
  */
 import { z } from 'zod';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
@@ -55,7 +55,7 @@ class Failover {
     this.#signal = signal;
   }
 
-  /** A failed request holds up no other, and the next round repeats it. */
+  /** A failed request does not block the other requests, and the next round retries it. */
   readonly logFailure = (error: unknown): undefined => {
     if (String(error) !== this.#lastFailure && !this.#signal.aborted) console.error(String(error));
     this.#lastFailure = String(error);

@@ -55,7 +55,7 @@ export const podSchema = z
     path: `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`,
     uid: metadata.uid,
     service: metadata.labels[SERVICE_LABEL] ?? '',
-    /** A numbered instance that can run on any node. Kubernetes replaces the pods of a Deployment by itself. */
+    /** A StatefulSet pod that can run on any node. Kubernetes replaces the pods of a Deployment by itself. */
     isMovable:
       !(TEMPLATE_HASH_LABEL in metadata.labels) &&
       spec.readinessGates.some(({ conditionType }) => conditionType === SERVING_READINESS_GATE) &&

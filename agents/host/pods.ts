@@ -40,7 +40,7 @@ export const podSchema = z.object({
 });
 export type Pod = z.output<typeof podSchema>;
 
-/** A cache of the service pods on this node. By default it has one namespace, because any pod can copy a service's labels. */
+/** A cache of the service pods on this node. By default it watches one namespace, because any pod can copy a service's labels. */
 export class NodePods extends ObjectCache<Pod> {
   constructor(api: KubernetesApi, node: string, path = `/api/v1/namespaces/${SERVICES_NAMESPACE}/pods`) {
     super(api, {
@@ -85,7 +85,7 @@ export class NodePodsOfAllNamespaces {
     return this.#pods.all().filter((pod) => isInServiceNamespace(pod, markers));
   }
 
-  /** Adds the pods of Deployments that no router knows, such as restored ones. They must become ready all the same. */
+  /** Also includes Deployment pods that no router knows, such as restored pods. Their readiness gates must still be set. */
   withReadinessGates(): readonly Pod[] {
     const markers = this.#markers.all();
     return this.#pods

@@ -9,11 +9,11 @@ import type { AssignedAddress } from '../../domain/network-policy/objects.ts';
 export interface PodAddressPaths {
   /** A folder with an empty file `<sandbox id>_<pod uid>_<address>` for each pod. Only the plugin writes to it. */
   readonly assigned: string;
-  /** A file with the names of those that the kernel's rules cover. It exists only while the agent enforces policies. */
+  /** A file that lists the entries of `assigned` that the kernel's rules cover. It exists only while the agent enforces policies. */
   readonly enforced: string;
 }
 
-/** A boot clears both. The second is in the agent's `RuntimeDirectory`, which systemd removes when the agent stops. */
+/** A reboot clears both paths. `enforced` is in the agent's `RuntimeDirectory`, which systemd removes when the agent stops. */
 export const POD_ADDRESS_PATHS: PodAddressPaths = {
   assigned: '/run/zonewright-pod-addresses',
   enforced: '/run/zonewright-policy/enforced',

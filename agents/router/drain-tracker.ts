@@ -67,8 +67,8 @@ export class DrainTracker {
   }
 
   /**
-   * A replaced process serves one more request on each idle connection, from its outdated servers. The streams of an
-   * HTTP/2 client can hide idle connections in the count, so it is trusted only after those have timed out.
+   * A replaced process serves one more request on each idle connection, from its outdated servers. The streams of an HTTP/2
+   * client can hide idle connections in the count, so the count is trusted only after the keep-alive timeout.
    */
   #mayGetRequests({ pid, clients, servers }: RouterProcess): boolean {
     const replacedAt = (this.#stateOf(pid).replacedAt ??= performance.now());

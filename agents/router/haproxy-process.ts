@@ -20,10 +20,10 @@ export interface HaproxyServerState {
   readonly weight: number;
   /** The requests that reached the instance. Failed connection attempts are retried, or count as `unserved`. */
   readonly sent: number;
-  /** The requests for which it began a final response, and how many of those had a status of 500 or more. */
+  /** The requests for which the instance began a final response, and how many responses had a status of 500 or more. */
   readonly answered: number;
   readonly errors: number;
-  /** The requests that it answered with 101, as for a WebSocket. */
+  /** The requests that the instance answered with 101, as for a WebSocket. */
   readonly upgraded: number;
   /** The longest time until a response began. */
   readonly slowestMs: number;

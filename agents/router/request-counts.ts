@@ -4,7 +4,7 @@ import type { RequestCount, RollCounts, ServiceRoutes } from '../../domain/disco
 import { getsNoTraffic, type HaproxyServerState, type HaproxyState } from './haproxy-process.ts';
 import { isOldInstance } from '../../domain/discovery/traffic.ts';
 
-/** How much of the time before a roll its old instances are judged by. */
+/** The period before a roll over which the old instances' error rate is measured. */
 const EARLIER_MS = 60_000;
 /** Requests count as hanging once they have waited this long for a response. */
 const HANGING_MS = 5_000;
@@ -120,7 +120,7 @@ export class RequestCounter {
     return counts;
   }
 
-  /** Servers change just before a reading, so those of the last reading are the ones that the requests found. */
+  /** Servers change just before a reading, so requests are attributed to the servers of the previous reading. */
   #unservedSince(
     before: ReadonlyMap<string, Unserved>,
     { current, former }: HaproxyState,

@@ -48,10 +48,10 @@ export interface RouterOptions extends Omit<EtcdSessionOptions, 'name'> {
 const INTERVAL_MS = 5_000;
 /** First poll interval while connections drain. It grows over time, because a connection can last for hours. */
 const DRAINING_MS = 100;
-/** How often request counts are reported during a roll, and how often if every node has a router. */
+/** The intervals between reports of request counts during a roll: by default, and if every node has a router. */
 const COUNTING_MS = 250;
 const COUNTING_AMONG_MANY_MS = 1_000;
-/** Poll intervals while an instance waits for its first check, and while one fails its checks or a roll is open. */
+/** Poll intervals while an instance waits for its first check, and while an instance fails its checks or a roll is open. */
 const FIRST_CHECK_MS = 100;
 const CHECKING_MS = 1_000;
 /** Delay before a reload, so that changes in quick succession share it. */

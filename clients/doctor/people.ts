@@ -4,7 +4,7 @@ import type { InputIssue } from '../../domain/errors.ts';
 import { readableRole, type DoctorContext } from './permissions.ts';
 import type { SkippedCheckReporter } from './skipping.ts';
 
-/** The people who differ only in their session names, by `<account>/<role>`. Identity Center sets those names itself. */
+/** The people who differ only in their session names, by `<account>/<role>`. Identity Center sets session names itself. */
 export function sharedRolesOf({ people = {} }: Pick<ContextFile, 'people'>): Map<string, string[]> {
   const names = new Map<string, string[]>();
   for (const [name, { aws }] of Object.entries(people)) {
@@ -22,7 +22,7 @@ interface TrustStatement {
 }
 
 function letsCallerChooseName({ Effect, Action, Principal = {}, Condition = {} }: TrustStatement): boolean {
-  // With SAML the identity provider names the session, and an AWS service names its own.
+  // With SAML the identity provider sets the session name. An AWS service also sets the session name itself.
   const assumes = [Action ?? '*'].flat().some((action) => /\*|AssumeRole(WithWebIdentity)?$/i.test(action));
   if (Effect !== 'Allow' || !assumes || Object.keys(Principal).join() === 'Service') return false;
   return !Object.entries({ ...Condition['StringLike'], ...Condition['StringEquals'] }).some(

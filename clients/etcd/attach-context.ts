@@ -24,7 +24,7 @@ export interface AttachContext {
 
 export async function contextForAttaching(options: StoreOptions): Promise<AttachContext> {
   const current = currentContextName();
-  // A running sandbox is the default context, but another store is not meant for it.
+  // A running sandbox is the default context, but do not use it if `--store` names a different bucket.
   const isOtherStore =
     current === SANDBOX_CONTEXT_NAME &&
     !process.env['ZONEWRIGHT_CONTEXT'] &&

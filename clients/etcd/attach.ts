@@ -167,7 +167,7 @@ const storeRecord = (context: ZonewrightContext, wanted: AttachedCluster): Promi
     }
   });
 
-/** Another cluster gets a new `attachedAt`, by which retention tells its backups from those of the earlier one. */
+/** A different cluster gets a new `attachedAt`, so that retention can tell the two clusters' backups apart. */
 function replacing(earlier: AttachedCluster, wanted: AttachedCluster): AttachedCluster {
   const { name, state, attachedAt, host } = earlier;
   const isSame =
@@ -181,6 +181,6 @@ function replacing(earlier: AttachedCluster, wanted: AttachedCluster): AttachedC
     refuse(`another cluster is attached under this name, on ${host}`, 'another name');
   if (state === 'attached' && earlier.snapshotsEncrypted && !wanted.snapshotsEncrypted)
     refuse(`its snapshots are encrypted with a key on ${host}`, '--key-file');
-  // The fields of later releases stay, but the version goes with the kubeconfig.
+  // Keep the fields that later releases wrote, but drop `kubernetesVersion` if there is no kubeconfig any more.
   return isSame ? { ...earlier, kubernetesVersion: undefined, ...wanted, attachedAt } : wanted;
 }

@@ -43,7 +43,7 @@ export function parseCronJobSettings(
   );
 }
 
-/** Returns the manifests, and what the user has to do besides applying them. They hold no secret. */
+/** Returns the Kubernetes manifests, and what the user has to do besides applying them. They hold no secret. */
 export function renderCronJob(
   { context: contextName, cluster: { name } }: AttachResult,
   settings: CronJobSettings,

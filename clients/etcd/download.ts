@@ -32,7 +32,7 @@ export interface DownloadedBackup {
   readonly bytes: number;
   /** The version of the etcd that the snapshot was taken from. */
   readonly etcdVersion: string;
-  /** Names the backups that the user may need more than the one that `latest` stands for. */
+  /** Warnings about backups that may suit the user better than `latest`. */
   readonly warnings: readonly string[];
 }
 

@@ -93,8 +93,9 @@ export async function putBackDocuments(
 }
 
 /**
- * Puts back the manifests of a service. Their cipher authenticates the bucket's name, so they are decrypted and sealed
- * again. A bundle is named by its content, so a stored one that does not open can be replaced without a loss.
+ * Restores the Kubernetes manifests of a service. Their cipher authenticates the bucket's name, so they are decrypted and
+ * sealed again. A bundle is named by its content, so a stored bundle that cannot be decrypted can be replaced without a
+ * loss.
  */
 async function putBackBundle(
   job: Import,

@@ -23,7 +23,10 @@ export type StartFunction = (
   requestId?: string,
 ) => Promise<WorkflowHandle>;
 
-/** The part of a request that starts it. A command that has work to do around the start brings its own `start`. */
+/**
+ * The part of a request that is needed to start the operation. A command that has work to do around the start brings its own
+ * `start`.
+ */
 export interface StartableRequest
   extends DescribedPlan, Pick<OperationRequest, 'type' | 'id' | 'hash' | 'provide' | 'supersedes'> {
   readonly input: object;
@@ -32,7 +35,7 @@ export interface StartableRequest
 
 /**
  * Uploads what the operation needs and starts it. A superseded operation is aborted afterwards, so that a crash in between
- * does not lose the new one.
+ * does not lose the new operation.
  *
  * @param requestId idempotency key, to recognize a request that is delivered twice
  */
@@ -62,7 +65,7 @@ export async function startOperation(
     if (supersedes) await controlOperation(client, supersedes.operation, 'abort', abort);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    // It has ended, or passed its commit point. The new one still runs after it.
+    // The superseded operation has ended, or passed its commit point. The new operation still runs after it.
     report?.(error.message);
   }
   return handle;

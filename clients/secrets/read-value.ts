@@ -44,7 +44,7 @@ async function fromStdin(name: string): Promise<Uint8Array> {
   return withoutEchoedNewline(await buffer(process.stdin));
 }
 
-/** Removes the newline that `echo` adds to one line. Several lines are a file, such as a key, which needs its last one. */
+/** Removes the newline that `echo` adds to a single line. Multi-line input, such as a key file, keeps its final newline. */
 function withoutEchoedNewline(value: Uint8Array): Uint8Array {
   if (value.indexOf(0x0a) !== value.length - 1) return value;
   return value.subarray(0, value.at(-2) === 0x0d ? -2 : -1);

@@ -1,4 +1,4 @@
-/** Serves metrics and sends notifications inside `serve`. A process for each would take 100 MiB more. */
+/** Serves metrics and sends notifications inside `serve`. Separate processes would take 100 MiB more. */
 import { once } from 'node:events';
 import { withServerAws } from '../../connections/aws.ts';
 import { connectTemporal } from '../../connections/temporal.ts';

@@ -1,6 +1,6 @@
 /**
  * Runs one command for an attached cluster without `serve`: on a Temporal that keeps its state in memory, and with the
- * workers in this process. Only the bucket outlives the command, so the next one can run on any machine.
+ * workers in this process. Only the bucket outlives the command, so the next command can run on any machine.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
@@ -30,7 +30,7 @@ const STORE_CHECK_MS = 10_000;
 const STORE_OUTAGE_MS = MINUTE;
 const LOCK_RELEASE_MS = 5_000;
 
-/** True if a command for this zone or cluster has to start what it needs. */
+/** True if a command for this zone or cluster must start a temporary Temporal and its workers. */
 export async function isOneShot(context: ZonewrightContext, name: string): Promise<boolean> {
   if (!isAttachedClusterName(name) || readAttachment(context.name, name) === undefined) return false;
   return process.env['ZONEWRIGHT_ONE_SHOT'] === '1' || !(await mayBeServed(context));
@@ -78,7 +78,7 @@ export class OneShot {
       embeddedTemporalProcess(context, tools.temporal, 'memory'),
       (line) => lines.push(line),
     );
-    // These take seconds to load, which Temporal needs for its start too. `clients/` must not import `workers/`.
+    // These modules take seconds to load, so load them while Temporal starts. `clients/` must not import `workers/`.
     const [, { startOneShotWorkers }, { connectTemporal }, { setUpTemporalNamespace }] = await Promise.all([
       this.#temporal.start().catch((error: unknown) => {
         for (const line of lines) this.#report(line);
@@ -117,7 +117,10 @@ export class OneShot {
     }
   }
 
-  /** Lets the lock manager record a release. The next restore would otherwise wait a minute for late requests. */
+  /**
+   * Waits until the lock manager has recorded the lock's release. Otherwise the next restore would wait a minute for
+   * in-flight requests.
+   */
   async waitForLockRelease(): Promise<void> {
     const lock = { bucket: this.#context.store.bucket, key: zoneLockDocumentKey(this.#cluster) };
     for (const deadline = Date.now() + LOCK_RELEASE_MS; Date.now() < deadline; await sleep(100)) {

@@ -137,7 +137,7 @@ export function auxiliaryProcesses({
 }: ServeSettings): ProcessDefinition[] {
   const env = environmentFor(context);
   const processes: ProcessDefinition[] = [];
-  // Without zones, `serve` runs these two in its own process: see `monitoring.ts`.
+  // Without zones, `serve` runs metrics and notifications in its own process: see `monitoring.ts`.
   const hasZones = !isBackupOnlyContext(context);
   if (hasZones)
     processes.push({

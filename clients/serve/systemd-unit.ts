@@ -43,7 +43,7 @@ const COPIED_VARIABLES = [
 
 /** Variables that are copied unless their URL has a user or a password. */
 const URL_VARIABLES = /^((https?|all|no)_proxy|AWS_ENDPOINT_URL(_\w+)?)$/i;
-/** Variables that can affect `serve`. The unit sets the excepted ones itself, or they concern only the CLI. */
+/** Variables that can affect `serve`, except `REPLACED_VARIABLES`, which the unit sets itself or only the CLI reads. */
 const RELEVANT_VARIABLES = /^(AWS|OTEL|SLACK|ZONEWRIGHT)_|^NODE_(OPTIONS|TLS_|USE_)/;
 const REPLACED_VARIABLES = ['ZONEWRIGHT_ACTOR', 'ZONEWRIGHT_CONTEXT', 'ZONEWRIGHT_HOME', 'ZONEWRIGHT_NOTIFY'];
 
@@ -66,7 +66,7 @@ export function droppedVariableWarnings(settings: ServeSettings): string[] {
     .map((name) => `the unit leaves out ${name}, because every user can read a unit; set it in "${file}"`);
 }
 
-/** A Node in the cache may be deleted. The launcher then obtains it again. */
+/** Uses the launcher if Node.js is in the tool cache: the cache may be deleted, and the launcher downloads Node.js again. */
 function cliCommand(): string[] {
   const launcher = [CODE_ROOT, join(CODE_ROOT, '..')]
     .map((root) => join(root, 'clients/cli/zonewright'))

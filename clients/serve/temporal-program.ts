@@ -12,7 +12,7 @@ import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { temporal } from '../../toolchain/temporal.ts';
 import { readSchema, schemaDifference, schemaOfProgram } from './temporal-schema.ts';
 
-/** Returns the toolchain's program; with `pinned`, never one from PATH. */
+/** Returns the toolchain's program; with `pinned`, never a program from PATH. */
 type Obtain = (options: { readonly pinned: boolean }) => Promise<string>;
 type Log = (line: string) => void;
 
@@ -33,8 +33,8 @@ function versionOf(path: string): string | undefined {
 }
 
 /**
- * Returns a program that can read the folder's database: that of the last start, unless the user or a new release chooses
- * another with the same schema. The database is copied before another version opens it.
+ * Returns a program that can read the folder's database: the program of the last start, unless the user or a new release
+ * chooses another program with the same schema. The database is copied before another version opens it.
  *
  * @throws {ClientError} if no such program is found; the database is then unchanged
  */

@@ -211,7 +211,7 @@ export class OperationBoard {
     this.#shown.delete(tracked.operation);
   }
 
-  /** Posts the new replies. Slack shows a thread only to its followers, so the newest urgent one also goes to the channel. */
+  /** Posts the new replies. Slack shows a thread only to its followers, so the newest urgent reply also goes to the channel. */
   async #reply(ts: string, replies: readonly ThreadReply[], posted: Set<string>): Promise<void> {
     const { channel, mention } = this.#options;
     const urgent = replies.findLast(({ key, isUrgent }) => isUrgent && !posted.has(key));

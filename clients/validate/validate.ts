@@ -220,7 +220,7 @@ async function validateZone(validation: Validation): Promise<void> {
   const { file } = result;
   const written = parseYaml(bytes, file, zoneSpecSchema);
   const read = await check(() => zoneSpecFromDocument(written, file, async () => 0));
-  // The URLs of charts may have credentials, and only a valid file tells which those are.
+  // Chart URLs are allowed to contain credentials. They can be identified only in a valid file, so otherwise skip `resources`.
   const checked = read?.spec ?? ({ ...(written as object), resources: undefined } as ZoneSpec);
   await check(() => assertNoUrlCredentialsInZone(checked, file), written);
   if (read === undefined) return;
@@ -266,7 +266,7 @@ async function validateResources(
   });
 }
 
-/** Stand-ins for what a plan takes from the account. They affect neither the machines nor their cost. */
+/** Placeholders for what a plan takes from the account. They affect neither the machines nor their cost. */
 const PLACEHOLDER_FACTS = {
   accountId: '000000000000',
   bucket: 'zone-store',

@@ -43,7 +43,7 @@ export async function* encryptStream(
 }
 
 /**
- * Decrypts a stream in constant memory, and passes one that is not in the age format through.
+ * Decrypts a stream in constant memory, and passes the stream through unchanged if it is not in the age format.
  *
  * @throws {DecryptionFailed} possibly after some chunks, which the caller must then discard
  */

@@ -26,7 +26,7 @@ export async function deleteUnlessLocked(
     if (!(error instanceof S3ServiceException) || version.VersionId === undefined) throw error;
     if (/object lock|WORM/i.test(error.message)) return false;
     if (error.name !== 'AccessDenied') throw error;
-    // Some stores answer as they do for a missing permission.
+    // Some stores report a locked version as a plain AccessDenied, so check the version's lock.
     const head = await s3.send(new HeadObjectCommand(version), options).catch(() => undefined);
     const isRetained = Number(head?.ObjectLockRetainUntilDate) > Date.now();
     if (isRetained || head?.ObjectLockLegalHoldStatus === 'ON') return false;

@@ -88,7 +88,7 @@ function addVersionListFallback(s3: S3Client): void {
   );
 }
 
-/** For a store that reports version ids, but rejects requests that name one. It has only the current version. */
+/** For a store that reports version ids, but rejects requests that specify a version id. Such a store has only the current version. */
 function addVersionIdFallback(s3: S3Client): void {
   s3.middlewareStack.add(
     (next, { commandName }) =>

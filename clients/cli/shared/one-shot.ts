@@ -79,13 +79,16 @@ function refuseWhatNeedsServe({ options, asker, cluster, sources }: OneShotComma
   );
 }
 
-/** The workflow would wait for hours. */
+/** Fails early if etcd is unreachable, because the workflow would wait for hours. */
 async function assertEtcdAnswers(context: ZonewrightContext, cluster: string): Promise<void> {
   const attachment = readAttachment(context.name, cluster);
   if (attachment !== undefined) await assertEtcdUsable(etcdOfAllMembers(attachment));
 }
 
-/** No user can answer a question, so each takes its default. Ctrl-C, SIGTERM and `--wait` abort, because nothing goes on later. */
+/**
+ * Each question takes its default, because no user can answer. Ctrl-C, SIGTERM and the end of `--wait` abort the operation,
+ * because it cannot outlive this process.
+ */
 async function runToItsEnd(
   oneShot: OneShot,
   command: OneShotCommand,
@@ -108,7 +111,7 @@ async function runToItsEnd(
   let outcome = await follow(options.wait).finally(() => process.off('SIGTERM', interrupt));
   if (outcome.state === 'running') {
     output.progress('aborting, because the operation cannot outlive this command');
-    // It may just have ended.
+    // The operation may have just ended.
     await operation.abort({ actor: asker.actor, reason: 'its command was stopped' }).catch(() => undefined);
     outcome = await follow();
   }

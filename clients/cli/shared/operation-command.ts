@@ -15,7 +15,7 @@ const definitions = new WeakMap<CliCommand, Pick<OperationCommand, 'types' | 'is
 /** A command's options, and its arguments by name. */
 type Given = Readonly<Record<string, unknown>>;
 
-/** Returns the keys of the short input that the command does not name alike, and the `type` if it has several. */
+/** Returns the short input's keys whose names differ from the command's options, and `type` if the command can start several. */
 export type InputAdapter = (given: Given) => Given & { readonly type?: OperationType };
 
 /** Makes a command start an operation, and adds the common options such as `--plan`. */
