@@ -196,3 +196,5 @@ export const scheduleOptions = (kept: StoredSchedule) => {
     state: { paused, ...(note === '' ? {} : { note }) },
   };
 };
+
+export const backupScheduleId = (zone: string): string => `backup-${zone}`;

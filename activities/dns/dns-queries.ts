@@ -2,6 +2,9 @@ import { Context } from '@temporalio/activity';
 import {
   delegatedNameServers,
   closestDomainWithNameServers,
+  findLiveRecords,
+} from '../../connections/state/dns.ts';
+import {
   parentDomain,
   normalizeDnsName,
   dnsRecordValues,
@@ -12,7 +15,7 @@ import { NotYet } from '../../domain/errors.ts';
 import { zoneFileLines } from '../../domain/resources/dns-records.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { delegationRecord } from '../../domain/zone/dns/delegation.ts';
-import { findLiveRecords, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
+import type { LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { createDnsRecordLookups } from '../cloud/aws/dns-sources.ts';

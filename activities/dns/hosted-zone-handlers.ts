@@ -13,7 +13,8 @@ import {
   type Route53Client,
   type VPCRegion,
 } from '@aws-sdk/client-route-53';
-import { allPages, chunksOf, collectPages } from '../../domain/pagination.ts';
+import { allPages, collectPages } from '../../connections/pagination.ts';
+import { chunksOf } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { Owner } from '../../domain/resources/resource.ts';
 import type { TagChanges } from '../../domain/zone/spec/tags.ts';

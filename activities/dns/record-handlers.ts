@@ -10,7 +10,8 @@ import {
   type ResourceRecordSet,
 } from '@aws-sdk/client-route-53';
 import pMap from 'p-map';
-import { BOUNDED_CONCURRENCY, collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { HeadObjectCommand } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
-import { readRetention } from '../../domain/etcd/retention-record.ts';
+import { readRetention } from '../../connections/backups/catalogue.ts';
 import { REVISION_BUMP_METADATA_KEY, zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { s3BackupStore } from '../cloud/store/backups.ts';

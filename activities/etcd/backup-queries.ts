@@ -7,7 +7,7 @@ import { backupOriginOf } from '../../domain/attached-cluster.ts';
 import type { BackupOrigin, ProofRecord } from '../../domain/etcd/backup.ts';
 import type { ExpectedCluster } from '../../domain/etcd/identity.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { readBackups } from '../../domain/etcd/catalogue.ts';
+import { readBackups } from '../../connections/backups/catalogue.ts';
 
 /** Backup queries. They only read the zone store, so they work while the zone is down. */
 export const backupQueries = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({

@@ -14,7 +14,7 @@ import type { ReplicaSettings } from '../../domain/context.ts';
 import { InvalidInput, NotYet, ZonewrightError } from '../../domain/errors.ts';
 import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { isProven } from '../../domain/etcd/catalogue.ts';
-import { rewrapRecoverySet } from '../../domain/backups/recovery-set.ts';
+import { rewrapRecoverySet } from '../../connections/backups/rewrap.ts';
 import {
   describeCopy,
   oldestVersion,

@@ -5,7 +5,7 @@ import { Context } from '@temporalio/activity';
 import { createHash } from 'node:crypto';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
-import { readBackups } from '../../domain/etcd/catalogue.ts';
+import { readBackups } from '../../connections/backups/catalogue.ts';
 import { requireProvenSnapshot } from '../../domain/plans/etcd/restore.ts';
 import { assertKubernetesCompatible, restoreRefusal } from '../../domain/plans/etcd/restore-checks.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';

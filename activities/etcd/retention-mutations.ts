@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { backupKeys, type ProofRecord, type SnapshotRecord } from '../../domain/etcd/backup.ts';
-import { readBackups, type Backup, isProven } from '../../domain/etcd/catalogue.ts';
-import { updateRetentionRecord } from '../../domain/etcd/retention-record.ts';
+import { type Backup, isProven } from '../../domain/etcd/catalogue.ts';
+import { updateRetentionRecord, readBackups } from '../../connections/backups/catalogue.ts';
 import { mergeRetentionRules, planRetention, type Retention } from '../../domain/etcd/retention.ts';
 import { s3BackupStore, type ZoneBackupsRef } from '../cloud/store/backups.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';

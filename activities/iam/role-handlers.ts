@@ -19,7 +19,8 @@ import {
 } from '@aws-sdk/client-iam';
 import pMap from 'p-map';
 import { ec2Principal } from '../../domain/aws/partitions.ts';
-import { allPages, BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
+import { allPages } from '../../connections/pagination.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { ignoreIamNotFound, ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';

@@ -15,7 +15,7 @@ import {
   type Snapshot,
 } from '@aws-sdk/client-ec2';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';

@@ -1,7 +1,7 @@
 import { paginateDescribeImages } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
-import { collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { requireAwsResponseField } from '../cloud/aws/tags.ts';
 import { asActivity } from '../runtime/failures.ts';

@@ -18,7 +18,7 @@ import {
   type RunInstancesRequest,
 } from '@aws-sdk/client-ec2';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
 import { withRemedy } from '../../domain/failures/remedies.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';

@@ -10,7 +10,8 @@ import {
   type EC2Client,
 } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
-import { chunksOf, collectPages, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
+import { chunksOf, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
 import { spotNodesOf } from '../../domain/plans/node/spot-nodes.ts';
 import {
   hasSpotPool,

@@ -9,7 +9,7 @@ import {
   ReleaseAddressCommand,
   type Address,
 } from '@aws-sdk/client-ec2';
-import { collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';

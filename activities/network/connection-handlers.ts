@@ -15,7 +15,7 @@ import {
   type VpcPeeringConnection,
 } from '@aws-sdk/client-ec2';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { cloudErrorCode, ignoreNotFound } from '../cloud/aws/errors.ts';

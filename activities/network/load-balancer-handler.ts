@@ -6,7 +6,7 @@ import {
   type LoadBalancer,
 } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { BALANCER_PREFIX } from '../../domain/resources/load-balancer.ts';
 import {

@@ -6,7 +6,7 @@ import {
   type Filter,
   type SecurityGroup,
 } from '@aws-sdk/client-ec2';
-import { collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { clusterTag } from '../../domain/zone/spec/cloud-roles.ts';
 import { deleteOrReportBlockers } from '../cloud/aws/dependency-violations.ts';

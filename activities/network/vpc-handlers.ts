@@ -20,7 +20,7 @@ import {
   type InternetGateway,
 } from '@aws-sdk/client-ec2';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { deleteOrReportBlockers } from '../cloud/aws/dependency-violations.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';

@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
 import type { PlanSources } from '../../domain/plans/planners.ts';
-import { readRecoverySource } from '../../domain/recovery/source.ts';
+import { readRecoverySource } from '../../connections/backups/recovery-source.ts';
 import { MAX_ZONES } from '../../domain/zone/layout/addresses.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';

@@ -1,9 +1,6 @@
 import { Context } from '@temporalio/activity';
-import {
-  updateRetentionRecord,
-  withBackupPinned,
-  withBackupUnpinned,
-} from '../../domain/etcd/retention-record.ts';
+import { updateRetentionRecord } from '../../connections/backups/catalogue.ts';
+import { withBackupPinned, withBackupUnpinned } from '../../domain/etcd/retention-record.ts';
 import { servicesKey, serializeServicesSpec } from '../../domain/services/spec/spec.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';

@@ -13,7 +13,7 @@ import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 import type { AnyResourceHandler } from './sweep-queries.ts';
 import type { Client } from '@temporalio/client';
-import { findMissingAutomation } from '../../domain/missing-automation.ts';
+import { findMissingAutomation } from '../../connections/state/missing-automation.ts';
 
 export interface DriftPage {
   readonly compared: number;

@@ -2,14 +2,11 @@
 import { DeleteObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import { ScheduleNotFoundError, type Client } from '@temporalio/client';
-import {
-  readRetention,
-  updateRetentionRecord,
-  withRetentionRules,
-} from '../../domain/etcd/retention-record.ts';
+import { readRetention, updateRetentionRecord } from '../../connections/backups/catalogue.ts';
+import { withRetentionRules } from '../../domain/etcd/retention-record.ts';
 import { mergeRetentionRules, retentionSchema, type Retention } from '../../domain/etcd/retention.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { findZoneSchedules, upsertSchedule } from '../../domain/schedule-client.ts';
+import { findZoneSchedules, upsertSchedule } from '../../connections/state/schedules.ts';
 import { scheduleOf, type ScheduledOperation } from '../../domain/scheduled-operation.ts';
 import {
   scheduleTimeouts,

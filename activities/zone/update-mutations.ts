@@ -15,7 +15,8 @@ import {
 import { Context } from '@temporalio/activity';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { chunksOf, collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
+import { chunksOf } from '../../domain/pagination.ts';
 import { resources, type Kind, type RefOf } from '../../domain/resources/index.ts';
 import type { ResourceUpdate } from '../../domain/zone/state/amend.ts';
 import type { ZoneWithoutManifest } from '../../domain/plans/zone/wipe.ts';

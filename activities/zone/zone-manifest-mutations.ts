@@ -29,7 +29,8 @@ import {
   type SettingsRecord,
 } from '../../domain/plans/zone/update-settings.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { findLiveRecords, whyDnsRecordsBlockDestroy } from '../../domain/zone/dns/live-records.ts';
+import { findLiveRecords } from '../../connections/state/dns.ts';
+import { whyDnsRecordsBlockDestroy } from '../../domain/zone/dns/live-records.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readEnvironmentDnsState } from '../cloud/store/environment.ts';
 import { readManifestOrThrow, readManifest } from '../cloud/store/zone-manifests.ts';

@@ -2,8 +2,7 @@
 import { backupWarnings } from '../../domain/backups/freshness.ts';
 import { DAY, formatDuration } from '../../domain/durations.ts';
 import { expiryProblems, type ZoneCertificates } from '../../domain/pki/expiry.ts';
-import { backupScheduleId } from '../../domain/schedule-client.ts';
-import type { ScheduleSummary } from '../../domain/schedules.ts';
+import { type ScheduleSummary, backupScheduleId } from '../../domain/schedules.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { escapeXml } from '../pictures/svg.ts';
 import type { Documents } from '../terminal/documents.ts';

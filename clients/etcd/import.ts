@@ -9,10 +9,10 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readDocument, writeObjectText } from '../../connections/zone-store.ts';
 import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { zoneDocuments } from '../../domain/backups/import-documents.ts';
+import { rewrapRecoverySet } from '../../connections/backups/rewrap.ts';
 import {
   manifestOfRecoverySet,
   recoverySetSchema,
-  rewrapRecoverySet,
   type RecoverySet,
 } from '../../domain/backups/recovery-set.ts';
 import { replicaKeys, type CopyRecord } from '../../domain/backups/replica.ts';

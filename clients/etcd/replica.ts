@@ -13,7 +13,8 @@ import {
   type ObjectVersion,
   type ReplicaCopy,
 } from '../../domain/backups/replica.ts';
-import { allPages, BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
+import { allPages } from '../../connections/pagination.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
 
 type S3 = Pick<AwsClients, 's3'>;

@@ -8,7 +8,8 @@ import { readTextWithEtag, writeTextIfUnchanged } from '../../connections/zone-s
 import { truncate } from '../../domain/text/truncate.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { parseStoredJsonText, skipUnreadable } from '../../domain/store/formats.ts';
+import { skipUnreadable } from '../../connections/state/unreadable.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
 import { waitForOperationEnd } from '../../planning/runs/outcome.ts';
 import { checkTaskQueues, type QueueStatus } from '../runs/queues.ts';
@@ -30,7 +31,7 @@ import { MAKE_WAY_REASON } from '../../domain/lock/urgency.ts';
 import { listMonitoredClusters } from '../zones/monitored.ts';
 import { BackupMonitor } from '../schedules/backup-monitor.ts';
 import { isTemporalUnavailable } from '../../connections/temporal-unavailable.ts';
-import { readRetention } from '../../domain/etcd/retention-record.ts';
+import { readRetention } from '../../connections/backups/catalogue.ts';
 import { backupStoreOf } from '../../planning/etcd/backups.ts';
 import { contentLossText, lossPinsOf } from '../../domain/etcd/content-loss.ts';
 

@@ -2,7 +2,7 @@
 import { withAws } from '../../connections/aws.ts';
 import { ClientError } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
-import { skipUnreadable } from '../../domain/store/formats.ts';
+import { skipUnreadable } from '../../connections/state/unreadable.ts';
 import { warnUnreadableDocument } from '../unreadable.ts';
 import { UnknownOperation } from '../../planning/runs/describe.ts';
 import {

@@ -8,7 +8,7 @@ import type { AwsClients } from '../../connections/aws.ts';
 import { listObjects, readDocument } from '../../connections/zone-store.ts';
 import { parseOperationName } from '../../planning/runs/describe.ts';
 import type { OperationSummary } from '../../planning/runs/operations.ts';
-import { skipUnreadable } from '../../domain/store/formats.ts';
+import { skipUnreadable } from '../../connections/state/unreadable.ts';
 import {
   OPERATION_INDEX_FOLDER,
   operationIndexStart,

@@ -6,7 +6,8 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { backupScheduleId, findSchedule, upsertSchedule } from '../../domain/schedule-client.ts';
+import { backupScheduleId } from '../../domain/schedules.ts';
+import { findSchedule, upsertSchedule } from '../../connections/state/schedules.ts';
 import { listClusterRecords } from '../../planning/etcd/attached-clusters.ts';
 import { readScheduleCopy } from './stored-schedules.ts';
 

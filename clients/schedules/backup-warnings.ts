@@ -2,10 +2,11 @@ import type { Client } from '@temporalio/client';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { backupWarnings } from '../../domain/backups/freshness.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { backupScheduleId, findSchedule } from '../../domain/schedule-client.ts';
+import { backupScheduleId } from '../../domain/schedules.ts';
+import { findSchedule } from '../../connections/state/schedules.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { listZoneBackups } from '../../planning/etcd/backups.ts';
-import { findMissingAutomation } from '../../domain/missing-automation.ts';
+import { findMissingAutomation } from '../../connections/state/missing-automation.ts';
 
 /** The warnings of `zone health` about backups and the watch. Never rejects, because the rest of the report is useful without them. */
 export async function readBackupWarnings(

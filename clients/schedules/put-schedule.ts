@@ -4,7 +4,7 @@ import { printDeprecationWarning } from '../../connections/deprecation.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { formatDuration, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
-import { upsertSchedule } from '../../domain/schedule-client.ts';
+import { upsertSchedule } from '../../connections/state/schedules.ts';
 import { scheduleOf } from '../../domain/scheduled-operation.ts';
 import { type Cadence, MIN_SCHEDULE_INTERVAL_MS, type StoredSchedule } from '../../domain/schedules.ts';
 import type { OperationRequest } from '../../planning/request.ts';

@@ -107,32 +107,6 @@ export function encryptionKeyOfRecoverySet(set: RecoverySet): RecoveryDocument |
   return set.documents.find(({ sealed }) => sealed?.place.endsWith(suffix));
 }
 
-/**
- * Returns the set with its KMS ciphertexts replaced, for example to move it to another KMS key.
- *
- * @param rewrap takes and returns base64; the result must decrypt with the same encryption context, `{ place }`
- */
-export async function rewrapRecoverySet(
-  set: RecoverySet,
-  rewrap: (kmsCiphertext: string, place: string) => Promise<string>,
-): Promise<RecoverySet> {
-  const documents: RecoveryDocument[] = [];
-  for (const document of set.documents) {
-    const { sealed } = document;
-    if (sealed === undefined) {
-      documents.push(document);
-      continue;
-    }
-    const kmsCiphertexts = await Promise.all(sealed.kmsCiphertexts.map((old) => rewrap(old, sealed.place)));
-    const text = sealed.kmsCiphertexts.reduce(
-      (current, old, at) => current.replace(`"${old}"`, `"${kmsCiphertexts[at]}"`),
-      document.text,
-    );
-    documents.push({ ...document, text, sealed: { ...sealed, kmsCiphertexts } });
-  }
-  return { ...set, documents };
-}
-
 /** What a border needs to run an API server on a backup. It holds no secret, so workflows pass it to activities. */
 export interface BackupApiServerSettings {
   /** Names the encryption key that was delivered to the borders. Absent if the backup has none. */

@@ -6,9 +6,7 @@
  */
 import { z } from 'zod';
 import { ZonewrightError } from '../errors.ts';
-import { parseStoredJsonText } from '../store/formats.ts';
 import { backupsPrefix } from './backup.ts';
-import type { BackupStore } from './catalogue.ts';
 import { retentionSchema, withRules, type Retention } from './retention.ts';
 
 const pinSchema = z.object({ actor: z.string(), reason: z.string(), at: z.iso.datetime() });
@@ -37,35 +35,6 @@ export const retentionRecordSchema = z.object({
 export type RetentionRecord = z.output<typeof retentionRecordSchema>;
 
 export const retentionKey = (zone: string): string => `${backupsPrefix(zone)}retention.json`;
-
-/** Reads a zone's retention record. Default: the standard rules and no pins. */
-export async function readRetention(store: BackupStore, zone: string): Promise<RetentionRecord> {
-  return (await readWithEtag(store, zone)).record;
-}
-
-async function readWithEtag(store: BackupStore, zone: string) {
-  const key = retentionKey(zone);
-  const object = await store.read(key);
-  const record = parseStoredJsonText(retentionRecordSchema, object?.text ?? '{}', `"${key}"`);
-  return { key, record, etag: object?.etag };
-}
-
-/**
- * Updates the record with `change`, which is called again after a concurrent write.
- *
- * @param change returns its argument if there is nothing to change
- */
-export async function updateRetentionRecord(
-  store: BackupStore,
-  zone: string,
-  change: (record: RetentionRecord) => RetentionRecord | Promise<RetentionRecord>,
-): Promise<RetentionRecord> {
-  for (;;) {
-    const { key, record, etag } = await readWithEtag(store, zone);
-    const next = await change(record);
-    if (next === record || (await store.write(key, JSON.stringify(next), etag))) return next;
-  }
-}
 
 export const withRetentionRules = (record: RetentionRecord, rules: Partial<Retention>): RetentionRecord => ({
   ...record,

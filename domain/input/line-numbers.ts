@@ -1,5 +1,5 @@
 /** Adds line numbers to the errors in a document that `parseYaml` has read. */
-import { InvalidInput, validateAll, type Checks } from '../errors.ts';
+import { InvalidInput } from '../errors.ts';
 
 /** Returns the line of a path such as `workers[0].count`. For a missing key, it is the line of its section. */
 export type LineFinder = (path: string) => number;
@@ -21,13 +21,3 @@ export function withLineNumbers(error: unknown, document: unknown): unknown {
   const issues = error.issues.map((issue) => ({ ...issue, line: issue.line ?? finder(issue.path) }));
   return new InvalidInput(error.what, issues, { cause: error.cause });
 }
-
-/** `validateAll` for the checks of one document. */
-export const validateDocument = <T extends readonly unknown[]>(
-  where: string,
-  document: unknown,
-  checks: Checks<T>,
-): Promise<T> =>
-  validateAll<T>(where, checks).catch((error: unknown) => {
-    throw withLineNumbers(error, document);
-  });

@@ -1,4 +1,4 @@
-/** DNS messages and delegation checks. The network code is in `connections/dns-lookup.ts`. */
+/** DNS messages and names. The network code is in `connections/dns-lookup.ts`. */
 
 // The numeric codes of DNS record types, from RFC 1035 and RFC 3596.
 export const RECORD_TYPES = { A: 1, NS: 2, CNAME: 5, SOA: 6, TXT: 16, AAAA: 28 } as const;
@@ -56,32 +56,7 @@ export interface ServedDomain {
   readonly nameServers: readonly string[];
 }
 
-/** The domain or its closest ancestor that has working name servers; `undefined` if there is none. */
-export async function closestDomainWithNameServers(
-  dns: Dns,
-  domain: string,
-  signal: AbortSignal,
-): Promise<ServedDomain | undefined> {
-  for (let name = normalizeDnsName(domain); name !== ''; name = parentDomain(name)) {
-    const nameServers = await dns.resolve(name, 'NS', signal);
-    if (nameServers.length > 0) return { name, nameServers };
-  }
-  return undefined;
-}
-
 export const parentDomain = (name: string): string => name.split('.').slice(1).join('.');
-
-/** The name servers to which the parent delegates a domain; empty if it does not delegate it. */
-export async function delegatedNameServers(
-  dns: Dns,
-  parent: ServedDomain,
-  domain: string,
-  signal: AbortSignal,
-): Promise<string[]> {
-  const { answers, authority } = await dns.askAuthority(parent.nameServers, domain, 'NS', signal);
-  // A delegation is a referral, in the authority section; a server that also serves the domain answers itself.
-  return [...new Set(dnsRecordValues([...answers, ...authority], 'NS', domain))];
-}
 
 /** Normalizes a domain name. Route 53 returns `*` as `\052`, and servers end names with a dot. */
 export const normalizeDnsName = (name: string | undefined): string =>

@@ -73,24 +73,6 @@ export function parseStoredJsonText<S extends z.ZodType>(schema: S, text: string
 /** Receives the error of a document that a listing has left out. The message names the document. */
 export type OnUnreadable = (error: InvalidInput) => void;
 
-/**
- * For listings: reports an unreadable document and returns `undefined`. Other failures, such as those of S3, still
- * throw. Without `report` every failure throws: code that decides what to delete must not mistake unreadable for
- * absent.
- */
-export async function skipUnreadable<T>(
-  reading: Promise<T>,
-  report: OnUnreadable | undefined,
-): Promise<T | undefined> {
-  try {
-    return await reading;
-  } catch (error) {
-    if (report === undefined || !(error instanceof InvalidInput)) throw error;
-    report(error);
-    return undefined;
-  }
-}
-
 export const isJsonObject = (value: unknown): value is RawDocument =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 

@@ -1,7 +1,7 @@
 /** Checks which availability zones and instance types the account can use, so that a plan fails before any launch. */
 import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
-import { collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
 import type { PoolSettings } from '../../domain/resources/instance-pool-settings.ts';
 
 const {

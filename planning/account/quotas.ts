@@ -3,7 +3,7 @@ import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { getServiceQuota, type QuotaName } from '../../connections/service-quotas.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
-import { collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { isRouteInFirstTable } from '../../domain/zone/steps/outside-steps.ts';

@@ -1,7 +1,8 @@
 /** Turns Kubernetes manifests into services, as a services file would define them. */
 import { dirname, normalize } from 'node:path';
 import { printWarning } from '../../connections/deprecation.ts';
-import { InvalidInput, validateAll } from '../../domain/errors.ts';
+import { validateAll } from '../input/validate-all.ts';
+import { InvalidInput } from '../../domain/errors.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { SERVICE_NAME_PATTERN } from '../../domain/services/spec/attributes.ts';
 import { autoscalerOf, type ServiceDeployment } from '../../domain/services/spec/deployment.ts';

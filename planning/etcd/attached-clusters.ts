@@ -9,7 +9,8 @@ import {
   isAttachedClusterName,
   type AttachedCluster,
 } from '../../domain/attached-cluster.ts';
-import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
+import { skipUnreadable } from '../../connections/state/unreadable.ts';
+import type { OnUnreadable } from '../../domain/store/formats.ts';
 
 type S3 = Pick<AwsClients, 's3'>;
 

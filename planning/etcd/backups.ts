@@ -1,11 +1,12 @@
 /** Reads a zone's etcd backups and retention settings from the zone store. */
-import { readBackups } from '../../domain/etcd/catalogue.ts';
-import type { Backup, BackupStore } from '../../domain/etcd/catalogue.ts';
+import type { Backup } from '../../domain/etcd/catalogue.ts';
 import {
   updateRetentionRecord,
   readRetention,
-  type RetentionRecord,
-} from '../../domain/etcd/retention-record.ts';
+  type BackupStore,
+  readBackups,
+} from '../../connections/backups/catalogue.ts';
+import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
@@ -20,7 +21,7 @@ import { findZone } from '../zones/find-zone.ts';
 import { readClusterRecord } from './attached-clusters.ts';
 import { latestBackup, latestBackupWarnings } from '../../domain/etcd/latest.ts';
 import { lossPinsOf } from '../../domain/etcd/content-loss.ts';
-import { skipUnreadable } from '../../domain/store/formats.ts';
+import { skipUnreadable } from '../../connections/state/unreadable.ts';
 import { isAttachedClusterName } from '../../domain/attached-cluster.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
 

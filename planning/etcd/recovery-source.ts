@@ -6,11 +6,8 @@ import { formatDuration } from '../../domain/durations.ts';
 import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import { recoverySetKey, recoverySetSchema } from '../../domain/backups/recovery-set.ts';
 import type { RecoveryOutline } from '../../domain/plans/recovery/recover.ts';
-import {
-  readRecoverySource,
-  type RecoverySource,
-  type RecoverySourceName,
-} from '../../domain/recovery/source.ts';
+import { readRecoverySource } from '../../connections/backups/recovery-source.ts';
+import type { RecoverySource, RecoverySourceName } from '../../domain/recovery/source.ts';
 import { backupStoreOf, LATEST_BACKUP_ALIAS, chooseBackupToRead } from './backups.ts';
 
 /** @param name its `backup` can also be a unique part of a name, or `latest` */

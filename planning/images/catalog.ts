@@ -1,7 +1,7 @@
 /** Lists and removes baked images, which are identified by their tags, and finds what uses them. */
 import type { Image } from '@aws-sdk/client-ec2';
 import { SECURITY_UPDATES_TAG } from '../../domain/plans/image/bake.ts';
-import { collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';

@@ -6,7 +6,7 @@ import { imageHardeningProblem } from '../../domain/image/hardening-support.ts';
 import { imageNetworkPolicyProblem } from '../../domain/image/network-policy-support.ts';
 import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/plans/image/bake.ts';
 import type { Agent } from '../../domain/machines/agent.ts';
-import { collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
 import {
   imageWithoutEtcdQuotaProblem,
   outdatedImageProblem,

@@ -1,7 +1,8 @@
 /** Finds the Kubernetes objects in files, folders and URLs, as `kubectl apply -f` does. */
 import { glob, readdir, readFile, stat } from 'node:fs/promises';
 import { basename, join, relative, resolve } from 'node:path';
-import { InvalidInput, validateAll, type InputIssue } from '../../domain/errors.ts';
+import { validateAll } from '../input/validate-all.ts';
+import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
   MAX_RENDERED_RESOURCES_BYTES,

@@ -13,7 +13,7 @@ import {
   type ArchiveEntry,
 } from '../../domain/image/archive.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
-import { validateDocument } from '../../domain/input/line-numbers.ts';
+import { validateDocument } from '../input/validate-all.ts';
 import { unitName } from '../../domain/machines/agent.ts';
 import { takesZoneFlags } from '../../domain/machines/api-server.ts';
 import { SERVER_UNITS } from '../../domain/machines/servers.ts';

@@ -1,7 +1,8 @@
 /** Reads a recipe folder, and the built-in recipe if the folder extends it. */
 import { basename, join } from 'node:path';
 import { InvalidInput } from '../../domain/errors.ts';
-import { lineOf, validateDocument } from '../../domain/input/line-numbers.ts';
+import { validateDocument } from '../input/validate-all.ts';
+import { lineOf } from '../../domain/input/line-numbers.ts';
 import { parse } from '../../domain/input/parse.ts';
 import {
   BUILTIN_RECIPE,

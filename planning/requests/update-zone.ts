@@ -42,7 +42,7 @@ import {
   assertVersionCanChange,
   findRemovedApiUses,
 } from '../updates/kubernetes-upgrade.ts';
-import { findMissingAutomation } from '../../domain/missing-automation.ts';
+import { findMissingAutomation } from '../../connections/state/missing-automation.ts';
 import { assertOutsideAccessPossible } from '../zones/outside-access.ts';
 import { assertQuotaForUpdate } from '../updates/surge-quotas.ts';
 import { nextOpening, parseWindow } from '../../domain/maintenance-window.ts';

@@ -2,8 +2,8 @@
 import { withAws } from '../../connections/aws.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
 import { retentionRulesText } from '../../domain/etcd/retention.ts';
-import { backupScheduleId, findZoneSchedules } from '../../domain/schedule-client.ts';
-import { cadenceText, scheduleText } from '../../domain/schedules.ts';
+import { findZoneSchedules } from '../../connections/state/schedules.ts';
+import { cadenceText, scheduleText, backupScheduleId } from '../../domain/schedules.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import type { ZoneAutomation } from '../../domain/plans/zone/carry-over.ts';
 import { storedZoneWatchInputSchema, zoneWatchStoreKey } from '../../domain/zone/automation/watch.ts';

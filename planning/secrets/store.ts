@@ -12,7 +12,8 @@ import {
   readTextWithEtag,
   writeTextIfUnchanged,
 } from '../../connections/zone-store.ts';
-import { parseStoredJsonText, skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
+import { skipUnreadable } from '../../connections/state/unreadable.ts';
+import { parseStoredJsonText, type OnUnreadable } from '../../domain/store/formats.ts';
 import { secretsOf } from '../../domain/services/state/record.ts';
 import {
   SECRETS_FOLDER,

@@ -1,7 +1,8 @@
 /** Reads the YAML documents of a Promenade site: PKICatalogs, nodes, and existing certificates and keys. */
 import { stringify } from 'yaml';
 import { z } from 'zod';
-import { InvalidInput, validateAll, type InputIssue } from '../../domain/errors.ts';
+import { validateAll } from '../input/validate-all.ts';
+import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { lineOf } from '../../domain/input/line-numbers.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYamlDocuments } from '../../domain/input/yaml.ts';

@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { printDeprecationWarning, printWarning } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { validateDocument } from '../../domain/input/line-numbers.ts';
+import { validateDocument } from '../input/validate-all.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { imageName } from '../../domain/services/spec/attributes.ts';
 import {

@@ -13,9 +13,10 @@ import {
   environmentRecordSchema,
   type EnvironmentRecord,
 } from '../../domain/environment.ts';
-import { allPages } from '../../domain/pagination.ts';
+import { allPages } from '../../connections/pagination.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { findLiveRecords, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
+import { findLiveRecords } from '../../connections/state/dns.ts';
+import type { LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 
 /** Reads the record of which zone the environment's DNS points at. Returns `undefined` if none was ever promoted. */
 export const readEnvironmentRecord = (

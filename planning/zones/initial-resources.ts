@@ -3,7 +3,8 @@ import { hash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import type { AwsClients } from '../../connections/aws.ts';
-import { InvalidInput, validateAll, type InputIssue } from '../../domain/errors.ts';
+import { validateAll } from '../input/validate-all.ts';
+import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { stringifyExactJson } from '../../domain/input/exact-json.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import {

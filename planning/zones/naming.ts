@@ -8,14 +8,10 @@ import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { DnsLookup, type DnsSettings } from '../../connections/dns-lookup.ts';
 import { ClientError } from '../../connections/errors.ts';
-import {
-  delegatedNameServers,
-  closestDomainWithNameServers,
-  parentDomain,
-  normalizeDnsName,
-} from '../../domain/network/dns.ts';
+import { delegatedNameServers, closestDomainWithNameServers } from '../../connections/state/dns.ts';
+import { parentDomain, normalizeDnsName } from '../../domain/network/dns.ts';
 import { InvalidInput, ZonewrightError, type InputIssue } from '../../domain/errors.ts';
-import { allPages } from '../../domain/pagination.ts';
+import { allPages } from '../../connections/pagination.ts';
 import {
   delegationRecord,
   delegationSetCallerReference,

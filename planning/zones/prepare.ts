@@ -7,7 +7,7 @@ import {
   assertContextHasDomain,
 } from '../../connections/contexts.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
-import { closestDomainWithNameServers } from '../../domain/network/dns.ts';
+import { closestDomainWithNameServers } from '../../connections/state/dns.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { imageEncryptsSecrets } from '../../domain/image/encryption-support.ts';
 import { imageSupportsHardening } from '../../domain/image/hardening-support.ts';

@@ -5,7 +5,7 @@ import { isStoredTimeZone, isTimeZone } from '../../domain/cron.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { RECIPE_THAT_ENCRYPTS } from '../../domain/image/encryption-support.ts';
 import { recipeHardeningProblem } from '../../domain/image/hardening-support.ts';
-import { validateDocument } from '../../domain/input/line-numbers.ts';
+import { validateDocument } from '../input/validate-all.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { rememberYamlSourceText } from '../../domain/input/written-forms.ts';
 import { BUILTIN_RECIPE, testedKubernetesVersion } from '../../domain/recipe.ts';

@@ -2,17 +2,14 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
-import {
-  assertBordersCanRunOperation,
-  type OperationOnMachine,
-} from '../../domain/zone/state/border-needs.ts';
+import type { OperationOnMachine } from '../../domain/zone/state/border-needs.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import {
   findZonewrightVersionsOfMachines,
-  assertImagesNotOutdated,
-  type MachineZonewrightVersion,
   type MachineVersionSources,
-} from '../../domain/zone/state/releases.ts';
+  assertBordersCanRunOperation,
+} from '../../connections/state/releases.ts';
+import { assertImagesNotOutdated, type MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import { describeImageTags } from '../../connections/ec2-readers.ts';
 
 /** Finds the zonewright release that each machine of a zone runs. `role` limits the result to that role. */

@@ -1,7 +1,8 @@
 /** Reads the manifests of an environment's zones from the zone store. */
 import type { AwsClients } from '../../connections/aws.ts';
 import { listFolders, readDocument } from '../../connections/zone-store.ts';
-import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
+import { skipUnreadable } from '../../connections/state/unreadable.ts';
+import type { OnUnreadable } from '../../domain/store/formats.ts';
 import { manifestKey, zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { refuseAttachedCluster } from './zones-only.ts';
 

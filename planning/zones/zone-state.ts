@@ -6,14 +6,15 @@ import { readDocument } from '../../connections/zone-store.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { zoneStateOf, type ZoneState } from '../../domain/services/state/zone-state.ts';
 import { servicesRecordKey, servicesRecordSchema } from '../../domain/services/state/record.ts';
-import { withCommittedVersions } from '../../domain/services/state/committed.ts';
+import { withCommittedVersions } from '../../connections/compat/committed-versions.ts';
 import {
   currentRevisions,
   revisionsKey,
   revisionsSchema,
   type Revision,
 } from '../../domain/services/state/revisions.ts';
-import { skipUnreadable, type OnUnreadable } from '../../domain/store/formats.ts';
+import { skipUnreadable } from '../../connections/state/unreadable.ts';
+import type { OnUnreadable } from '../../domain/store/formats.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { listZoneManifests, listManifestsToFindZone } from './zone-manifests.ts';

@@ -19,10 +19,9 @@ import { withRestoredEtcd, withScratchFolder } from '../../activities/etcd/scrat
 import { readSnapshot } from '../../activities/etcd/snapshot.ts';
 import { hashAtRevision, countKeysAtRevision, fullReadTimeoutMs } from '../../activities/etcd/state.ts';
 import { backupFolder, backupKeys, type ProofRecord, type SnapshotRecord } from '../../domain/etcd/backup.ts';
-import { readBackups } from '../../domain/etcd/catalogue.ts';
 import { failedChecksText, skippedChecksText } from '../../domain/etcd/proof.ts';
+import { updateRetentionRecord, readBackups } from '../../connections/backups/catalogue.ts';
 import {
-  updateRetentionRecord,
   withBackupUnpinned,
   withBackupPinned,
   withRetentionRules,

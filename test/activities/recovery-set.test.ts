@@ -46,13 +46,13 @@ import {
   type ProofRecord,
   type SnapshotRecord,
 } from '../../domain/etcd/backup.ts';
-import { readBackups } from '../../domain/etcd/catalogue.ts';
+import { readBackups } from '../../connections/backups/catalogue.ts';
 import { failedChecksText } from '../../domain/etcd/proof.ts';
+import { rewrapRecoverySet } from '../../connections/backups/rewrap.ts';
 import {
   findRecoveryDocument,
   manifestOfRecoverySet,
   recoverySetKey,
-  rewrapRecoverySet,
   servicesOfRecoverySet,
   type RecoverySet,
 } from '../../domain/backups/recovery-set.ts';

@@ -4,7 +4,8 @@ import { test } from 'node:test';
 import { chooseBackup } from '../../planning/etcd/backups.ts';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
 import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
-import { isProven, readBackups, type Backup } from '../../domain/etcd/catalogue.ts';
+import { readBackups } from '../../connections/backups/catalogue.ts';
+import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import { planRetention } from '../../domain/etcd/retention.ts';
 import { backup, SHA256 } from './backup-fixture.ts';
 

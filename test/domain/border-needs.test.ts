@@ -8,13 +8,14 @@ import { zoneQueue } from '../../domain/queues.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
-import { BORDER_REQUIREMENTS, assertBordersCanRunOperation } from '../../domain/zone/state/border-needs.ts';
+import { BORDER_REQUIREMENTS } from '../../domain/zone/state/border-needs.ts';
 import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import {
   findZonewrightVersionsOfMachines,
   type MachineVersionSources,
-  type Tags,
-} from '../../domain/zone/state/releases.ts';
+  assertBordersCanRunOperation,
+} from '../../connections/state/releases.ts';
+import type { Tags } from '../../domain/zone/state/releases.ts';
 import { isDeclared } from '../workflows/decisions/declared.ts';
 import { borderActivityLines } from '../releases/surface.ts';
 

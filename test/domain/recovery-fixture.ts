@@ -1,7 +1,7 @@
 /** The zone store documents of a proven backup with a recovery set. */
 import { backupKeys, type ProofRecord } from '../../domain/etcd/backup.ts';
 import { recoverySetSchema, type RecoverySet } from '../../domain/backups/recovery-set.ts';
-import type { RecoveryStore } from '../../domain/recovery/source.ts';
+import type { RecoveryStore } from '../../connections/backups/recovery-source.ts';
 import { servicesRecordKey, type ServicesRecord } from '../../domain/services/state/record.ts';
 import { secretKey, type StoredSecret } from '../../domain/services/state/secret-versions.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';

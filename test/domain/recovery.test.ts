@@ -4,7 +4,7 @@ import { suite, test } from 'node:test';
 import { RELEASE_TAG } from '../../domain/plans/image/bake.ts';
 import { planDrill, type DrillRequest, type KnownZone } from '../../domain/plans/recovery/drill.ts';
 import { planRecovery } from '../../domain/plans/recovery/recover.ts';
-import { readRecoverySource } from '../../domain/recovery/source.ts';
+import { readRecoverySource } from '../../connections/backups/recovery-source.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { planFirstServices, plannedManifest } from '../../domain/plans/service/new-zone.ts';
 import { rolloutSettingsOf } from '../../domain/plans/service/rollout-settings.ts';

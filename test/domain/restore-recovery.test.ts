@@ -6,11 +6,8 @@ import type { PlannedStep } from '../../domain/plan.ts';
 import { assertDirectorLost, assertKubernetesCompatible } from '../../domain/plans/etcd/restore-checks.ts';
 import { planRestore, type RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
-import {
-  lostOnlyDirector,
-  observeControlPlane,
-  withNamedOutages,
-} from '../../domain/zone/state/control-plane.ts';
+import { observeControlPlane } from '../../connections/ec2-readers.ts';
+import { lostOnlyDirector, withNamedOutages } from '../../domain/zone/state/control-plane.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { instanceWeights } from '../../domain/discovery/traffic.ts';
-import { readRecoverySource } from '../../domain/recovery/source.ts';
+import { readRecoverySource } from '../../connections/backups/recovery-source.ts';
 import { secretsOf } from '../../domain/services/state/record.ts';
 import { restoredServiceRecord, splitForCommittedVersion } from '../../domain/services/state/restored.ts';
 import { revisionsKey } from '../../domain/services/state/revisions.ts';

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Dns } from '../../domain/network/dns.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { findLiveRecords, uncheckedDnsRecordsWarning } from '../../domain/zone/dns/live-records.ts';
+import { findLiveRecords } from '../../connections/state/dns.ts';
+import { uncheckedDnsRecordsWarning } from '../../domain/zone/dns/live-records.ts';
 import { activeZone, zoneFacts } from './zone-fixtures.ts';
 
 const { environmentHostedZoneId: _, ...facts } = zoneFacts();

@@ -39,11 +39,8 @@ import { renderInitialResources, uploadInitialResources } from '../../planning/z
 import { canonicalArchiveListing, recipeArchiveKey } from '../../domain/image/archive.ts';
 import * as keys from '../../domain/discovery/keys.ts';
 import * as values from '../../domain/discovery/values.ts';
-import {
-  updateRetentionRecord,
-  withBackupPinned,
-  withRetentionRules,
-} from '../../domain/etcd/retention-record.ts';
+import { updateRetentionRecord } from '../../connections/backups/catalogue.ts';
+import { withBackupPinned, withRetentionRules } from '../../domain/etcd/retention-record.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { nextLockState, initialLockState } from '../../domain/lock/leases.ts';
 import { MACHINE_ROLES } from '../../domain/pki/facts.ts';

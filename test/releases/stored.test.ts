@@ -23,7 +23,7 @@ import { renderedResourceQueries } from '../../activities/zone/rendered-resource
 import { listImages } from '../../planning/images/catalog.ts';
 import { readServices } from '../../planning/services/read-services.ts';
 import { canonicalArchiveListing, type ArchiveEntry } from '../../domain/image/archive.ts';
-import { readBackups } from '../../domain/etcd/catalogue.ts';
+import { readBackups } from '../../connections/backups/catalogue.ts';
 import { manifestOfRecoverySet, servicesOfRecoverySet } from '../../domain/backups/recovery-set.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { nextLockState } from '../../domain/lock/leases.ts';

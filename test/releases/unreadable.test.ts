@@ -21,8 +21,8 @@ import { canRemoveLeftovers, type InterruptedOperation } from '../../domain/oper
 import { routingDefinitionKey } from '../../domain/discovery/keys.ts';
 import { buildRoutesFromRegistrations } from '../../domain/discovery/projection.ts';
 import type { EtcdEntry } from '../../domain/discovery/values.ts';
-import { readBackups } from '../../domain/etcd/catalogue.ts';
-import { updateRetentionRecord, withRetentionRules } from '../../domain/etcd/retention-record.ts';
+import { updateRetentionRecord, readBackups } from '../../connections/backups/catalogue.ts';
+import { withRetentionRules } from '../../domain/etcd/retention-record.ts';
 import { storedSecretSchema, withSecretVersion } from '../../domain/services/state/secret-versions.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';

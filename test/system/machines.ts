@@ -17,7 +17,7 @@ import { machineNamespaceName, namespacePath } from '../../sandbox/network/names
 import { sandboxHome } from '../../sandbox/state.ts';
 import { ensureAdminKubeconfig } from './admin-kubeconfig.ts';
 import { sandbox } from './cli.ts';
-import { collectPages } from '../../domain/pagination.ts';
+import { collectPages } from '../../connections/pagination.ts';
 
 export interface Machine {
   readonly id: string;

@@ -4,7 +4,7 @@ import {
   type NetworkInterface,
 } from '@aws-sdk/client-ec2';
 import { NotYet } from '../../../domain/errors.ts';
-import { collectPages } from '../../../domain/pagination.ts';
+import { collectPages } from '../../../connections/pagination.ts';
 import { cloudErrorCode } from './errors.ts';
 
 /** A VPC, subnet or security group, as the EC2 filter that finds its network interfaces. */

@@ -1,6 +1,6 @@
 import type { Route53Client } from '@aws-sdk/client-route-53';
 import type { Dns } from '../../../domain/network/dns.ts';
-import type { LiveRecordSources } from '../../../domain/zone/dns/live-records.ts';
+import type { LiveRecordSources } from '../../../connections/state/dns.ts';
 import { undefinedIfNotFound } from './errors.ts';
 import { listHostedZoneRecords } from './record-sets.ts';
 

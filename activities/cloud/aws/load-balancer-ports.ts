@@ -12,7 +12,7 @@ import {
   RegisterTargetsCommand,
   type TargetGroup,
 } from '@aws-sdk/client-elastic-load-balancing-v2';
-import { collectPages } from '../../../domain/pagination.ts';
+import { collectPages } from '../../../connections/pagination.ts';
 import type { PlanOf } from '../../../domain/resources/index.ts';
 import type { WorkerAwsClients } from './clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from './errors.ts';

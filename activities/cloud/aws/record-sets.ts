@@ -8,7 +8,7 @@ import {
   type Route53Client,
 } from '@aws-sdk/client-route-53';
 import { normalizeDnsName } from '../../../domain/network/dns.ts';
-import { allPages } from '../../../domain/pagination.ts';
+import { allPages } from '../../../connections/pagination.ts';
 import type { DnsRecord } from '../../../domain/resources/dns-records.ts';
 import type { PlanOf } from '../../../domain/resources/index.ts';
 import { undefinedIfNotFound } from './errors.ts';

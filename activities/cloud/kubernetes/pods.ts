@@ -11,7 +11,7 @@ import {
   DEREGISTERED_ANNOTATION,
   SERVING_PORT_ANNOTATION,
 } from '../../../domain/discovery/values.ts';
-import { allPages } from '../../../domain/pagination.ts';
+import { allPages } from '../../../connections/pagination.ts';
 import {
   whyPodIsNotReady,
   type PodStatusView,

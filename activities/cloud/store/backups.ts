@@ -1,9 +1,10 @@
 import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../../domain/errors.ts';
-import { readBackups, type Backup, type BackupStore } from '../../../domain/etcd/catalogue.ts';
+import { readBackups, type BackupStore } from '../../../connections/backups/catalogue.ts';
+import type { Backup } from '../../../domain/etcd/catalogue.ts';
 import { isAlreadyExists } from '../aws/errors.ts';
 import { etagWriteCondition, putObject, readObject } from './objects.ts';
-import { allPages } from '../../../domain/pagination.ts';
+import { allPages } from '../../../connections/pagination.ts';
 
 /** Implements `BackupStore` on an S3 bucket. */
 export const s3BackupStore = (s3: S3Client, bucket: string, signal: AbortSignal): BackupStore => {

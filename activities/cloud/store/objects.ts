@@ -11,7 +11,8 @@ import {
 import { Context } from '@temporalio/activity';
 import pMap from 'p-map';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
-import { allPages, BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
+import { allPages } from '../../../connections/pagination.ts';
+import { BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
 import {
   attemptNumberFromTags,
   tagsMatchOwner,

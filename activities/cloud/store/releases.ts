@@ -1,14 +1,14 @@
 /** Reads which zonewright release each machine of a zone runs. */
-import {
-  assertBordersCanRunOperation,
-  type OperationOnMachine,
-} from '../../../domain/zone/state/border-needs.ts';
+import type { OperationOnMachine } from '../../../domain/zone/state/border-needs.ts';
 import { manifestKey, type ZoneManifest } from '../../../domain/zone/state/zone-manifest.ts';
 import {
   findZonewrightVersionsOfMachines,
+  type MachineVersionSources,
+  assertBordersCanRunOperation,
+} from '../../../connections/state/releases.ts';
+import {
   assertImagesNotOutdated,
   type MachineZonewrightVersion,
-  type MachineVersionSources,
 } from '../../../domain/zone/state/releases.ts';
 import { describeImageTags } from '../../../connections/ec2-readers.ts';
 import type { WorkerAwsClients } from '../aws/clients.ts';

@@ -1,9 +1,11 @@
 /** Reads the zone store's copies of Temporal schedules and of ZoneWatch settings. Temporal has the live ones. */
 import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
 import pMap from 'p-map';
-import { allPages, BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
+import { allPages } from '../../../connections/pagination.ts';
+import { BOUNDED_CONCURRENCY } from '../../../domain/pagination.ts';
 import { SCHEDULES_FOLDER, storedScheduleSchema, type StoredSchedule } from '../../../domain/schedules.ts';
-import { parseStoredJsonText, skipUnreadable, type OnUnreadable } from '../../../domain/store/formats.ts';
+import { skipUnreadable } from '../../../connections/state/unreadable.ts';
+import { parseStoredJsonText, type OnUnreadable } from '../../../domain/store/formats.ts';
 import {
   storedZoneWatchInputSchema,
   zoneWatchStoreKey,

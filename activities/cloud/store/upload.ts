@@ -13,7 +13,7 @@ import {
 } from '@aws-sdk/client-s3';
 import type { HttpRequest } from '@smithy/types';
 import { ZonewrightError } from '../../../domain/errors.ts';
-import { allPages } from '../../../domain/pagination.ts';
+import { allPages } from '../../../connections/pagination.ts';
 import { fromCloudError, ignoreNotFound } from '../aws/errors.ts';
 import type { S3ObjectLocation } from './objects.ts';
 import { requireAwsResponseField } from '../aws/tags.ts';

@@ -5,8 +5,7 @@
 import { withRules, type Retention } from '../../etcd/retention.ts';
 import { isEqualJson } from '../../hash.ts';
 import { drillId } from '../../etcd/drill-settings.ts';
-import { backupScheduleId } from '../../schedule-client.ts';
-import type { StoredSchedule } from '../../schedules.ts';
+import { type StoredSchedule, backupScheduleId } from '../../schedules.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import { zoneName } from '../../zone/spec/zone-names.ts';
 import type { ZoneManifest } from '../../zone/state/zone-manifest.ts';

@@ -1,7 +1,8 @@
 /** Works out the record and the routing of a service from the generations that a restore has brought back. */
 import { placementAfterNodeRemoval } from '../spec/placement.ts';
 import type { ZoneState } from './zone-state.ts';
-import { committedVersionOf, withCommittedVersion } from './committed.ts';
+import { withCommittedVersion } from '../../compat/committed-versions.ts';
+import { committedVersionOf } from './committed.ts';
 import { credentialsOf, secretsOf, type Generation, type RecordedService } from './record.ts';
 import type { Revision } from './revisions.ts';
 

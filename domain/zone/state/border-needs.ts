@@ -2,12 +2,10 @@
  * The activities that each operation needs the zone's borders to serve. They are checked before anything changes.
  * test/workflows/decisions/server.ts and test/domain/border-needs.test.ts compare this list with what the workflows schedule.
  */
-import { ZonewrightError } from '../../errors.ts';
 import type { OperationType } from '../../operations.ts';
 import { activityNamesForResourceKinds, isOlderRelease } from './border-activities.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
-import type { ZoneManifest } from './zone-manifest.ts';
-import { oldestPossibleBorderVersions, type MachineZonewrightVersion } from './releases.ts';
+import type { MachineZonewrightVersion } from './releases.ts';
 
 export interface BorderRequirements {
   /** The activities that the border must serve, not counting those that every release has. */
@@ -150,7 +148,7 @@ export function borderRequirementsOf({ type, machine = '' }: OperationOnMachine)
 export const zoneMigrationCommandLine = (zone: string): string => `zonewright migrate ${zone}`;
 
 /** Returns why a border is too old for an operation's requirements, or `undefined` if it meets them. */
-function shortcoming(
+export function whyBorderIsTooOld(
   border: MachineZonewrightVersion,
   { activities = [], fenced }: BorderRequirements,
 ): string | undefined {
@@ -167,34 +165,6 @@ function shortcoming(
 /** The operations on an existing zone that this border is too old for. */
 export function operationsUnsupportedByBorder(border: MachineZonewrightVersion): string[] {
   return Object.entries(BORDER_REQUIREMENTS).flatMap(([type, needs]) =>
-    type === 'CreateZone' || shortcoming(border, needs) === undefined ? [] : [type],
+    type === 'CreateZone' || whyBorderIsTooOld(border, needs) === undefined ? [] : [type],
   );
-}
-
-/**
- * Throws if any border of the zone is too old for the operation. All borders poll the same task queue, so all must
- * qualify.
- *
- * @param readBorders looks up the borders' releases in AWS. It is called only if the manifest is inconclusive.
- * @throws {ZonewrightError} `Conflict`, naming the command that upgrades the borders
- */
-export async function assertBordersCanRunOperation(
-  manifest: Pick<ZoneManifest, 'zone' | 'made'>,
-  operation: OperationOnMachine,
-  readBorders: () => Promise<readonly MachineZonewrightVersion[]>,
-): Promise<void> {
-  const { zone } = manifest;
-  const needs = borderRequirementsOf(operation);
-  if (oldestPossibleBorderVersions(manifest).every((border) => shortcoming(border, needs) === undefined))
-    return;
-  for (const border of await readBorders()) {
-    const problem = shortcoming(border, needs);
-    if (problem === undefined) continue;
-    const { machine, release } = border;
-    throw new ZonewrightError(
-      'Conflict',
-      `Cannot run ${operation.type} on zone "${zone}": ${machine} runs zonewright ${release}, which ${problem}. Run "${zoneMigrationCommandLine(zone)}" first`,
-      { details: { zone, machine, release } },
-    );
-  }
 }

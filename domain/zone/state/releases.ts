@@ -1,14 +1,8 @@
-/** Finds the zonewright release that each machine runs. It contacts no machine, so it also works when they are down. */
-import { z } from 'zod';
-import { AGENTS } from '../../agents.ts';
-import { chunksOf, BOUNDED_CONCURRENCY } from '../../pagination.ts';
+/** The zonewright release of an image or a machine. */
 import { InvalidInput } from '../../errors.ts';
 import { imageEncryptionProblem } from '../../image/encryption-support.ts';
 import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../plans/image/bake.ts';
-import { zoneStoreKeysOfMachine, machineSoftwareSchema, type MachineSoftware } from '../../machine-config.ts';
-import type { Agents } from '../../machines/agent.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { parseStoredJsonText } from '../../store/formats.ts';
 import { activitiesServedByBorder, isOlderRelease } from './border-activities.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import { certificatesStep, instanceStep } from '../steps/machine-steps.ts';
@@ -33,13 +27,6 @@ export interface MachineZonewrightVersion {
   readonly agents: readonly string[] | null;
   /** The activities that a border serves. Null for other roles. */
   readonly activities: readonly string[] | null;
-}
-
-export interface MachineVersionSources {
-  /** Returns the tags of the given images, keyed by image id. Deregistered images are left out. */
-  readonly imageTags: (ids: readonly string[]) => Promise<ReadonlyMap<string, Tags>>;
-  /** The text of an object in the zone store, or `undefined` if there is none. */
-  readonly text: (name: { readonly bucket: string; readonly key: string }) => Promise<string | undefined>;
 }
 
 /**
@@ -106,25 +93,6 @@ export function imagesToLaunch(plan: unknown, having: keyof PlanOf<'instance'> =
   return part.owner === undefined && typeof part.plan?.imageId === 'string' ? [part.plan.imageId] : [];
 }
 
-/** The release of every machine that has an instance or a host in the manifest, or only of the machines of one role. */
-export async function findZonewrightVersionsOfMachines(
-  manifest: Pick<ZoneManifest, 'made'>,
-  sources: MachineVersionSources,
-  role?: string,
-): Promise<MachineZonewrightVersion[]> {
-  const machines = listedMachines(manifest).filter((machine) => role === undefined || machine.role === role);
-  const ids = [...new Set(machines.flatMap(({ imageId }) => imageId ?? []))];
-  const images = ids.length === 0 ? new Map<string, Tags>() : await sources.imageTags(ids);
-  const releases: MachineZonewrightVersion[] = [];
-  for (const batch of chunksOf(machines, BOUNDED_CONCURRENCY.concurrency)) {
-    const found = batch.map((machine) =>
-      releaseOf(machine, images.get(machine.imageId ?? '') ?? {}, sources),
-    );
-    releases.push(...(await Promise.all(found)));
-  }
-  return releases;
-}
-
 /** Returns each border with the oldest release that it could be running, judging from the zone manifest alone. */
 export function oldestPossibleBorderVersions(
   manifest: Pick<ZoneManifest, 'made'>,
@@ -138,12 +106,12 @@ export function oldestPossibleBorderVersions(
     });
 }
 
-interface ListedMachine extends Pick<MachineZonewrightVersion, 'machine' | 'role' | 'imageId'> {
+export interface ListedMachine extends Pick<MachineZonewrightVersion, 'machine' | 'role' | 'imageId'> {
   readonly instance: ManifestEntry;
   readonly certificates: ManifestEntry | undefined;
 }
 
-function listedMachines(manifest: Pick<ZoneManifest, 'made'>): ListedMachine[] {
+export function listedMachines(manifest: Pick<ZoneManifest, 'made'>): ListedMachine[] {
   const parts = new Map(manifest.made.map((entry) => [entry.step, entry]));
   return machineNames(manifest).flatMap((machine) => {
     const instance = parts.get(instanceStep(machine));
@@ -158,37 +126,6 @@ function listedMachines(manifest: Pick<ZoneManifest, 'made'>): ListedMachine[] {
   });
 }
 
-async function releaseOf(
-  listed: ListedMachine,
-  tags: Tags,
-  sources: MachineVersionSources,
-): Promise<MachineZonewrightVersion> {
-  const { machine, role, imageId } = listed;
-  const tagged = zonewrightVersionOfImage(tags);
-  // Read the machine's own report only if the image tags are not enough: one request per machine is slow in a large
-  // zone.
-  const wantsReport = tagged === undefined || (role === 'border' && RELEASE_TAG in tags);
-  const report = wantsReport ? await readReport(listed, sources) : undefined;
-  const release = report?.release ?? tagged ?? inferVersionFromManifestEntry(listed.instance);
-  return {
-    machine,
-    role,
-    imageId,
-    release,
-    source: report ? 'report' : tagged ? 'image' : 'manifest',
-    agents: report?.agents ?? tags[AGENTS_TAG]?.split(' ').filter((name) => runsOn(role, name)) ?? null,
-    activities: role === 'border' ? (report?.activities ?? activitiesServedByBorder(release)) : null,
-  };
-}
-
-/**
- * Whether an agent runs on machines of a role. An agent that this release does not know is assumed to run on all roles.
- */
-function runsOn(role: string, agent: string): boolean {
-  const on: readonly string[] | 'every boot' = (AGENTS as Agents)[agent]?.on ?? 'every boot';
-  return on === 'every boot' || on.includes(role);
-}
-
 /**
  * Infers a machine's release from its manifest entry. Used if the machine has neither image tags nor a report, which
  * means that it predates 0.3.0. Only 0.1.0 recorded inline user data without a version or a root volume, and later
@@ -198,22 +135,4 @@ export function inferVersionFromManifestEntry({ owner, plan }: ManifestEntry): s
   const { root, userData } = (plan ?? {}) as Partial<PlanOf<'instance'>>;
   const isFirstRelease = owner.version === undefined && root === undefined && typeof userData === 'string';
   return isFirstRelease ? '0.1.0' : '0.2.0';
-}
-
-const reportSchema = z.object({ software: machineSoftwareSchema });
-
-/** Reads a machine's report of its installed software from the zone store. A malformed report is treated as missing. */
-async function readReport(
-  { certificates }: ListedMachine,
-  sources: MachineVersionSources,
-): Promise<MachineSoftware | undefined> {
-  const plan = certificates?.plan as Partial<PlanOf<'machine-certificates'>> | undefined;
-  if (plan?.bucket === undefined) return undefined;
-  const key = zoneStoreKeysOfMachine(`${plan.roleId}:${plan.instanceId}`, plan.storePrefix).phase;
-  const text = await sources.text({ bucket: plan.bucket, key });
-  try {
-    return text === undefined ? undefined : parseStoredJsonText(reportSchema, text, key).software;
-  } catch {
-    return undefined;
-  }
 }

@@ -1,5 +1,5 @@
 /** Lists every resource in the account, so that tests can detect orphans and duplicates. */
-import { allPages } from '../../../domain/pagination.ts';
+import { allPages } from '../../../connections/pagination.ts';
 import { listBalancers } from './balancer-inventory.ts';
 import type { Emulator } from './emulator.ts';
 import { EC2_RESOURCE_KINDS, type Ec2ResourceKind } from './kinds.ts';

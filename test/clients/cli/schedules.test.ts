@@ -16,7 +16,7 @@ import { loadContext } from '../../../connections/contexts.ts';
 import { readObjectText } from '../../../connections/zone-store.ts';
 import { HOUR } from '../../../domain/durations.ts';
 import { TASK_QUEUES, zoneQueue } from '../../../domain/queues.ts';
-import { findSchedule, findZoneSchedules } from '../../../domain/schedule-client.ts';
+import { findSchedule, findZoneSchedules } from '../../../connections/state/schedules.ts';
 import { cronCadence, scheduleKey, type Cadence } from '../../../domain/schedules.ts';
 import { manifestKey } from '../../../domain/zone/state/zone-manifest.ts';
 import { workflowBundle } from '../../../workers/bundle.ts';

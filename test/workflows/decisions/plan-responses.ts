@@ -7,7 +7,7 @@ import {
   serializePlanSplittingUserData,
 } from '../../../domain/store/plan.ts';
 import { zoneStateOf } from '../../../domain/services/state/zone-state.ts';
-import { observeControlPlane } from '../../../domain/zone/state/control-plane.ts';
+import { observeControlPlane } from '../../../connections/ec2-readers.ts';
 import { replanUpdate, type StoredUpdatePlan } from '../../../domain/plans/zone/replan-update.ts';
 import { bakeUserData } from '../../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../../machine/boot-test-user-data.ts';

@@ -1,7 +1,7 @@
 import { KUBERNETES_TAG } from '../../../domain/plans/image/bake.ts';
 import type { Tags } from '../../../domain/zone/state/releases.ts';
 import type { PlanSources } from '../../../domain/plans/planners.ts';
-import { readRecoverySource } from '../../../domain/recovery/source.ts';
+import { readRecoverySource } from '../../../connections/backups/recovery-source.ts';
 import { backupDocuments, PROOF_KEY, storeWith } from '../../domain/recovery-fixture.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';

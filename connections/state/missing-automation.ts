@@ -1,10 +1,11 @@
-import { drillId } from './etcd/drill-settings.ts';
-import { reasonOf } from './failures/failure.ts';
-import { backupScheduleId, findSchedule, type ScheduleClient } from './schedule-client.ts';
-import type { Automation } from './zone/spec/settings-request.ts';
-import { zoneWatchWorkflowId } from './zone/automation/watch.ts';
-import type { ZoneManifest } from './zone/state/zone-manifest.ts';
-import { hasSpotPool, spotWatchWorkflowId } from './zone/automation/spot.ts';
+import { drillId } from '../../domain/etcd/drill-settings.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { backupScheduleId } from '../../domain/schedules.ts';
+import { findSchedule, type ScheduleClient } from './schedules.ts';
+import type { Automation } from '../../domain/zone/spec/settings-request.ts';
+import { zoneWatchWorkflowId } from '../../domain/zone/automation/watch.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
+import { hasSpotPool, spotWatchWorkflowId } from '../../domain/zone/automation/spot.ts';
 
 /** The part of Temporal's client that is used here. */
 interface Client {
