@@ -112,7 +112,7 @@ export async function observeControlPlane(
 
 const SAMPLED_WORKERS = 30;
 
-/** An availability zone appears to be down if it has several machines, none of which runs, while others elsewhere do. */
+/** An availability zone appears to be down if it has several machines, none of which runs, while a machine elsewhere runs. */
 function outagesOf(machines: readonly ObservedMachine[]): number[] {
   const isRunning = ({ state }: ObservedMachine): boolean => state === 'running';
   if (!machines.some(isRunning)) return [];

@@ -1,12 +1,12 @@
-/** A cluster that zonewright did not create, and only backs up. Operations take its name where they take a zone's. */
+/** A cluster that zonewright did not create, and only backs up. Operations accept its name in place of a zone name. */
 import { z } from 'zod';
 import type { BackupOrigin } from './etcd/backup.ts';
 import { ZonewrightError } from './errors.ts';
 
-/** The operations that serve an attached cluster. All others need a zone's machines or manifest. */
+/** The operations that serve an attached cluster. All others need a zone's machines or zone manifest. */
 export const ATTACHED_CLUSTER_OPERATIONS = ['EtcdBackupRestore', 'ProveBackup', 'RestoreObjects'] as const;
 
-/** Clusters and zones share folders and task queues, so a name can be neither a zone's nor a misspelling of one. */
+/** Clusters and zones share folders and task queues, so a cluster's name must not look like a zone name. */
 export const attachedClusterNameSchema = z
   .string()
   .regex(
@@ -25,7 +25,7 @@ export const attachedClusterSchema = z.object({
   format: z.literal(1),
   name: attachedClusterNameSchema,
   environment: z.string().min(1),
-  /** The record of a detached cluster stays, so that its backups are still its own if it is attached again. */
+  /** The record of a detached cluster stays, so that the cluster keeps its backups if it is attached again. */
   state: z.enum(['attached', 'detached']),
   /** When this cluster was first attached under this name. */
   attachedAt: z.iso.datetime(),

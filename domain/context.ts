@@ -97,7 +97,7 @@ const replicaSchema = z
 /** The settings of the bucket that holds a second copy of each proven backup. */
 export type ReplicaSettings = z.output<typeof replicaSchema>;
 
-/** Stands for the domain of a context that has none. RFC 2606 reserves `.invalid`. */
+/** The placeholder for a context without a domain. RFC 2606 reserves `.invalid`. */
 const NO_DOMAIN = 'no-domain.invalid';
 
 /** True for a context without a domain. It has no zones, and uses nothing of AWS but an S3-compatible bucket. */
@@ -112,7 +112,7 @@ const contextFields = z.strictObject({
         .string()
         .regex(/^\S(.*\S)?$/, 'the name of a Temporal namespace')
         .meta({ description: 'The Temporal namespace in which operations run.' }),
-      // Any scheme, because "localhost:8233" reads as one. `withHttpUiUrl` completes such a value.
+      // Any scheme, because "localhost:8233" parses as a URL with the scheme "localhost". `withHttpUiUrl` completes such a value.
       ui: z.url('a URL, e.g. "https://temporal.example.com"').exactOptional().meta({
         description: 'The URL of the Temporal UI, used in links to operations. Default: no links.',
       }),

@@ -169,7 +169,7 @@ export function isTimeZone(name: string): boolean {
   return spelling === name && (name.length > 3 || (ALIAS_WORDS.includes(name) && name !== 'ACT'));
 }
 
-/** Also true for an alias in the wrong case, such as `Etc/Utc`, which 0.3.0 accepted and stored in manifests. */
+/** Also true for an alias in the wrong case, such as `Etc/Utc`, which 0.3.0 accepted and stored in zone manifests. */
 export const isStoredTimeZone = (name: string): boolean =>
   isTimeZone(name) ||
   (/^[A-Z][a-z]+(\/[A-Z][\w+-]*)+$/.test(name) &&

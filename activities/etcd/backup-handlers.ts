@@ -80,7 +80,7 @@ export const etcdBackupHandler = (
 /**
  * Deletes a backup's objects. The record is deleted first, so a partly deleted backup is never listed as valid.
  *
- * @returns false if Object Lock protects one of them
+ * @returns false if Object Lock protects any of the objects
  */
 export async function removeBackup(
   s3: WorkerAwsClients['s3'],

@@ -18,7 +18,7 @@ export const backupQueries = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
     return { ...found, proofs: found.proofs.map(({ contents: _contents, ...proof }): ProofRecord => proof) };
   }),
 
-  /** Says which cluster a backup must be of. Returns `null` for a zone until one of its proven backups has a UID. */
+  /** Returns the cluster that a backup must come from. Returns `null` for a zone until one of its proven backups has a UID. */
   'backup.cluster': asActivity(
     "read the cluster's identity",
     async ({

@@ -32,7 +32,7 @@ export const retentionMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
       await putS3DocumentIfAbsent(s3, { bucket, key: backupKeys(folder).record }, record);
       const ended = await abortUploads(s3, bucket, folder, signal);
       const versions = await listObjectVersions(s3, bucket, folder, signal);
-      // Some stores report a version id in only one of an upload and a listing.
+      // Some stores report the version id only for the upload, or only in the listing.
       const isRecorded = (id: string): boolean =>
         id === record.versionId || [id, record.versionId].includes('null');
       const strays = versions.filter(

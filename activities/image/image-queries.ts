@@ -12,7 +12,7 @@ export const imageQueries = (
   { ec2, iam }: Pick<WorkerAwsClients, 'ec2' | 'iam'>,
   { permissionsBoundary }: Pick<ActivitySettings, 'permissionsBoundary'> = {},
 ) => ({
-  /** Returns the instance profile that builders share, or `undefined` if this bake needs one of its own. */
+  /** Returns the instance profile that builders share, or `undefined` if this bake needs a separate profile. */
   'bake.profile': asActivity("find the builders' instance profile", (owner: BakeOwner) =>
     findBuilderProfile(iam, permissionsBoundary, owner, Context.current().cancellationSignal),
   ),

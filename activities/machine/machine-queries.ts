@@ -88,7 +88,7 @@ export const machineQueries = (
       machines.map(({ instanceId }) => instanceId),
       abortSignal,
     );
-    // The spot watch replaces these.
+    // The spot watch replaces reclaimed spot nodes.
     const downSpotNodes = spotNodesOf(manifest).filter(
       ({ instanceId }) => !UP.includes(states.get(instanceId)),
     );

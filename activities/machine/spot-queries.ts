@@ -35,7 +35,7 @@ interface SpotPollInput {
 
 /** Time between reads of the notices, in poll intervals: 5 s by default, as AWS recommends. */
 const NOTICE_POLLS = 2.5;
-/** Unless the notices change, only every fourth round reads the manifest and the instances. */
+/** Unless the notices change, only every fourth round reads the zone manifest and the instances. */
 const FULL_CHECK_ROUNDS = 4;
 /**
  * This activity runs permanently, and Temporal persists every heartbeat and Temporal Cloud bills it. The workflow's

@@ -26,7 +26,10 @@ import type { ResourceHandler } from '../runtime/handler-types.ts';
 /** EC2 keeps listing connections in these states for hours, and refuses to delete them. */
 const hasEnded = (state = ''): boolean => ['deleted', 'failed', 'rejected', 'expired'].includes(state);
 
-/** Every sweep lists every kind. A worker with the IAM policy of 0.3.0 can neither list nor create these. */
+/**
+ * Ignores a denied listing. A sweep lists every resource kind, but the IAM policy of 0.3.0 can neither list nor create
+ * connections.
+ */
 function toleratingOldPolicy<Plan, Ref>({
   describe,
   leftovers,

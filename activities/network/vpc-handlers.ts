@@ -93,7 +93,7 @@ export const subnetHandler = ({
   },
 
   async complete(ref, plan, { owner, signal: abortSignal }) {
-    // These ranges are not in the plan, whose hash released clients compute.
+    // These ranges are not in the plan, because adding them would change the plan hash that released clients compute.
     const reserved = owner.step.startsWith(subnetStep('private'))
       ? reservedMachineCidrs(plan.cidr)
       : plan.reserved;

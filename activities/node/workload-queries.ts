@@ -18,13 +18,13 @@ import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/cl
 import { httpStatusOfKubernetesError, undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { asActivity } from '../runtime/failures.ts';
 
-/** Says which workloads were healthy by listing the others, because a list of all could exceed a payload. */
+/** Lists only the unhealthy workloads, because a list of all workloads could exceed Temporal's payload limit. */
 export interface WorkloadBaseline {
   /** When the newest workload was created, by the API server's clock. */
   readonly newestMs: number;
   /** The pods of each unhealthy workload, by a short hash of its name. */
   readonly unhealthy: Readonly<Record<string, readonly [ready: number, wanted: number]>>;
-  /** Names the first of them for the user. */
+  /** Names the first unhealthy workloads for the user. */
   readonly unhealthyText: string;
 }
 
@@ -70,7 +70,10 @@ export const workloadQueries = (access: KubernetesAccess) => ({
 });
 
 const isUnhealthy = ({ ready, wanted }: Workload): boolean => ready < wanted;
-/** Without this, a repeated update would take the remaining pods of the workload that stopped the first. */
+/**
+ * An unhealthy workload must not get worse. Otherwise a repeated update would evict the remaining pods of the workload that
+ * stopped the first update.
+ */
 const isWorse = ({ ready, wanted }: Workload, before?: readonly [ready: number, wanted: number]): boolean =>
   before === undefined || (ready < before[0] && wanted - ready > before[1] - before[0]);
 const keyOf = ({ name }: Workload): string => sha256Hex(name).slice(0, 8);

@@ -36,7 +36,10 @@ export async function detachCluster(
   return schedules;
 }
 
-/** Temporal has to be reachable only if the store shows a schedule. A stopped `serve` deletes its own when it starts. */
+/**
+ * Temporal has to be reachable only if the store shows a schedule. A stopped `serve` deletes its Temporal schedule at its
+ * next start.
+ */
 async function deleteSchedules(context: ZonewrightContext, name: string): Promise<string[]> {
   const copy = await withAws(context, (aws) =>
     readObjectText(aws, context.store.bucket, scheduleKey(backupScheduleId(name))),

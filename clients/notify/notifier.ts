@@ -72,7 +72,7 @@ export class Notifier {
     }
   }
 
-  /** Polls once, and reports a failure that has lasted, or one of the credentials. Never rejects. */
+  /** Polls once. Reports bad credentials immediately, and other failures after `OUTAGE_MS`. Never rejects. */
   async pollOrReport(now: number = Date.now()): Promise<void> {
     try {
       await this.poll(now);
@@ -85,7 +85,7 @@ export class Notifier {
     }
   }
 
-  /** Reports once an hour, and past the outbox, which is in the zone store. */
+  /** Reports at most once an hour. It bypasses the outbox, because the outbox is in the zone store, which may be down. */
   async #reportOutage(error: unknown, now: number): Promise<void> {
     const what = areCredentialsBad(error)
       ? 'The AWS credentials do not work'

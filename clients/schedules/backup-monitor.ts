@@ -38,7 +38,7 @@ export class BackupMonitor {
     this.#bucket = bucket;
   }
 
-  /** Never rejects. It lists a zone's backups only if those that it knows are overdue. */
+  /** Never rejects. It lists a zone's backups only if the cached backups are overdue. */
   async refresh(aws: Pick<AwsClients, 's3'>, now: number = Date.now()): Promise<void> {
     const read = async (cluster: MonitoredCluster): Promise<Scheduled[]> => {
       const { zone, createdAt } = cluster;

@@ -4,11 +4,11 @@ import { mapAt } from './references.ts';
 
 export interface BundledObject {
   readonly content: KubernetesObject;
-  /** Means nothing for a cluster-scoped kind. */
+  /** Ignored for a cluster-scoped kind. */
   readonly namespace: string;
-  /** Keyed if the object may be secret. */
+  /** A keyed hash if the object may contain a secret. */
   readonly digest: string;
-  /** `deployment`: that of a service. `copy`: the version of a ConfigMap or Secret that its pods read. */
+  /** `deployment`: a service's Deployment. `copy`: a versioned copy of a ConfigMap or Secret, which the service's pods read. */
   readonly role?: 'deployment' | 'copy' | undefined;
 }
 
@@ -19,10 +19,10 @@ export interface PackedBundle {
   readonly salt?: string | undefined;
 }
 
-/** Applies the objects of all applications. */
+/** The server-side apply field manager for the objects of all applications. */
 export const FIELD_MANAGER = 'zonewright-services';
 
-/** Set to "false" on a ConfigMap or Secret that pods are to read directly, or on a Deployment for all that it reads. */
+/** "false" turns off versioned copies: of the annotated ConfigMap or Secret, or of all that the annotated Deployment uses. */
 export const VERSIONED_COPY_ANNOTATION = 'zonewright.dev/versioned-copy';
 
 /** Applied in this order, before the workloads. */

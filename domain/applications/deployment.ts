@@ -1,4 +1,4 @@
-/** The Deployment that a service is to have, and the way in which it gets there. */
+/** Computes a service's desired Deployment, and decides how it can be rolled out. */
 import {
   SERVICE_LABEL,
   SERVING_PORT_ANNOTATION,
@@ -36,7 +36,7 @@ const PRE_STOP_SECONDS = 5;
 
 export interface Surroundings {
   readonly live: Deployment | undefined;
-  /** The lowest count that its autoscaler allows, if it has one. */
+  /** The `minReplicas` of the Deployment's autoscaler, if any. */
   readonly minReplicas: number | undefined;
   /** How many pods of the service belong to StatefulSets. */
   readonly numberedCount: number;
@@ -84,7 +84,7 @@ export function desiredDeployment(
   return { ...written, spec };
 }
 
-/** A count that an autoscaler or a user has set is kept, so that no change of who controls it loses capacity. */
+/** Keeps a replica count that an autoscaler or a user has set, so that adding or removing an autoscaler loses no capacity. */
 function desiredCount(
   { replicas, keepsCount, inheritedCount = 0 }: DeploymentTarget,
   { live, minReplicas, numberedCount }: Surroundings,
@@ -124,7 +124,7 @@ export function rollingUpdateLimits({ spec: { replicas = 1, strategy } }: Deploy
   return { surge, unavailable: surge + unavailable === 0 ? 1 : unavailable };
 }
 
-/** True if the new pods cannot run on a node that has an old one. */
+/** True if the new pods cannot run on a node that has an old pod. */
 export function excludesPodsOf(wanted: Deployment, live: Deployment): boolean {
   const path = 'affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution';
   return ((valueAt(wanted.spec.template.spec, path) ?? []) as readonly Record<string, unknown>[]).some(

@@ -27,7 +27,7 @@ function comparable({ status: _status, metadata, ...fields }: KubernetesObject):
   };
 }
 
-/** One line for each field that differs. A Secret's fields, and checksums that may be those of a Secret, get no values. */
+/** One line for each field that differs. Values are hidden for a Secret's fields, and for checksums that may cover a Secret. */
 export const objectDifferenceLines = (live: KubernetesObject, wanted: KubernetesObject): string[] =>
   valueDifferences(comparable(live), comparable(wanted)).map((difference) => {
     const { path, before, after } = difference;

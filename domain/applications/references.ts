@@ -1,4 +1,4 @@
-/** How the objects in manifests refer to each other. */
+/** How the objects in Kubernetes manifests refer to each other. */
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
 
 export const isRecord = (value: unknown): value is Record<string, unknown> =>

@@ -1,4 +1,4 @@
-/** What a release asks of a border, and what the border answers when it has compared that with the cluster. */
+/** The request that a release sends to a border, and the plan that the border returns after comparing it with the cluster. */
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import type { ListedObject } from '../resources/service-objects.ts';
 import type { ZoneRules } from '../services/spec/zone-rules.ts';
@@ -20,11 +20,11 @@ export interface DeploymentTarget extends DeploymentName {
   readonly version: string;
   /** By container. */
   readonly images: Readonly<Record<string, string>>;
-  /** Absent if the manifest leaves the count to others. */
+  /** Absent if the Kubernetes manifest leaves the count to an autoscaler or a user. */
   readonly replicas?: number | undefined;
-  /** Set if `replicas` counts only for a Deployment that does not exist. */
+  /** Set if `replicas` applies only when the Deployment is created. */
   readonly keepsCount?: true | undefined;
-  /** How many pods the service has in the zone that this one replaces. */
+  /** How many pods the service has in the zone that is being replaced. */
   readonly inheritedCount?: number | undefined;
   readonly port: number;
   readonly isPublished: boolean;
@@ -59,11 +59,11 @@ export interface ReleaseRequest {
 }
 
 export interface ObjectChange {
-  /** The object's place in the bundle. */
+  /** The object's index in the bundle. */
   readonly index: number;
   readonly action: 'create' | 'update' | 'replace';
   readonly label: string;
-  /** Of the object to replace. */
+  /** The UID of the object to replace. */
   readonly uid?: string;
   /** One line for each field that changes. They never hold a value of a Secret. */
   readonly lines: readonly string[];
@@ -126,7 +126,7 @@ export const changesCluster = ({ changes, deployments, hooks, deletions, isUnfin
 export const startsNewPods = ({ method }: DeploymentChange): boolean =>
   method !== 'none' && method !== 'apply';
 
-/** The hash that a user approves. It is the plan's own unless the plan releases an application. */
+/** The hash that a user approves. It equals the plan's hash unless the plan releases an application. */
 export const hashWithLivePlans = (hash: string, lives: readonly Pick<LivePlan, 'digest'>[]): string =>
   lives.length === 0 ? hash : sha256Hex(canonicalJson([hash, lives.map(({ digest }) => digest)]));
 

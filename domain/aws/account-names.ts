@@ -5,7 +5,7 @@ import type { WorkerRole } from './worker-roles.ts';
 interface AccountRegion {
   readonly region: string;
   readonly accountId: string;
-  /** IAM names are global, so those of a second region's stack end in its region. */
+  /** IAM names are global, so the stack of a second region appends the region to its names. */
   readonly regionalNames?: boolean;
 }
 
@@ -14,7 +14,7 @@ type Naming = Omit<AccountRegion, 'accountId'>;
 export const iamName = (name: string, naming?: Naming): string =>
   naming?.regionalNames ? `${name}-${naming.region}` : name;
 
-/** A context tells by its permissions boundary which names its stack uses. */
+/** Infers from a context's permissions boundary whether its stack uses regional IAM names. */
 export const iamNamingOf = (aws: {
   readonly region: string;
   readonly permissionsBoundary?: string;

@@ -8,7 +8,7 @@ import { manifestKey, type ZoneManifest } from '../zone/state/zone-manifest.ts';
 import type { RecoveryDocument, RecoverySet } from './recovery-set.ts';
 import { BUNDLES_FOLDER } from '../services/spec/deployment.ts';
 
-/** The documents that all zones share: service secrets, the manifests of services, and rendered resources. */
+/** The documents that all zones share: service secrets, the Kubernetes manifests of services, and rendered resources. */
 export const sharedDocuments = ({ documents }: RecoverySet): RecoveryDocument[] =>
   documents.filter(
     ({ key }) => /^(secrets|resources)\/[^/]+\.json$/.test(key) || key.startsWith(BUNDLES_FOLDER),

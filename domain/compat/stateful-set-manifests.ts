@@ -1,4 +1,4 @@
-/** Plans for services from manifests that run as StatefulSets: those of 0.4.0, and those of zones with older images. */
+/** Plans for services from Kubernetes manifests that run as StatefulSets: in 0.4.0, and in zones with older images. */
 import { InvalidInput } from '../errors.ts';
 import { SERVICES_NAMESPACE } from '../services/kubernetes/objects.ts';
 import type { ServiceSpec } from '../services/spec/service.ts';
@@ -21,7 +21,7 @@ export const formerObjectsOf = (specified: ServiceSpec | undefined): FormerObjec
     ? { former: serviceObjectsSchema.parse(specified.from) }
     : {};
 
-/** Once a service is a Deployment, it stays one, also when it returns to a revision of 0.4.0. */
+/** A service that has become a Deployment stays a Deployment, even after a rollback to a revision of 0.4.0. */
 export function withCurrentApplication(spec: ServiceSpec, current: ServiceSpec | undefined): ServiceSpec {
   const [{ from }, application] = [spec, current?.from?.application];
   if (from === undefined || from.application !== undefined || application === undefined) return spec;
@@ -38,7 +38,7 @@ export const withNominalCounts = (
     ? generations.map((one) => ({ ...one, count: one.count && Number(specified?.num_instances) }))
     : generations;
 
-/** The border may run pods in a service's namespace, and in these, that would make it an administrator. */
+/** The border may run pods in a service's namespace. In a system namespace, that permission would make it a cluster admin. */
 export const systemNamespaceProblem = (namespace: string): string | undefined =>
   /^kube-(system|public|node-lease)$/.test(namespace)
     ? 'an application\'s namespace; install cluster add-ons with "resources" in the zone file'
@@ -62,7 +62,7 @@ export function assertUsableNamespace(
 
 type NamedService = readonly [service: string, spec: ServiceSpec];
 
-/** Sorts services by name, but each after those that it calls, because it may not get ready without them. */
+/** Sorts services by name, but each after the services that it calls, because it may not get ready without them. */
 export function inStartOrder(services: readonly NamedService[]): NamedService[] {
   const waiting = new Map(services.toSorted(([a], [b]) => (a < b ? -1 : 1)));
   const take = (service: string): NamedService[] => {

@@ -4,7 +4,7 @@ import type { ApplyRequest } from '../plans/service/apply.ts';
 
 type State = Pick<ApplyRequest, 'ground' | 'running'>;
 
-/** Plans as such a client does if that gives the approved plan, and as usual otherwise. */
+/** Returns the plan that an older client computes if that plan has the approved hash, and the current plan otherwise. */
 export function planLikeTheClient<Plan extends { readonly hash: string }>(
   { approvedPlan }: { readonly approvedPlan?: string | undefined },
   { ground, running }: State,

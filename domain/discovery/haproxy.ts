@@ -83,7 +83,7 @@ const global = (services: readonly NamedServiceRoute[], { statsSocket }: RouterS
 const HEADER_KIB = 64;
 const IDLE_SECONDS = 3_600;
 
-/** All services share one buffer size. A buffer holds the headers, their index, and those that the router adds. */
+/** All services share one buffer size. A buffer holds the headers, their index, and the headers that the router adds. */
 const bufferKib = (services: readonly NamedServiceRoute[]): number =>
   Math.max(HEADER_KIB, ...services.map(([, { proxy }]) => proxy?.headerKib ?? 0)) + 4;
 

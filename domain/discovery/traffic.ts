@@ -9,7 +9,7 @@ export interface TrafficSplit {
   readonly sequence: number;
   /** Numbered instances from this number on are new. For a Deployment, the block that begins here has the new pods. */
   readonly first: number;
-  /** The new instances' share of the traffic. Absent if every instance gets the same. */
+  /** The new instances' share of the traffic. Absent if every instance gets an equal share. */
   readonly percent?: number | undefined;
   /** While this is set, routers report request counts under this id. A new id starts them from zero. */
   readonly countAs?: string | undefined;
@@ -26,7 +26,7 @@ export const trafficSplitSchema: z.ZodType<TrafficSplit> = z.object({
   before: z.lazy(() => trafficSplitSchema).optional(),
 });
 
-/** A drain's stand-in has this number plus that of its original. */
+/** A stand-in's instance number is this offset plus the number of the instance that it covers for. */
 export const FIRST_STAND_IN_NUMBER = 900_000_000;
 export const isStandInNumber = (number: number): boolean => number >= FIRST_STAND_IN_NUMBER;
 

@@ -71,7 +71,7 @@ export type BackupStartRecord = z.output<typeof backupStartRecordSchema>;
 const stateHash = z.object({ hash: z.string(), compactRevision: z.string() });
 export type EtcdStateHash = z.output<typeof stateHash>;
 
-/** Stands in a record that has a `sample` instead. Older releases report it as "not compared". */
+/** The placeholder hash in a record that has a `sample` instead. Older releases report it as "not compared". */
 export const HASH_NOT_TAKEN: EtcdStateHash = { hash: '', compactRevision: '-2' };
 
 /** The Secret that each backup writes through the zone's API server, and that its proof reads back. */

@@ -12,7 +12,7 @@ const MIN_LOST = 10;
 interface Measure {
   readonly what: string;
   readonly of: (backup: Backup) => number | undefined;
-  /** The share whose loss counts as much. */
+  /** The fraction that must disappear to count as a loss of content. */
   readonly share: number;
 }
 
@@ -40,7 +40,8 @@ interface Loss {
 }
 
 /**
- * Compares a backup with the proven one before it, and with all of the day before, so that a gradual loss counts too.
+ * Compares a backup with the previous proven backup, and with all proven backups of the preceding 24 hours, so that a
+ * gradual loss counts too.
  *
  * @param earlier the backups of the same cluster since its last loss, latest first
  */
@@ -66,7 +67,8 @@ function findLoss(after: Backup, earlier: readonly Backup[]): Loss | undefined {
  * Checks each proven backup that has not been checked yet. A loss is pinned once, so a user can release the backup.
  *
  * @param backups latest first
- * @param now milliseconds since the epoch. A backup with a later date waits, so that it hides no other from the check.
+ * @param now milliseconds since the epoch. A backup with a later date waits, so that it hides no other backup from the
+ * check.
  * @returns its argument if there is nothing to check
  */
 export function withLossesPinned(

@@ -12,7 +12,7 @@ export interface ExpectedCluster {
   readonly uid?: string | undefined;
 }
 
-/** The UID precedes labels and annotations in protobuf and in JSON. An encrypted namespace shows none. */
+/** The UID precedes labels and annotations in protobuf and in JSON. An encrypted namespace shows no UID. */
 export const uidOfStoredNamespace = (value: string): string | undefined =>
   value.startsWith('k8s:enc:') ? undefined : /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/.exec(value)?.[0];
 

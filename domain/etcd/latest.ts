@@ -13,7 +13,7 @@ export function latestBackup(backups: readonly Backup[]): Backup | undefined {
   return proven.find((one) => !isSafetyBackup(one)) ?? proven[0];
 }
 
-/** Names the backups that the user may need more than the one that `latest` has chosen. */
+/** Returns warnings about backups that may suit the user better than `latest`. */
 export function latestBackupWarnings(
   chosen: Backup,
   backups: readonly Backup[],

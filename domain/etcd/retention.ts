@@ -55,7 +55,7 @@ export interface RetentionCandidate {
   readonly state: BackupState;
   /** ISO 8601, UTC. */
   readonly startedAt: string;
-  /** Tells apart the zones that had the same name. Without it, the backup counts as one of the latest zone. */
+  /** Distinguishes zones that had the same name. A backup without a claim is attributed to the latest zone. */
   readonly claim?: { readonly zoneCreatedAt: string; readonly oneShot?: true | undefined };
   readonly proofs?: readonly Pick<ProofRecord, 'contents'>[];
 }
@@ -134,7 +134,7 @@ export function planRetention(
 const millisecondsBetween = (earlier: RetentionCandidate, later: RetentionCandidate): number =>
   Date.parse(later.startedAt) - Date.parse(earlier.startedAt);
 
-/** True for what a killed one-shot command has left, once a backup of the following day is proven. */
+/** True for the unfinished backup of a killed one-shot command, once a backup from the next 24 hours is proven. */
 const isInterrupted = (one: RetentionCandidate, all: readonly RetentionCandidate[]): boolean =>
   one.claim?.oneShot === true &&
   (one.state === 'under way' || one.state === 'unproven') &&

@@ -73,7 +73,10 @@ function payloadKeyStatements({ payloadKmsKeys = [] }: PolicyAccountContext): Po
 /** IAM's limit for a managed policy, in characters without white space. */
 const MANAGED_POLICY_LIMIT = 6_144;
 
-/** With these, the `aws` worker usually needs one managed policy, as scripts expect. They add only Describe and List actions. */
+/**
+ * With these wildcards, the `aws` worker usually needs one managed policy, as scripts expect. They add only Describe and
+ * List actions.
+ */
 const WILDCARDS =
   `ec2:AuthorizeSecurityGroup*gress ec2:RevokeSecurityGroup*gress ec2:DescribeInstanceType* ec2:DescribeNetwork*
   ec2:DescribeTransitGateway* ec2:DescribeVpc* elasticloadbalancing:Describe* route53:ListHostedZones* s3:ListBucket*

@@ -46,7 +46,7 @@ function describeIssue(issue: z.core.$ZodIssue, root: unknown, schema: z.ZodType
   }
   if (issue.code === 'invalid_union') {
     const inner = closestOption(issue.errors);
-    // The union's own message says more than that of one literal among its options.
+    // The union's message is more helpful than the message of a single literal option.
     const isLiteral = inner?.every(({ code, path }) => code === 'invalid_value' && path.length === 0);
     if (inner && !(isLiteral && issue.message !== 'Invalid input')) {
       return inner.flatMap((each) =>

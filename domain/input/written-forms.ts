@@ -19,7 +19,7 @@ const NEVER_OFF = new Set(
   'certificates error_threshold etcdVolume health keep rootVolume router source strategy'.split(' '),
 );
 
-/** Optional sections that `{}` turns on. If one is empty, it could mean on or off. */
+/** Optional sections that `{}` turns on. Such a key without a value could mean on or off. */
 const SWITCHES = new Set(['apiServer', 'canary', 'dataVolume', 'selfReplace', 'tls']);
 
 const sourceTexts = new WeakMap<object, Map<PropertyKey, string>>();

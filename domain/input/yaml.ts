@@ -53,8 +53,8 @@ export function parseYamlDocuments(source: string | Uint8Array, where: string, s
 }
 
 /**
- * `parseYaml` for a document inside an operation's input, which has already been parsed as JSON. It has no lines, and
- * the text of its numbers is lost. A huge one has been rounded, so it is not accepted as text.
+ * `parseYaml` for a document inside an operation's input, which has already been parsed as JSON. It has no lines, and the
+ * text of its numbers is lost. A huge number has been rounded, so it is not accepted as text.
  *
  * @param onFraction told of each fraction that is read as text, because 1.1 may have been written as `1.10`
  */

@@ -17,7 +17,7 @@ const participantSchema = lockScopeSchema.extend({
    */
   firstRunId: z.string().min(1),
   type: z.string().min(1),
-  /** Which holders must make way for it: those that are blocked or paused, or after a while also the others. */
+  /** Which holders this request preempts. `idle`: blocked or paused holders. `any`: after a while, running holders too. */
   interrupts: z.enum(['idle', 'any']).optional(),
 });
 
@@ -43,7 +43,7 @@ export const lockRequestSchema = participantSchema.extend({
   under: z.string().optional(),
   /** Set for a restore, a repair or a rollback, which goes before the other queued requests. */
   urgent: z.literal(true).optional(),
-  /** The operations that have not made way in time, and so lose their lease. */
+  /** The preempted operations that have not released the lock in time, and so lose their lease. */
   revokes: z.array(z.string()).optional(),
 });
 export type LockRequest = z.output<typeof lockRequestSchema>;
@@ -200,7 +200,7 @@ export const holdsLock = (holding: LockState, { operation }: Pick<LockHolder, 'o
 export const compareByArrival = (a: LockRequest, b: LockRequest): number =>
   a.askedAt.localeCompare(b.askedAt) || a.operation.localeCompare(b.operation);
 
-/** A drift check changes nothing and can run at any time, so no request waits for one that is still queued. */
+/** A drift check changes nothing and can run at any time, so no request waits for a queued drift check. */
 export const yieldsToOthers = ({ type }: LockRequest): boolean => type === 'CheckDrift';
 
 const rankOf = (request: LockRequest): number => (request.urgent ? -1 : Number(yieldsToOthers(request)));

@@ -48,7 +48,7 @@ export type LockReply =
     }
   | { readonly operation: string; readonly kind: 'refused'; readonly by: LockBlocker }
   | { readonly operation: string; readonly kind: 'in line'; readonly by: LockBlocker }
-  /** To a holder, from the urgent operation whose workflow id is `to`. */
+  /** Preempts a holder. `to` is the workflow id of the urgent operation. */
   | { readonly operation: string; readonly kind: 'make way'; readonly to: string };
 
 /** The result of the `standing` query: an operation's position in the queue. */
@@ -82,7 +82,7 @@ export interface ReconcileLockResult {
   readonly holders: number;
   /** The operations whose lock requests have been granted. */
   readonly admitted: readonly string[];
-  /** Those of `admitted` that a restore of Temporal's database may have revived. Absent if there are none. */
+  /** The operations in `admitted` that a restore of Temporal's database may have revived. Absent if there are none. */
   readonly revived?: readonly string[];
   /** The operations that requested the lock but whose workflows have since closed. */
   readonly gone: readonly string[];

@@ -1,6 +1,6 @@
 /**
- * How urgent work gets past an operation that holds the lock. The holder is told to make way: it ends as after an abort, or
- * takes its question's default. If it still has the lock some minutes later, a restore or a repair revokes its lease.
+ * How an urgent operation preempts the lock holder. The holder gets a signal, and then ends as after an abort, or takes its
+ * question's default. If it still has the lock some minutes later, a restore or a repair revokes its lease.
  */
 import { MINUTE } from '../durations.ts';
 import type { Explanation } from '../explain.ts';
@@ -14,7 +14,7 @@ const RESTORE_TYPES: readonly string[] = ['EtcdRestore', 'RestoreObjects'];
 const UNINTERRUPTED_TYPES: readonly string[] = ['CreateZone', 'DestroyZone', 'WipeZone', 'AdoptZone'];
 
 export const URGENT_WAITS = {
-  /** A restore discards what the holder does to the cluster, so it waits only for one that is about to finish. */
+  /** A restore discards what the holder does to the cluster, so it waits only for a holder that is about to finish. */
   restoreMs: MINUTE,
   othersMs: 10 * MINUTE,
   /** How long a holder gets for its rollback. That cannot finish if it needs the etcd that awaits the restore. */
@@ -52,7 +52,7 @@ export function mustMakeWay(
   if (request.interrupts === undefined || UNINTERRUPTED_TYPES.includes(type)) return false;
   if (request.type === 'EtcdRestore' && waitedMs >= waits.restoreMs) return true;
   if (paused || state === 'undoing') return true;
-  // A canary is a roll that makes progress. An automatic replacement can wait for it, because a drain needs no lock.
+  // A canary's question is a normal part of a roll. An automatic replacement can wait for it, because a drain needs no lock.
   if (question?.id.startsWith('canary-') && request.interrupts === 'idle') return false;
   if (question) return Date.parse(question.deadline) - nowMs > MINUTE;
   // The holder is urgent too.
@@ -63,7 +63,7 @@ export function mustMakeWay(
 /**
  * A rollback can be stuck on what the urgent operation is there to repair. A restore never loses its lease.
  *
- * @param toldMs how long ago the holder was told to make way
+ * @param toldMs how long ago the holder got the preemption signal
  */
 export function losesLease(
   holder: Pick<Explanation, 'type' | 'state'>,
@@ -76,7 +76,7 @@ export function losesLease(
   return type === 'NodeReplace' && holder.state === 'undoing' && toldMs >= waits.othersMs;
 }
 
-/** A holder whose lease a running operation revokes is treated like a terminated one: its requests may be in flight. */
+/** A holder whose lease a running operation revokes is treated like a terminated holder: its requests may be in flight. */
 export function withRevocations(
   lives: ReadonlyMap<string, OperationLiveness>,
   requests: readonly LockRequest[],

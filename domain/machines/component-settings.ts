@@ -24,6 +24,9 @@ export function componentSettingsFor(
   return key && { [key]: JSON.parse(canonicalJson(given[key])) as Settings };
 }
 
-/** The API server adds up repeated flags for feature gates, APIs and admission plugins, so these replace none of ours. */
+/**
+ * The API server adds up repeated flags for feature gates, APIs and admission plugins, so these flags do not override
+ * zonewright's.
+ */
 export const extraApiServerFlags = ({ apiServer = {} }: ComponentSettings): string[] =>
   Object.entries(apiServer).map(([name, value]) => `--${name}=${[value].flat().join(',')}`);

@@ -20,7 +20,7 @@ export const repelsPods = ({ effect }: Pick<Taint, 'effect'>): boolean => effect
 const LABEL_DOMAIN = 'taint.zonewright.dev/';
 const labelOf = (taint: Taint): string => LABEL_DOMAIN + sha256Hex(taintText(taint)).slice(0, 12);
 
-/** One node label for each taint of a pool. They tell these taints from those that users and controllers add. */
+/** One node label for each taint of a pool. The labels distinguish pool taints from taints that users and controllers add. */
 export const labelsForTaints = (taints: readonly Taint[] = []): Labels =>
   Object.fromEntries(taints.map((taint) => [labelOf(taint), taint.effect]));
 

@@ -90,7 +90,7 @@ export interface AssignedAddress {
   readonly address: string;
 }
 
-/** Corrects the pods' addresses. A pod's status lags: it can lack the address, or show one that another pod has now. */
+/** Corrects the pods' addresses. A pod's status lags: it can lack the address, or show an address that another pod has now. */
 export function withAssignedAddresses(
   pods: readonly PolicyPod[],
   assigned: readonly AssignedAddress[],

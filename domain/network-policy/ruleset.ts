@@ -204,8 +204,8 @@ function portMatches(ports: readonly PolicyPort[], servers: readonly Pod[]): str
 }
 
 /**
- * Published policies assume that DNS pods listen on the ports of their Service. The zone's do not, so a rule for such a
- * port, by number or by name, also matches its target port on those pods.
+ * Published policies assume that DNS pods listen on the ports of their Service. The zone's DNS pods do not, so a rule for
+ * such a port, by number or by name, also matches its target port on those pods.
  */
 function clusterDnsMatches(ports: readonly PolicyPort[], servers: readonly Pod[]): string[] {
   const allowed = CLUSTER_DNS_PORTS.filter((dns) =>

@@ -1,4 +1,4 @@
-/** What `etcd open` asks of `workers/open-snapshot.ts`, and what it learns about a snapshot. */
+/** The request and result types between `etcd open` and `workers/open-snapshot.ts`. */
 import type { StoreOptions } from '../attached-cluster.ts';
 import type { ClusterObject } from './object.ts';
 import type { ObjectList } from './summary.ts';

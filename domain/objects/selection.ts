@@ -84,7 +84,7 @@ export function isCreatedByZonewright(object: ClusterObject): boolean {
 /** True for an object of the zone file's `resources`, which zonewright writes under its own field manager. */
 export const isFromZoneFile = (object: ClusterObject): boolean => managersOf(object).includes('zonewright');
 
-/** True for an object from the manifests of a service, which a new zone gets with that service. */
+/** True for an object from the Kubernetes manifests of a service, which a new zone gets with that service. */
 export const isFromApplication = (object: ClusterObject): boolean =>
   managersOf(object).includes(FIELD_MANAGER);
 
@@ -92,7 +92,7 @@ function isRecreatedByController(object: ClusterObject): boolean {
   const controller = object.metadata.ownerReferences?.find((owner) => owner.controller);
   // The other objects cannot wait for their namespace.
   if (kindOf(object) === 'Namespace') return false;
-  // A controller would generate another password or id, which the data on its volumes does not know.
+  // A controller would generate a new password or id, which would not match the data on its volumes.
   if (['Secret', 'ConfigMap'].includes(kindOf(object))) return false;
   // A StatefulSet would create its claim again too, but not bind it to the same volume.
   return (

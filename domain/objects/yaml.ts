@@ -4,7 +4,7 @@ import type { ClusterObject } from './object.ts';
 
 /** Characters that a YAML parser refuses or changes, or that a terminal would act on. */
 const UNPRINTABLE = /(?!\n)[\p{C}\p{Zl}\p{Zp}]/gu;
-/** Go's parser takes more for a number than YAML does, such as `0o17`. */
+/** Go's parser reads more forms as numbers than YAML 1.1 does, such as `0o17`. */
 const NEEDS_QUOTES = /^[-+.\d=\s]|^<<$/;
 
 const escape = (character: string): string =>

@@ -75,7 +75,7 @@ export interface OperationDefinition<S extends InputSchema = InputSchema> {
   readonly everyZone?: true;
   /** Operation types whose work it does as well. If one of them needs a second person, so does this one. */
   readonly includes?: readonly string[];
-  /** Operation types that can have the same effect. If this one needs a second person, so do they. */
+  /** Operation types that can have the same effect. They need a second person's approval whenever this operation does. */
   readonly alsoDoneBy?: readonly string[];
   /**
    * The arguments and options of its CLI command, in camel case. Every front end starts the operation with these, and so can

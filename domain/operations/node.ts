@@ -120,7 +120,7 @@ export const nodeOperations = {
       onlyOff: z.boolean().default(false),
       /** Also replace a running machine that two independent checks find unresponsive. It is stopped first. */
       orSilent: z.boolean().optional(),
-      /** The machine is down, so the operation that holds the zone lock must make way. */
+      /** The machine is down, so the operation that holds the zone lock is preempted. */
       urgent: z.boolean().optional(),
     }),
   },

@@ -55,7 +55,7 @@ export const servicesOperations = {
        * The services that the plan changes. The operation locks and can change only these. Default: it locks the zone.
        */
       changes: z.array(serviceName).min(1).optional(),
-      /** By service, how many pods its Deployment has in the zone that this one replaces. It starts with no fewer. */
+      /** By service, how many pods its Deployment has in the zone that is being replaced. The new Deployment starts with no fewer. */
       inheritedCounts: z.record(serviceName, z.int().min(0)).optional(),
     }),
   },

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { defineResourceKind } from './resource.ts';
 
-/** What the zone's rules for pods look at. */
+/** The pod settings that the zone's rules check. */
 const podNeedsSchema = z.object({
   images: z.array(z.string()),
   hostPaths: z.array(z.object({ path: z.string(), readOnly: z.boolean() })),
@@ -15,10 +15,10 @@ const listedObjectSchema = z.object({
   apiVersion: z.string(),
   kind: z.string(),
   name: z.string(),
-  /** Means nothing for a cluster-scoped kind. */
+  /** Ignored for a cluster-scoped kind. */
   namespace: z.string(),
   digest: z.string(),
-  /** `copy`: the pods' own version of a ConfigMap or Secret. `service` selects the pods, and `autoscaler` scales them. */
+  /** `copy`: a versioned copy of a ConfigMap or Secret. `service` selects the pods, and `autoscaler` scales them. */
   role: z.enum(['copy', 'service', 'autoscaler']).optional(),
   /** Set if the object is never deleted, because it may hold data. */
   keep: z.literal(true).optional(),
@@ -35,7 +35,7 @@ export const serviceObjectsSchema = z.object({
 });
 export type ServiceObjects = z.output<typeof serviceObjectsSchema>;
 
-/** Applies the objects beside a service's Deployment. Undo deletes those that it created, and applies the former ones. */
+/** Applies the objects beside a service's Deployment. Undo deletes the created objects, and applies the previous objects again. */
 export const serviceObjects = defineResourceKind({
   kind: 'service-objects',
   noun: 'Kubernetes objects of the service',

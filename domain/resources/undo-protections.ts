@@ -1,4 +1,4 @@
-/** Which resources limit the harm of another one, and must therefore stay while a rollback cannot undo that one. */
+/** Lists the resources that a rollback must keep after an undo has failed, because they limit the harm of that failure. */
 import type { Kind } from './index.ts';
 
 /** Without these, a rejected version would get a share of the traffic, and lose its nodes' secrets or its budget. */
@@ -15,7 +15,8 @@ const PROTECTIONS: Partial<Record<Kind, readonly Kind[] | 'all'>> = {
   'service-withdrawal': NEW_INSTANCES,
   // etcd counts a voting member towards its quorum, so the director must keep running, with all its resources.
   'etcd-voter': 'all',
-  // The old directors must not start beside the one with the restored etcd. While they are stopped, the safety backup stays too.
+  // The old directors must not start beside the director with the restored etcd. While they are stopped, the safety backup
+  // stays too.
   instance: ['instance-halt', 'etcd-backup'],
   // Route 53 would keep sending traffic to a zone that has failed.
   'environment-names': ['health-check'],

@@ -59,10 +59,13 @@ export function expiredRecords(
   ];
 }
 
-/** Longer than a plan waits for its approval. Until then, only the operation names its manifests. */
+/** Longer than a plan waits for its approval. Until then, only the operation refers to its Kubernetes manifests. */
 const UNNAMED_MANIFESTS_DAYS = 7;
 
-/** The versions of documents that can name sealed manifests: the latest of records and revisions, and all of backups. */
+/**
+ * The documents that can refer to sealed Kubernetes manifests: the latest version of records and revisions, and every
+ * version of a backup's documents.
+ */
 export function documentsNamingManifests(versions: readonly StoredVersion[]): StoredVersion[] {
   const records = versions.filter(({ key }) => /^zones\/[^/]+\/(services|revisions\/[^/]+)\.json$/.test(key));
   const latest = records.filter((one, at) => records[at - 1]?.key !== one.key);
@@ -70,7 +73,8 @@ export function documentsNamingManifests(versions: readonly StoredVersion[]): St
 }
 
 /**
- * Returns the sealed manifests that no document names, and the old versions of the others, which each plan writes again.
+ * Returns the sealed Kubernetes manifests that no document refers to. Also returns the old S3 versions of the manifests that
+ * stay, because each plan uploads them again.
  *
  * @param versions in S3's order
  * @param named the digests in `documentsNamingManifests`

@@ -103,7 +103,7 @@ export async function chooseAvailabilityZones(
   return places.slice(0, machines.length);
 }
 
-/** The other types of a spot pool. A launch skips one that its availability zone does not offer. */
+/** The other types of a spot pool. A launch skips a type that its availability zone does not offer. */
 const spotAlternatives = ({ path, spot, ephemeral }: RequestedMachine): RequestedMachine[] =>
   (spot?.instanceTypes.slice(1) ?? []).map((instanceType) => ({
     path: path.replace(/instanceType$/, 'spot.instanceTypes'),

@@ -18,7 +18,7 @@ export interface QuotaNeeds {
   readonly instanceTypes: readonly string[];
   /** The same for spot instances, which have their own quota. */
   readonly spotTypes?: readonly string[];
-  /** True if all of those may be launched on demand instead. */
+  /** True if all of the spot instances may be launched on demand instead. */
   readonly fallsBack?: boolean;
   /** Existing and additional routes in a route table: one for each worker node and each entry of `network.routes`. */
   readonly routes?: { readonly there: number; readonly more: number };

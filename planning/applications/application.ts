@@ -1,4 +1,4 @@
-/** Seals the objects of an application into one bundle, and describes each of its Deployments for that one's service. */
+/** Seals the objects of an application into one bundle, and describes the Deployment of each service. */
 import { hash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import {
@@ -100,7 +100,7 @@ export function bundleApplication(
   return { text, digest, deployments: new Map(deployments) };
 }
 
-/** The name of the Helm release if all Deployments have the same, and otherwise that of the first service. */
+/** The name of the Helm release if all Deployments belong to the same release, and otherwise the first service's name. */
 function applicationName(services: ReadonlyMap<string, ManifestObject>): string {
   const releases = new Set(
     [...services.values()].map(
@@ -180,7 +180,7 @@ class VersionedCopies {
   }
 }
 
-/** The objects that only the Deployments of services use, select or scale. They go when the last of those services goes. */
+/** The objects that only the Deployments of services use, select or scale. They are deleted with the last such service. */
 function objectsByDeployment(
   objects: readonly ManifestObject[],
   deployments: ReadonlySet<ManifestObject>,

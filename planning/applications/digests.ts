@@ -7,7 +7,7 @@ import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-reso
 export class Digests {
   readonly #key: string | undefined;
 
-  /** @param key `undefined` for manifests without Secrets, and for those that are only checked */
+  /** @param key `undefined` if the manifests have no Secrets, or are only being validated */
   constructor(key: string | undefined) {
     this.#key = key;
   }
@@ -30,7 +30,7 @@ export class Digests {
     ).slice(0, 12);
   }
 
-  /** Each version of the pods reads a copy of its own, so a new configuration never reaches the old ones. */
+  /** Each version of the pods reads a separate copy, so a new configuration never reaches the old pods. */
   copyOf({ apiVersion, kind, metadata, type, data, binaryData }: KubernetesObject): KubernetesObject {
     const content = { apiVersion, kind, type, data, binaryData };
     const digest = kind === 'Secret' ? this.keyed(content) : hash('sha256', stringifyExactJson(content));

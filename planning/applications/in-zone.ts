@@ -23,7 +23,7 @@ export interface FileInZone {
   readonly zoneState: ZoneState;
   readonly services: ServicesSpec;
   readonly bundles: PendingBundles;
-  /** Set for manifests, which concern only these services: their own, and the others of their application. */
+  /** Set if the file holds Kubernetes manifests: the services that it defines, and the other services of their application. */
   readonly concerns?: readonly string[] | undefined;
 }
 
@@ -106,7 +106,7 @@ async function runsApplications(
 const placeOf = ({ namespace, name }: Pick<ServiceDeployment, 'namespace' | 'name'>): string =>
   `${namespace}/${name}`;
 
-/** A Deployment keeps its service. A new one gets its namespace added to its name if another namespace has that. */
+/** A known Deployment keeps its service name. If a new Deployment's name is taken, its namespace is appended. */
 export function withServiceNames(
   services: ServicesSpec,
   { recorded }: Pick<ZoneState, 'recorded'>,
@@ -130,7 +130,7 @@ export function withServiceNames(
   return Object.fromEntries(entries);
 }
 
-/** The services of one bundle join the application that has one of them. A new application gets a name that is free. */
+/** If any service of a bundle belongs to an application, the whole bundle joins it. A new application gets an unused name. */
 export function withApplications(
   services: ServicesSpec,
   { recorded }: Pick<ZoneState, 'recorded'>,

@@ -30,7 +30,8 @@ export interface ComparedReleases {
 const TIMEOUT_MS = 6 * MINUTE;
 
 /**
- * @param bundles those of the user's file. They are sealed and uploaded first, because the border needs their contents.
+ * @param bundles the bundles of the user's file. They are sealed and uploaded first, because the border needs their
+ * contents.
  * @throws {ClientError} if the API server or the zone's rules refuse an object
  */
 export async function compareWithZone(

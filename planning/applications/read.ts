@@ -60,7 +60,7 @@ export function parseIn<S extends z.ZodType>(
   }
 }
 
-/** The objects to apply. @param defaultNamespace for those that name none */
+/** The objects to apply. @param defaultNamespace for objects that specify no namespace */
 export function applicationObjects(
   found: readonly ObjectWithOrigin[],
   defaultNamespace: string,

@@ -9,7 +9,7 @@ import { readRevisions } from '../services/revisions.ts';
 /**
  * A rollback to other manifests takes the whole application back. Returns the specs that its other services had then.
  *
- * @param revision `undefined` for the way back from a release that was not committed
+ * @param revision `undefined` when rolling back a release that was not committed
  */
 export async function othersAtRevision(
   context: ZonewrightContext,

@@ -17,9 +17,9 @@ import { MAX_INSTANCES } from '../../domain/services/spec/strategy.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 
 export interface ManifestOptions {
-  /** For objects that name none. */
+  /** The default for objects that specify no namespace. */
   readonly namespace?: string | undefined;
-  /** Without it, manifests can be checked, but not applied. */
+  /** Without this option, manifests can be checked, but not applied. */
   readonly bundles?: {
     digestKey(): Promise<string>;
     add(digest: string, text: string, objects: readonly ManifestObject[]): void;
@@ -30,7 +30,7 @@ export interface ManifestOptions {
 
 type Written = Record<string, Record<string, unknown>>;
 
-/** The first name that is valid and free: the preferred one, the Deployment's with its namespace, or one with a hash. */
+/** Returns `preferred` or `<name>-<namespace>`, whichever is valid and unused first, or else a name with a hash suffix. */
 export function serviceNameFor(
   { name, namespace }: { readonly name: string; readonly namespace: string },
   isFree: (service: string) => boolean,

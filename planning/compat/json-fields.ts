@@ -72,7 +72,7 @@ export const withDeprecatedApplyFields = (
   adjustments: plan.adjustments.map(withSoakOption),
 });
 
-/** A released service, in the fields that its roll or adjustment had as StatefulSets, as far as they still have a meaning. */
+/** Describes a Deployment's release in the JSON fields of a StatefulSet roll or adjustment, where those fields still apply. */
 export function releasedServiceFields(
   { plan, live }: ComparedRelease,
   at: number,

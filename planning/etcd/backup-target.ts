@@ -13,7 +13,7 @@ export type BackupTarget =
       readonly cluster: AttachedCluster;
     });
 
-/** @throws {ClientError} if the name is neither's */
+/** @throws {ClientError} if no active zone or attached cluster has this name */
 export async function findBackupTarget(name: string, context: ZonewrightContext): Promise<BackupTarget> {
   const cluster = await withAws(context, (aws) => readClusterRecord(aws, context.store.bucket, name));
   if (cluster === undefined) return findActiveZone(name, context);

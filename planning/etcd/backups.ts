@@ -34,10 +34,10 @@ export const listZoneBackups = (context: ZonewrightContext, zone: string): Promi
   withAws(context, (aws) => listBackups(aws, context.store.bucket, zone));
 
 /**
- * Resolves a zone's name or domain, or the name of a cluster that is or was attached.
- * A zone or cluster of which only the backups were imported or copied is found by those.
+ * Resolves a zone's name or domain, or the name of a cluster that is or was attached. A zone or cluster of which only the
+ * backups were imported or copied is found by its backups.
  *
- * @throws {ClientError} if the zone has neither
+ * @throws {ClientError} if no zone, cluster or backup matches
  */
 export async function findZoneOfBackups(name: string, context: ZonewrightContext): Promise<string> {
   if (await withAws(context, (aws) => readClusterRecord(aws, context.store.bucket, name))) return name;
@@ -113,7 +113,7 @@ export interface BackupToRead {
   readonly backup: Backup;
   /** All backups of the zone, latest first. */
   readonly all: readonly Backup[];
-  /** Names the backups that the user may need more than the one that `latest` stands for. */
+  /** Warnings about backups that may suit the user better than `latest`. */
   readonly warnings: readonly string[];
 }
 

@@ -43,7 +43,7 @@ export async function readKubernetesManifests(path: string, folder: string): Pro
   throw new InvalidInput(path, [{ path: 'path', value: relative(folder, kustomization), expected }]);
 }
 
-/** @param name that of the file, for error messages */
+/** @param name the file's name, for error messages */
 export function kubernetesObjectsIn(bytes: Uint8Array, name: string): ObjectWithOrigin[] {
   if (bytes.length > MAX_RENDERED_RESOURCES_BYTES) {
     const expected = `a Kubernetes manifest that can be read: ${TOO_LARGE}`;

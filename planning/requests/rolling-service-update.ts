@@ -223,6 +223,6 @@ function specBeforeUnfinishedRoll(
   const recorded = zoneState.recorded[service];
   if (recorded === undefined || recorded.committed === null || !hasUnfinishedRoll(recorded)) return undefined;
   const { spec } = committedVersionOf(recorded);
-  // An open restart changes no spec, so a rollback that follows it means the revision before.
+  // An open restart changes no spec, so a rollback that follows it targets the previous revision.
   return (queue || supersede) && isEqualJson(spec, recorded.spec) ? undefined : spec;
 }

@@ -7,9 +7,9 @@ import { uploadSealed } from './resource-secrets.ts';
 import { labelOf, type ManifestObject } from '../applications/read.ts';
 import { objectRefOf } from '../../domain/zone/kubernetes/initial-resources.ts';
 
-/** Holds the contents of services' manifests from when they are read until a plan or an operation needs them. */
+/** Holds the contents of services' Kubernetes manifests from when they are read until a plan or an operation needs them. */
 export class PendingBundles {
-  /** The context is loaded on first use, so that a bad file is reported without one. */
+  /** The context is loaded on first use, so that a bad file is reported even if no context exists. */
   readonly #sources: { readonly context: ZonewrightContext };
   readonly #texts = new Map<string, string>();
   readonly #objects = new Set<readonly ManifestObject[]>();

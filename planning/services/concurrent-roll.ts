@@ -1,4 +1,4 @@
-/** Finds the running roll of a service, behind which another one queues. */
+/** Finds the running roll of a service, behind which a new roll queues. */
 import type { Client } from '@temporalio/client';
 import { ClientError } from '../../connections/errors.ts';
 import { findRunningOperation } from '../running-operation.ts';

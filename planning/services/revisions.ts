@@ -36,7 +36,7 @@ export function selectRollbackRevision(
   to: number | undefined,
 ): Revision {
   const committed = committedSpecOf({ recorded }, service);
-  // This mark is no change of the service itself.
+  // Ignore `isSuperseded`, which is not a change to the service itself.
   const now = committed?.from
     ? { ...committed, from: { ...committed.from, isSuperseded: undefined } }
     : committed;

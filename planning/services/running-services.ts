@@ -41,7 +41,10 @@ export async function describeRunningServices(
 
 export type PlanningState = Pick<ApplyRequest, 'ground' | 'running'>;
 
-/** The state that the operation will plan from, once it has corrected the record. Without an answer, the record counts. */
+/**
+ * The state that the operation will plan from, once it has corrected the record. If the zone does not respond, the record is
+ * used unchanged.
+ */
 export async function withRunningServices(
   { temporal }: RequestDependencies,
   state: ZoneState,

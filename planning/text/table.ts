@@ -1,4 +1,4 @@
-/** Tables of plain text. A plan has them, because its approver can be shown the plan by a worker as well as by a client. */
+/** Formats plain-text tables. It is in `planning/` because Temporal workers render plans too. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { toSingleLineCell, displayWidth, cutToColumns, padToColumns } from './columns.ts';
 

@@ -91,7 +91,7 @@ function scheduleSections(document: unknown): [path: string, section: Record<str
     : [['backups', backups]];
 }
 
-/** Reads `every` as `--every` does, and rewrites forms such as `1w` to one that earlier releases read in a manifest. */
+/** Reads `every` as `--every` does, and rewrites forms such as `1w` to a form that earlier releases accept in a zone manifest. */
 function normalizeInterval(section: Record<string, unknown>): void {
   const { every } = section;
   if (typeof every !== 'string' || !Number.isNaN(intervalMs(every))) return;
@@ -101,7 +101,7 @@ function normalizeInterval(section: Record<string, unknown>): void {
   rememberYamlSourceText(section, 'every', JSON.stringify(every));
 }
 
-/** Refuses schedules that would fail later. The schema accepts them, because stored manifests can have them. */
+/** Refuses schedules that would fail later. The schema accepts them, because stored zone manifests can have them. */
 function assertSchedulesCanRun(document: unknown, file: string): void {
   const issues: InputIssue[] = [];
   for (const [path, { timeZone, into }] of scheduleSections(document)) {

@@ -20,7 +20,7 @@ export async function refuseAttachedCluster(
 ): Promise<void> {
   if (!isAttachedClusterName(name)) return;
   const record = { bucket, key: attachedClusterKey(name) };
-  // No zone has such a name, so the caller fails anyway. The record only gives a better reason.
+  // Ignore read errors: the caller fails anyway, and this lookup only improves the error message.
   const cluster = await readDocument(aws, record, attachedClusterSchema, 'attached cluster').catch(
     () => undefined,
   );
@@ -65,7 +65,7 @@ export async function assertOperationHasZones(
   assertContextHasDomain(context);
 }
 
-/** The CLI loads its context on first use, so that an operation reports mistakes in its files even without one. */
+/** The CLI loads its context on first use, so that an operation reports mistakes in its files even if no context exists. */
 function contextIfLoadable(sources: RequestDependencies): ZonewrightContext | undefined {
   try {
     return sources.context;

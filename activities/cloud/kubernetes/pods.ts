@@ -36,7 +36,10 @@ export type KubernetesApis = ReturnType<typeof connectKubernetes>;
 export const listPodsOnNode = async ({ core }: KubernetesApis, node: string): Promise<readonly V1Pod[]> =>
   withoutFalseClaims(core, await core.listPodForAllNamespaces({ fieldSelector: `spec.nodeName=${node}` }));
 
-/** Removes the annotation by which `summarizePod` knows an instance outside `default` from the pods that only copied it. */
+/**
+ * `summarizePod` recognizes service instances by the serving port annotation. This removes the annotation from pods outside
+ * their service's namespace, which have only copied it.
+ */
 async function withoutFalseClaims(core: CoreV1Api, { items }: V1PodList): Promise<V1Pod[]> {
   const claiming = items.filter(({ metadata }) => metadata?.annotations?.[SERVING_PORT_ANNOTATION]);
   if (claiming.length === 0) return items;
@@ -181,7 +184,7 @@ export async function whyPodIsDown(core: CoreV1Api, pod: PodWithStatus): Promise
 
 /** The kubelet's own limits for `FallbackToLogsOnError`. */
 const LOG_TAIL = { lines: 80, characters: 2_048 };
-/** A bad release keeps its traffic until it has been explained, so a slow kubelet is not waited for. */
+/** A bad release keeps getting traffic while its logs are read, so do not wait long for a slow kubelet. */
 const LOG_TIMEOUT_MS = 1_000;
 
 /** Adds the end of its log to each container that has failed without a termination message, as is Kubernetes' default. */

@@ -56,7 +56,7 @@ export async function uploadStream(
   const upload = { Bucket, Key, UploadId: requireAwsResponseField(UploadId, 'UploadId') };
   try {
     const sent = await sendParts(s3, upload, source, options);
-    // A store without S3's checksums echoes none. The signature of each part still covers its SHA-256.
+    // A store that does not support S3 checksums returns no checksum. The signature of each part still covers its SHA-256.
     const hasChecksums = ChecksumAlgorithm !== undefined || sent.parts.some(({ isEchoed }) => isEchoed);
     const Parts = sent.parts.map(({ PartNumber, ETag, ChecksumSHA256 }) => ({
       PartNumber,

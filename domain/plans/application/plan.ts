@@ -49,16 +49,16 @@ export interface ReleasePlan {
 
 export interface ReleasesRequest {
   readonly ground: ZoneState;
-  /** Those that are not Deployments are ignored. */
+  /** Services that are not Deployments are ignored. */
   readonly services: ServicesSpec;
-  /** Recorded services to remove. Those that are not Deployments are ignored. */
+  /** Recorded services to remove. Services that are not Deployments are ignored. */
   readonly removed?: readonly string[] | undefined;
   readonly options: RollOptions;
   /** Set if the services come from a file, whose other objects are applied even if they have not changed. */
   readonly isApply?: boolean | undefined;
   readonly isRollback?: boolean | undefined;
   readonly restart?: boolean | undefined;
-  /** By service, the number of pods in the zone that this one replaces. */
+  /** By service, the number of pods in the zone that is being replaced. */
   readonly inheritedCounts?: Readonly<Record<string, number>> | undefined;
 }
 
@@ -81,7 +81,7 @@ export function planReleases(request: ReleasesRequest): ReleasePlan[] {
     Map.groupBy(removed, (service) => applicationOf(recorded[service]?.spec) ?? ''),
   ];
   return [...new Set([...wanted.keys(), ...going.keys()])].toSorted().flatMap((application) => {
-    // After "--only", the services of one application have different bundles. The latest has the other objects.
+    // After "--only", the services of one application have different bundles. The latest bundle has the other objects.
     const groups = [...Map.groupBy(wanted.get(application) ?? [], ([, { from }]) => from.bundle).values()];
     const [latest = [], ...earlier] = groups.toSorted(
       (a, b) => Number(isSuperseded(a)) - Number(isSuperseded(b)),

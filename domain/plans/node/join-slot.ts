@@ -71,10 +71,10 @@ export function chooseReplacementName(
 const slotOf = (machine: string): number => parseMachineName(machine)?.slot ?? 0;
 
 /**
- * Narrows free names to the availability zones of a pool, with the one that spreads the pool best in front.
+ * Narrows free names to the availability zones of a pool, and puts the name that spreads the pool best first.
  *
  * @param own the nodes that the pool has
- * @throws {ZonewrightError} `Conflict` if none is left
+ * @throws {ZonewrightError} `Conflict` if no name is left
  */
 export function freeNamesForPool(
   spec: ZoneSpec,

@@ -1,4 +1,4 @@
-/** Finds a zone's spot nodes in its manifest, and plans the joins of their replacements. */
+/** Finds a zone's spot nodes in the zone manifest, and plans the joins of their replacements. */
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { machineNames, type ManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
@@ -13,7 +13,7 @@ import { placeholderEntry } from '../zone/migrate.ts';
 export const isSpotPoolInstance = ({ kind, plan }: ManifestEntry): boolean =>
   kind === 'instance' && (plan as PlanOf<'instance'> | undefined)?.spot !== undefined;
 
-/** Leaves out the machines that are still joining: losing one fails its own operation. */
+/** Leaves out the machines that are still joining: if EC2 reclaims such a machine, its join fails. */
 export function spotNodesOf(manifest: ZoneManifest): SpotNode[] {
   const entries = new Map(manifest.made.map((entry) => [entry.step, entry]));
   return machineNames(manifest).flatMap((machine) => {

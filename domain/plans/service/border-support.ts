@@ -93,7 +93,7 @@ export function assertBorderSupportsService(
   if (issues.length > 0) throw new InvalidInput(`services in ${zone}`, issues);
 }
 
-/** The lines of a plan that say what rolls in a zone with an older border go without. */
+/** The plan's notes about the roll features that an older border lacks. */
 export const olderBorderNotes = ({
   zone,
   hasOlderBorder,

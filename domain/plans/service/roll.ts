@@ -182,11 +182,11 @@ function replacedDeployment({ service, specified }: RollRequest): Pick<RollPlan,
   return application === undefined ? {} : { replaces: { application, service, name, namespace } };
 }
 
-/** A roll with limited surge stops a rejected version before the committed one, which has the traffic. */
+/** A roll with limited surge stops a rejected version before the committed version, which has the traffic. */
 const inStopOrder = (old: readonly Generation[], { committedVersion }: RollRequest): Generation[] =>
   old.toSorted((a, b) => Number(a.version === committedVersion) - Number(b.version === committedVersion));
 
-/** Fits a roll to the instances that an autoscaler has left. If one will scale the new version, that starts with as many. */
+/** Fits a roll to the instance counts that an autoscaler has set. An autoscaled new version starts with no fewer instances. */
 export function resizeRoll(plan: RollPlan, running: readonly Generation[]): RollPlan {
   const { service, spec, shape, options } = plan;
   const old = generationsOf(running).filter(({ count }) => count > 0);

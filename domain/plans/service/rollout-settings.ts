@@ -16,7 +16,7 @@ import type { Generation } from '../../services/state/record.ts';
 /** A share of the traffic, and the number of new instances that serve it. */
 export interface CanaryStep {
   readonly count: number;
-  /** Absent if every instance gets the same. */
+  /** Absent if every instance gets an equal share. */
   readonly percent?: number;
 }
 
@@ -145,7 +145,7 @@ export const canaryOf = ({ canary }: ServiceStrategy, count: number): RolloutSet
     }),
   };
 
-/** A share of the traffic is only safe while both versions have the instances to serve theirs. */
+/** A traffic split is safe only while each version has enough instances for its share. */
 function assertRoomForCanary(
   service: string,
   { surge }: ServiceStrategy,

@@ -52,7 +52,7 @@ export function planOutsideAccessUpdate(
   };
 }
 
-/** EC2 cannot delete a group that a node has. If the zone file drops it, it stays until an update finds it unused. */
+/** EC2 cannot delete a security group that a node uses. A group that the zone file drops stays until an update finds it unused. */
 function stepsOfGroupsStillAttached(made: readonly ManifestEntry[], spec: ZoneSpec): string[] {
   const securityGroupNames = made
     .flatMap(({ kind, plan }) =>
@@ -110,7 +110,7 @@ export const outsideAccessLines = (
 const trafficText = (rule: EgressRule): string =>
   protocolOf(rule) === 'all' ? 'everything' : `${protocolOf(rule)} ${rule.port ?? 'on all ports'}`;
 
-/** Fills in those of `allowed` that `given` leaves out and `old` has. Returns the keys that it has filled in. */
+/** Copies from `old` each key in `allowed` that `given` omits. Returns the merged spec and the copied keys. */
 function withOmittedKeys(given: ZoneSpec, old: ZoneSpec, allowed: readonly string[], zone: string) {
   const network = (['egress', 'routes'] as const).filter(
     (key) => allowed.includes(`network.${key}`) && old.network[key] && !given.network[key],

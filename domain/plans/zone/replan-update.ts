@@ -59,8 +59,9 @@ const removes = (moves: readonly PlannedMachineChange[], { machine }: RemovePlan
   moves.some(({ remove }) => remove?.machine === machine);
 
 /**
- * Each fresh change needs an approved one of the same kind. A replacement may take another machine, because a repair
- * can have launched it with the old settings. A removal without a replacement must take a machine that the user has seen.
+ * Each fresh change needs an approved change of the same kind. A replacement may target a different machine, because a
+ * repair can have launched it with the old settings. A removal without a replacement must target a machine that the user has
+ * seen.
  */
 function unapprovedChange(
   approved: readonly PlannedMachineChange[],

@@ -1,4 +1,4 @@
-/** Decides whether instances stayed healthy between two looks at them, and whose fault it is if not. */
+/** Decides whether instances stayed healthy between two checks and, if not, whether the release is at fault. */
 import type { InstanceState } from '../state/instances.ts';
 import { isDeploymentNumber } from '../../discovery/deployment-pods.ts';
 
@@ -31,7 +31,7 @@ export function compareInstances(
     const last = earlier.get(placeOf(one));
     return last !== undefined && (one.restarts > last.restarts || (last.healthy && !one.healthy));
   });
-  // An autoscaler adds and removes the pods of a Deployment, so those disturb only if none serves.
+  // An autoscaler adds and removes the pods of a Deployment, so its pods count as disturbed only if no pod serves.
   const isNumbered = ({ instance }: InstanceState): boolean => !isDeploymentNumber(instance);
   const [numbered, serves] = [
     now.filter(isNumbered),

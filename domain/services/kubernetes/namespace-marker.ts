@@ -1,6 +1,7 @@
 /**
- * Says in which namespace a service from manifests runs. Pods elsewhere cannot join the service by copying its labels.
- * The marker is a headless Service in `default`, because kubelets and borders may read that kind, and backups hold it.
+ * Says in which namespace a service from Kubernetes manifests runs. Pods elsewhere cannot join the service by copying its
+ * labels. The marker is a headless Service in `default`, because kubelets and borders may read that kind, and backups hold
+ * it.
  */
 import { SERVICE_LABEL } from '../../discovery/values.ts';
 import { MANAGED_BY_LABEL, SERVICES_NAMESPACE } from './objects.ts';
@@ -18,7 +19,7 @@ export const namespaceMarkerRef = (
   namespace: SERVICES_NAMESPACE,
 });
 
-/** @param uid that of the namespace, with which the marker is deleted */
+/** @param uid the namespace's UID, so that the marker is deleted with the namespace */
 export const namespaceMarker = (service: string, namespace: string, uid: string) => ({
   apiVersion: 'v1',
   kind: 'Service',

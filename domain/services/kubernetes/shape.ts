@@ -124,7 +124,7 @@ export function servicePodSettingsOf(spec: ServiceSpec): ServicePodSettings {
   };
 }
 
-/** A registration needs a port, so a pod without one is registered with that of the discard protocol. */
+/** A registration needs a port, so a pod that declares no port is registered with the discard protocol's port. */
 const NO_PORT = 9;
 
 function podSettingsOfTemplate(spec: ServiceSpec, template: PodTemplate): ServicePodSettings {

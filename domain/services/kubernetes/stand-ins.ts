@@ -1,6 +1,6 @@
 /**
- * A stand-in is a temporary copy of a service instance, which serves while a drain moves that instance. It has its own
- * StatefulSet, so the service's replica count, autoscaler and spread over nodes are not affected.
+ * A stand-in is a temporary copy of a service instance (the original), which serves while a drain moves the original. It has
+ * a separate StatefulSet, so the service's replica count, autoscaler and spread over nodes are not affected.
  */
 import { budgetsMatchingPod, type DisruptionBudgetView } from '../../zone/kubernetes/disruption-budgets.ts';
 import type { NodeDrainSummary } from '../../zone/kubernetes/drain.ts';
@@ -9,7 +9,7 @@ import { resolveInstanceCount } from '../spec/strategy.ts';
 import type { RecordedService } from '../state/record.ts';
 import { FIRST_STAND_IN_NUMBER } from '../../discovery/traffic.ts';
 
-/** Label of a stand-in's StatefulSet and pod. Its value is the name of the pod that it stands in for. */
+/** Label of a stand-in's StatefulSet and pod. Its value is the name of the original pod. */
 export const STAND_IN_LABEL = 'zonewright.dev/stands-in-for';
 
 /** The agents of every release register a pod with this StatefulSet name and number, and no generation uses them. */
@@ -24,7 +24,7 @@ export const isStandIn = ({ labels }: PodView): boolean => STAND_IN_LABEL in lab
 export type StandInNeed = 'required' | 'optional';
 
 /**
- * Returns `undefined` if the instance's budget has room for an eviction, or would have none with a stand-in either.
+ * Returns `undefined` if the instance's budget has room for an eviction, or if a stand-in would not help.
  *
  * @param isUrgent there is no time to move the instances one after another
  */

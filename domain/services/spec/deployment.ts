@@ -64,13 +64,13 @@ export const serviceDeploymentSchema = serviceObjectsSchema.extend({
   after: z.array(z.string()),
   /** Set if the service runs as a Deployment. Otherwise it runs as StatefulSets, as in 0.4.0. */
   application: z.string().optional(),
-  /** Absent if the manifest has none. */
+  /** Absent if the Kubernetes manifest does not set `replicas`. */
   replicas: z.int().min(0).optional(),
   /** Set if a services file names the manifests. The application is then pruned with that file. */
   isInServicesFile: z.literal(true).optional(),
   /** Set if a later bundle has the application's other objects. */
   isSuperseded: z.literal(true).optional(),
-  /** Set if the bundle is one of 0.4.0, which has no Deployment. */
+  /** Set if the bundle was written by 0.4.0, and so has no Deployment. */
   isTemplateOnly: z.literal(true).optional(),
   /** Set if the application holds AWS credentials or a role, which a drill takes away. */
   usesAws: z.literal(true).optional(),

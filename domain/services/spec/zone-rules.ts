@@ -15,7 +15,7 @@ export interface ZoneRules {
   readonly hostVolumes?: readonly string[] | undefined;
 }
 
-/** @throws {InvalidInput} naming everything that the zone does not allow, and the setting that would */
+/** @throws {InvalidInput} naming everything that the zone does not allow, and the setting that would allow it */
 export function assertZoneAllows(service: string, spec: ServiceSpec, rules: ZoneRules): void {
   const issues = spec.from ? manifestIssues(spec.from, rules) : containerIssues(service, spec, rules);
   if (issues.length > 0) throw new InvalidInput(`service "${service}"`, issues);
@@ -48,7 +48,7 @@ export const podIssues = (where: string, pods: PodNeeds, rules: ZoneRules): Inpu
   ...pods.privileges.map((value) => ({ path: where, value, expected: NO_PRIVILEGES })),
 ];
 
-/** Those of the baseline Pod Security Standard, and those that affect only the pod's own network and memory. */
+/** The capabilities that the baseline Pod Security Standard allows, or that affect only the pod's network and memory. */
 const POD_CAPABILITIES =
   `AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL MKNOD NET_BIND_SERVICE SETFCAP SETGID SETPCAP SETUID
   SYS_CHROOT IPC_LOCK NET_ADMIN NET_RAW`.split(/\s+/);

@@ -1,4 +1,4 @@
-/** A roll records its spec when it begins, but only a committed spec is the wanted one. */
+/** A roll records its spec when it begins, but only a committed spec is the desired state. */
 import type { RecordedService, ServiceVersion } from './record.ts';
 
 type Recorded = Pick<RecordedService, 'spec' | 'version' | 'committed'>;
@@ -12,7 +12,7 @@ export function committedVersionOf(recorded: Recorded): ServiceVersion {
   return { spec, version };
 }
 
-/** True while a roll is open, and after one was kept or terminated. */
+/** True while a roll is open, and after a roll was kept or terminated. */
 export function hasUnfinishedRoll({ committed, generations, version }: RecordedService): boolean {
   const [only, ...others] = generations.filter(({ count }) => count > 0);
   return committed !== undefined || others.length > 0 || (only !== undefined && only.version !== version);

@@ -49,7 +49,7 @@ const serviceVersionSchema = z.object({ spec: serviceSchema, version: z.string()
 export type ServiceVersion = z.output<typeof serviceVersionSchema>;
 
 const recordedSchema = z.object({
-  /** The specification that was applied last, even by a roll that failed. `committedVersionOf` returns the wanted one. */
+  /** The specification that was applied last, even by a roll that failed. `committedVersionOf` returns the desired specification. */
   spec: serviceSchema,
   version: z.string(),
   /** Present from the start of a roll until its commit or undo: the version before it, or null for a new service. */
@@ -62,7 +62,7 @@ const recordedSchema = z.object({
   /** The credentials of older generations, whose instances may still be rescheduled or rolled back to. */
   formerCredentials: z.array(z.array(credentialSchema)).optional(),
   formerSecrets: z.array(serviceSecretSchema).optional(),
-  /** The manifests of the last committed version, which a backup must hold until the roll has ended. */
+  /** The Kubernetes manifests of the last committed version, which a backup must hold until the roll has ended. */
   formerBundle: z.string().optional(),
   operation: z.string(),
   at: z.iso.datetime(),

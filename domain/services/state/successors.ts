@@ -1,6 +1,7 @@
 /**
- * A successor takes over a service from a drained node. The border chooses it, because only the cluster knows of cordons
- * and taints. The services record notes the choice, so that the node gets the service's secrets and is later assigned.
+ * A takeover node (stored in `successors`) takes over a service from a drained node. The border chooses the node, because
+ * only the cluster knows of cordons and taints. The services record notes the choice, so that the node gets the service's
+ * secrets and is later assigned.
  */
 import type { Placement } from '../../resources/service-placement.ts';
 import {
@@ -45,9 +46,9 @@ export function isEligibleNode(
 }
 
 /**
- * Notes new successors, and replaces each assigned node that is gone: by a successor, or else by a standby node.
+ * Records new takeover nodes, and replaces each assigned node that is gone: by a takeover node, or else by a standby node.
  *
- * @param chosen by service, the instance id of a new successor
+ * @param chosen by service, the instance id of a new takeover node
  */
 export function withMovedServices(
   record: Placed,
@@ -72,7 +73,7 @@ export function withMovedServices(
   return { services, successors: waiting.length > 0 ? Object.fromEntries(waiting) : undefined };
 }
 
-/** After an aborted drain, instances stay on the successor until their generation is replaced or removed. */
+/** After an aborted drain, instances stay on the takeover node until their generation is replaced or removed. */
 export function successorsAfterChange(before: Placed, after: Placed['services']): Placed['successors'] {
   const oldest = (services: Placed['services'], service: string) =>
     own(services, service)?.generations[0]?.generation;

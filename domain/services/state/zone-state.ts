@@ -73,7 +73,7 @@ export const committedSpecOf = (
   service: string,
 ): ServiceSpec | undefined => recorded[service] && committedVersionOf(recorded[service]).spec;
 
-/** The services that a name stands for: itself, or those of an application whose name no service has. */
+/** Resolves a name to the service with that name, or else to the services of the application with that name. */
 export function servicesNamed(
   { recorded }: Pick<ZoneState, 'recorded'>,
   name: string,

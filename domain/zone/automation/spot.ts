@@ -13,7 +13,7 @@ export const SPOT_BATCH_SIZE = 8;
 export interface SpotNode {
   readonly machine: string;
   readonly instanceId: string;
-  /** Its replacement takes over its data volume, and so cannot start before it is gone. */
+  /** If true, the replacement takes over the data volume, and so cannot start until this node is gone. */
   readonly hasDataVolume: boolean;
 }
 

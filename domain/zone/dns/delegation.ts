@@ -102,7 +102,7 @@ export const zoneNumbersOfAccount = (hosted: AccountZoneNumbers | undefined): nu
     return typeof hosted === 'string' ? index % 2 === (hosted === 'odd' ? 1 : 0) : hosted.includes(index);
   });
 
-/** The sets that were drawn under a caller reference, newest first. The second one's ends in `-2`. */
+/** The delegation sets that were created for a caller reference, newest first. Later sets add a suffix: `-2`, `-3` and so on. */
 export const drawnDelegationSets = <T extends { readonly CallerReference?: string | undefined }>(
   sets: readonly T[],
   reference: string,

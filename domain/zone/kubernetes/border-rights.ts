@@ -45,7 +45,7 @@ export const BORDER_RULES: readonly BorderRule[] = [
   { group: 'batch', resource: 'jobs', verbs: ['get'] },
   { group: 'apiextensions.k8s.io', resource: 'customresourcedefinitions', verbs: ['get'] },
   { group: 'apiregistration.k8s.io', resource: 'apiservices', verbs: ['get'] },
-  // Checking workloads during an update, which does without these if the roles are older.
+  // For checking workloads during an update. The check has a fallback for older roles that lack these rules.
   { group: 'apps', resource: 'daemonsets', verbs: ['list'] },
   { group: 'apps', resource: 'deployments', verbs: ['list'] },
   { group: 'apps', resource: 'replicasets', verbs: ['list'] },
@@ -53,7 +53,7 @@ export const BORDER_RULES: readonly BorderRule[] = [
   // Running services and test pods.
   { namespace: SERVICES, group: '', resource: 'pods', verbs: ['get', 'watch', 'create', 'patch'] },
   { namespace: SERVICES, group: '', resource: 'events', verbs: ['list'] },
-  // Explaining a crash, which does without this if the roles are older.
+  // For explaining a crash. With older roles that lack this rule, the explanation omits the log.
   { namespace: SERVICES, group: '', resource: 'pods/log', verbs: ['get'] },
   { namespace: SERVICES, group: '', resource: 'services', verbs: ['get', 'create', 'delete'] },
   { namespace: SERVICES, group: '', resource: 'services/status', verbs: ['patch'] },
@@ -81,7 +81,7 @@ export const BORDER_RULES: readonly BorderRule[] = [
   },
 ];
 
-/** What a roll needs. It grants the border this in the namespace of a service from manifests. */
+/** The permissions that a roll needs, and grants the border in the namespace of a service from Kubernetes manifests. */
 export const SERVICE_NAMESPACE_RULES: readonly BorderRule[] = [
   { group: '', resource: 'pods', verbs: ['watch', 'patch'] },
   ...BORDER_RULES.filter(

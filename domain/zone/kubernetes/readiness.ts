@@ -36,7 +36,7 @@ type ObjectState = z.output<typeof objectStateSchema>;
 
 const replicas = ({ spec, status }: ObjectState) =>
   availabilityProblem(Math.min(status.updatedReplicas, status.availableReplicas), spec.replicas);
-/** As in `kubectl rollout status`, the available pods may be old ones until all of those are gone. */
+/** As in `kubectl rollout status`, wait until all old pods are gone, because they count as available too. */
 const deploymentProblem = (state: ObjectState): string | undefined => {
   const old = state.status.replicas - state.status.updatedReplicas;
   return replicas(state) ?? (old > 0 ? `${old} old pods are still running` : undefined);

@@ -21,7 +21,7 @@ export const poolAllowsSlot = ({ workers, availabilityZones }: Pools, pool: numb
 export const choosesAvailabilityZones = ({ workers }: Pools): boolean =>
   workers.some(({ availabilityZones }) => availabilityZones);
 
-/** The first of the free slots in the availability zone where the pool has the fewest nodes, which are in `own`. */
+/** The first free slot in the availability zone where the pool has the fewest nodes. `own` lists the pool's current slots. */
 export function spreadingSlot(
   spec: Pools,
   pool: number,

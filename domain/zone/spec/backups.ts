@@ -21,7 +21,7 @@ export function intervalMs(text: string): number {
   return Math.min(Number(count) * (UNIT_MS[unit] ?? NaN), MAX_DURATION_MS);
 }
 
-/** Writes an interval in the form that a manifest stores: a whole number of the largest unit that fits. */
+/** Writes an interval in the form that the zone manifest stores: a whole number of the largest unit that fits. */
 export function intervalText(ms: number): string {
   const [unit, size] = Object.entries(UNIT_MS).find(([, one]) => ms % one === 0) ?? ['ms', 1];
   return `${ms / size}${unit}`;

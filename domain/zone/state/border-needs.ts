@@ -31,7 +31,7 @@ const REMOVING = ['etcd.spares', 'services.look', 'services.routed'];
 const ENCRYPTING_SECRETS = ['secrets.probe', 'secrets.rewrite', 'etcd.usage', 'etcd.defragment'];
 /** Called only in a zone that rotates or has rotated a key, which older borders cannot do. */
 const ROTATING = ['pki.published', 'pki.reissueTokens', 'pki.resetClientCas', 'pki.restartPods'];
-/** Without these, an update replaces one worker node at a time. */
+/** Without these activities, an update replaces one worker node at a time. */
 const GUARDING_WAVES = ['nodes.outdated', 'workloads.healthy', 'workloads.look'];
 const ROLLING = [
   ...activityNamesForResourceKinds('service-placement service-growth'),

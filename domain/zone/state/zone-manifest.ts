@@ -315,7 +315,7 @@ export const isDeletedImplicitly = ({
   (KINDS_HANDLED_ON_BORDER as readonly Kind[]).includes(kind) ||
   /^machines\/[^/]+\/names$/.test(step);
 
-/** @param operation the creation, which finds its own manifest after it has continued as new */
+/** @param operation the id of the CreateZone operation, which finds the zone manifest that it wrote before it continued as new */
 export function assertZoneIsNew(existing: ZoneManifest | undefined, operation: string | undefined): void {
   if (existing === undefined || existing.state === 'destroyed') return;
   if (operation !== undefined && existing.operation === operation) return;

@@ -15,7 +15,7 @@ export const isPoolSecurityGroupStep = (step: string): boolean => step.startsWit
 const keysOf = (spec: ZoneSpec, { securityGroupNames = [] }: PoolSettings): string[] =>
   securityGroupNames.map((name) => name.slice(poolSecurityGroupName(spec, '').length));
 
-/** The ids that the steps of a node's groups can have. A group without rules has only one of its two. */
+/** The possible step ids of a node's security groups. A group without rules has no rules step. */
 export const poolSecurityGroupStepIds = (spec: ZoneSpec, node: PoolSettings): string[] =>
   keysOf(spec, node).flatMap((key) => [groupStep(key), rulesStep(key)]);
 

@@ -51,7 +51,7 @@ export class Application {
     for (const deployment of services.values()) this.#objects.set(deployment, []);
     const workloadsOf = indexWorkloads(objects);
     for (const one of objects.filter((other) => !this.#objects.has(other) && !isRollbackHook(other))) {
-      // An object that only the Deployments of some services need is theirs. All services share the rest.
+      // An object that only the Deployments of some services need belongs to those services. All services share the rest.
       const users = workloadsOf(one);
       const isShared = users.length === 0 || users.some((user) => !this.#objects.has(user));
       for (const user of isShared ? this.#objects.keys() : users) this.#objects.get(user)?.push(one);

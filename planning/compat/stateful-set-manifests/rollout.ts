@@ -13,7 +13,7 @@ const replicasSchema = wholeNumber(1, MAX_INSTANCES).default(1);
 const AS_IT_IS =
   'To apply this Deployment as it is, name only the others in a services file with "from", or use "resources" in the zone file';
 
-/** What StatefulSets can do of a Deployment's spec. */
+/** The parts of a Deployment's spec that StatefulSets can reproduce. */
 const limitsSchema = z.object({
   spec: z.object({
     replicas: replicasSchema,
