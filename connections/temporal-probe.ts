@@ -20,7 +20,9 @@ export function probe(address: string): Promise<void> {
 }
 
 /** True unless the context's embedded Temporal is known to be stopped. */
-export const mayBeServed = async ({ temporal: { embedded, address } }: ZonewrightContext): Promise<boolean> =>
+export const mayTemporalBeUp = async ({
+  temporal: { embedded, address },
+}: ZonewrightContext): Promise<boolean> =>
   embedded !== true ||
   probe(address).then(
     () => true,

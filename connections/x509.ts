@@ -172,7 +172,7 @@ export function authorityKeyId(authority: X509Certificate): Asn1 | undefined {
 }
 
 /** The extensions of a CA that can sign certificates, but no intermediate CAs. */
-export const authorityExtensions = (key: KeyObject, keyIdHash: 'sha1' | 'sha256'): Asn1[] => [
+export const caExtensions = (key: KeyObject, keyIdHash: 'sha1' | 'sha256'): Asn1[] => [
   basicConstraints('caWithoutIntermediates'),
   keyUsage('keyCertSign', 'cRLSign'),
   subjectKeyId(key, keyIdHash),

@@ -110,7 +110,7 @@ const validity = (days: number, now: number): Pick<x509.CertificateContents, 'no
 
 function signCaCertificate(keyPem: string, now: number): string {
   const key = createPrivateKey(keyPem);
-  const extensions = x509.authorityExtensions(key, 'sha1');
+  const extensions = x509.caExtensions(key, 'sha1');
   return x509.signCertificate(
     { subject: x509.printableName(CA_NAME), ...validity(CA_DAYS, now), extensions },
     key,

@@ -30,7 +30,7 @@ import { runEtcdQuotaEnforcementLoop } from './keep-limited.ts';
 import { writeLog, planStepLoggingInterceptor } from './log.ts';
 import { installTemporalRuntime } from './runtime.ts';
 import { serveScrapeTargets } from './zone-targets.ts';
-import { keepStoppingAbandonedStandIns } from '../activities/service/stop-stand-ins.ts';
+import { keepStoppingAbandonedSurgePods } from '../activities/service/stop-stand-ins.ts';
 
 const PKI = '/etc/zonewright/pki';
 const pair = (name: string) => ({ certFile: `${PKI}/${name}.crt`, keyFile: `${PKI}/${name}.key` });
@@ -129,8 +129,8 @@ export async function runZoneWorker({ wrap, options }: ZoneWorkerOptions = {}): 
       error: reasonOf(error),
     }),
   );
-  void keepStoppingAbandonedStandIns(access, ended.signal, (error) =>
-    writeLog({ level: 'WARN', message: 'cannot stop abandoned stand-ins', error: reasonOf(error) }),
+  void keepStoppingAbandonedSurgePods(access, ended.signal, (error) =>
+    writeLog({ level: 'WARN', message: 'cannot stop abandoned surge pods', error: reasonOf(error) }),
   );
   process.once('SIGTERM', () => exitOnceStopped(worker));
   await worker.run();

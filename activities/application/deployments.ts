@@ -106,8 +106,8 @@ export class WantedDeployments {
         `Cannot release "${target.service}": its manifests have no Deployment "${name}"`,
       );
     const minReplicas = (await this.#autoscalers).get(`${namespace}/${name}`);
-    const surroundings = { live, minReplicas, numberedCount, restartedAt: this.#restartedAt };
-    const content = desiredDeployment(written as Deployment, target, surroundings);
+    const context = { live, minReplicas, numberedCount, restartedAt: this.#restartedAt };
+    const content = desiredDeployment(written as Deployment, target, context);
     return { content, namespace, digest: '', live, isAutoscaled: minReplicas !== undefined };
   }
 }

@@ -71,7 +71,7 @@ export interface Prediction {
 
 const REFUSED = [400, 403, 413, 422];
 /** Dry-run errors whose cause the release itself may fix before it applies the object. */
-const PREMATURE = /serviceaccount "[^"]*" not found|no PriorityClass|failed calling webhook/;
+const MISSING_PREREQUISITE = /serviceaccount "[^"]*" not found|no PriorityClass|failed calling webhook/;
 
 /** Asks the API server, with a dry run. */
 export async function predictObject(
@@ -94,7 +94,7 @@ export async function predictObject(
     };
   } catch (error) {
     if (error instanceof UnknownKind) return { lacks: 'kind' };
-    if (PREMATURE.test(reasonOf(error))) return {};
+    if (MISSING_PREREQUISITE.test(reasonOf(error))) return {};
     if (!REFUSED.includes(httpStatusOfKubernetesError(error) ?? 0))
       throw isSecret ? withoutContent(error) : error;
     return { refusal: reasonOf(isSecret ? withoutContent(error) : error) };

@@ -6,7 +6,7 @@ import { keysBelow } from './keys.ts';
 
 const PREFIX = '/registry/';
 /** Kinds whose number follows the load or the time of day. */
-const FLUCTUATING = new Set([
+const TRANSIENT_KINDS = new Set([
   'certificatesigningrequests',
   'ciliumendpoints',
   'ciliumidentities',
@@ -31,7 +31,7 @@ export async function readBackupContents(etcd: Etcd3, signal: AbortSignal): Prom
   let [objects, applicationObjects] = [0, 0];
   for await (const key of keysBelow(etcd, PREFIX, signal)) {
     const parsed = parseRegistryKey(key.slice(PREFIX.length));
-    if (parsed === undefined || FLUCTUATING.has(parsed.plural)) continue;
+    if (parsed === undefined || TRANSIENT_KINDS.has(parsed.plural)) continue;
     const { folder, namespace, name } = parsed;
     objects += 1;
     if (folder === 'namespaces') names.push(name);

@@ -23,7 +23,7 @@ export class SnapshotRejected extends Error {}
 
 const PREFIX = 'proof-';
 /** A socket's path is limited to 107 bytes, and etcd reads it as a URL in a comma-separated list. */
-const FIT_FOR_SOCKETS = /^\/[\w./-]{0,90}$/;
+const SOCKET_SAFE_PATH = /^\/[\w./-]{0,90}$/;
 const EXIT_WAIT_MS = 15_000;
 
 /**
@@ -38,7 +38,7 @@ export async function withScratchFolder<T>(
   await removeAbandoned(folder, prefix);
   const workDir = await mkdtemp(join(folder, `${prefix}${process.pid}-${await processStartTime('self')}-`));
   try {
-    return await (FIT_FOR_SOCKETS.test(workDir) ? body(workDir) : withShortPath(workDir, body));
+    return await (SOCKET_SAFE_PATH.test(workDir) ? body(workDir) : withShortPath(workDir, body));
   } finally {
     await rm(workDir, { recursive: true, force: true });
   }

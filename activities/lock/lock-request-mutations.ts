@@ -22,7 +22,7 @@ import { terminateIfFromFirstRelease } from '../compat/old-lock-manager.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { staleOperationDetector } from './temporal-namespace.ts';
-import { askHoldersToMakeWay } from './make-way.ts';
+import { preemptHolders } from './make-way.ts';
 import type { UrgentWaits } from '../../domain/lock/urgency.ts';
 
 /** How often the first operations in the queue recheck their requests, in poll intervals: 20 s by default. */
@@ -46,7 +46,7 @@ export const lockRequestMutations = (
         await notifyHolderChange(temporal, request, requestStatus);
     } else {
       const holding = await rejectStaleOperation({ s3 }, temporal, bucket, request);
-      const revokes = await askHoldersToMakeWay(temporal, holding, request, urgentWaits);
+      const revokes = await preemptHolders(temporal, holding, request, urgentWaits);
       if (revokes.length > 0)
         await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, { ...request, revokes });
       else if (requestStatus?.inLine === true) await notifyHolderChange(temporal, request, requestStatus);

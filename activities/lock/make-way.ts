@@ -3,12 +3,12 @@ import type { Explanation } from '../../domain/explain.ts';
 import { holdsLock, type LockRequest, type LockState } from '../../domain/lock/leases.ts';
 import { LOCK_MANAGER_MESSAGES, type LockReply } from '../../domain/lock/messages.ts';
 import { scopesConflict } from '../../domain/lock/scope.ts';
-import { losesLease, mustMakeWay, URGENT_WAITS, type UrgentWaits } from '../../domain/lock/urgency.ts';
+import { losesLease, shouldPreempt, URGENT_WAITS, type UrgentWaits } from '../../domain/lock/urgency.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 
 /** What the attempts of `keeper.ask` remember about a holder. */
-interface Seen {
+interface HolderState {
   readonly since: number;
   readonly toldAt?: number;
   /** The holder's open question or pause at the last preemption signal. Signalling on every attempt would fill its history. */
@@ -16,7 +16,7 @@ interface Seen {
 }
 
 /** Signals the lock holders that an urgent request preempts. Returns the operations whose lease must be revoked. */
-export async function askHoldersToMakeWay(
+export async function preemptHolders(
   temporal: Client,
   holding: LockState,
   request: LockRequest,
@@ -25,8 +25,8 @@ export async function askHoldersToMakeWay(
   if (request.interrupts === undefined || !request.wait || holdsLock(holding, request)) return [];
   const holders = holding.holders.filter((one) => holdsLock(holding, one) && scopesConflict(one, request));
   if (holders.some(({ workflowId }) => workflowId === request.under)) return [];
-  const details = lastHeartbeatDetails() as { readonly holders?: Record<string, Seen> } | undefined;
-  const [seen, nowMs]: [Record<string, Seen>, number] = [{}, temporalNow()];
+  const details = lastHeartbeatDetails() as { readonly holders?: Record<string, HolderState> } | undefined;
+  const [seen, nowMs]: [Record<string, HolderState>, number] = [{}, temporalNow()];
   const revokes: string[] = [];
   for (const { operation, workflowId, interrupts } of holders) {
     const before = (seen[operation] = details?.holders?.[operation] ?? { since: nowMs });
@@ -35,7 +35,7 @@ export async function askHoldersToMakeWay(
       const status = (await handle.describe()).memo?.['explain'] as Explanation | undefined;
       if (
         !status ||
-        !mustMakeWay({ ...status, interrupts }, request, { waitedMs: nowMs - before.since, nowMs }, waits)
+        !shouldPreempt({ ...status, interrupts }, request, { waitedMs: nowMs - before.since, nowMs }, waits)
       )
         continue;
       const toldDuring = status.question?.id ?? status.paused?.since ?? '';

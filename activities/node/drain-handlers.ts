@@ -1,4 +1,4 @@
-/** Extends the handlers of a drain's steps to concurrent drains and to stand-ins. */
+/** Extends the handlers of a drain's steps to concurrent drains and to surge pods. */
 import type { V1Node } from '@kubernetes/client-node';
 import { NotYet } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
@@ -8,11 +8,11 @@ import { labelReplacementNodes } from '../cloud/kubernetes/placements.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
 import type { HandlerSettings, ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from '../service/access.ts';
-import { listStandIns } from '../service/stand-in-sets.ts';
+import { listSurgePods } from '../service/stand-in-sets.ts';
 import { withDrainLock } from './drain-lock.ts';
 import { nodeCordonHandler, nodeDeregistrationHandler } from './node-handlers.ts';
 import { lacksRoom } from './stand-ins.ts';
-import { stopStandIn } from '../service/stop-stand-ins.ts';
+import { stopSurgePod } from '../service/stop-stand-ins.ts';
 import { chooseReplacementNodes, SUCCESSORS, successorsIn } from './successors.ts';
 
 /** Cordons one node at a time. Otherwise two nodes could choose each other, or the same node, as their takeover node. */
@@ -33,7 +33,7 @@ export function serialCordonHandler(
 }
 
 /** Lets the services that found no takeover node at the cordon use a node that has joined since. */
-export async function addMissingSuccessors(
+export async function addMissingTakeoverNodes(
   { kubernetes }: ServicesAccess,
   node: V1Node,
   signal: AbortSignal,
@@ -46,17 +46,19 @@ export async function addMissingSuccessors(
   await labelReplacementNodes(cluster, node, all, true);
 }
 
-/** How long an undo waits for stand-ins to stop. It leaves the rest to the borders, and goes on to uncordon the node. */
+/** How long an undo waits for surge pods to stop. It leaves the rest to the borders, and goes on to uncordon the node. */
 const UNDO_MS = 60_000;
 
-/** Undoes a drain: registers the node's instances again, and stops their stand-ins. */
+/** Undoes a drain: registers the node's instances again, and stops their surge pods. */
 export function drainUndoHandler(
   access: ServicesAccess,
 ): ResourceHandler<PlanOf<'node-withdrawal'>, RefOf<'node-withdrawal'>> {
   const handler = nodeDeregistrationHandler(access.kubernetes);
   const stoppable = async (node: string, signal: AbortSignal) => {
     const all =
-      activityAgeMs() > UNDO_MS ? [] : await listStandIns(connectKubernetes(access.kubernetes, signal), node);
+      activityAgeMs() > UNDO_MS
+        ? []
+        : await listSurgePods(connectKubernetes(access.kubernetes, signal), node);
     return all.filter(({ original }) => !lacksRoom(original));
   };
   return {
@@ -75,10 +77,10 @@ export function drainUndoHandler(
         cluster: connectKubernetes(access.kubernetes, context.signal),
       };
       const waits = await Promise.all(
-        (await stoppable(ref.id, context.signal)).map((one) => stopStandIn(undo, one)),
+        (await stoppable(ref.id, context.signal)).map((one) => stopSurgePod(undo, one)),
       );
       if (waits.some((wait) => wait !== undefined))
-        throw new NotYet(`waiting for the stand-ins of node "${ref.id}" to stop`, 500);
+        throw new NotYet(`waiting for the surge pods of node "${ref.id}" to stop`, 500);
     },
   };
 }

@@ -21,13 +21,13 @@ import { activityAgeMs } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ServicesAccess } from '../service/access.ts';
 import { retryWithinAttempt, type RetryOptions } from '../runtime/polling.ts';
-import { addMissingSuccessors } from './drain-handlers.ts';
+import { addMissingTakeoverNodes } from './drain-handlers.ts';
 import { advanceEvictions } from './evictions.ts';
 import { leaveLoadBalancers } from './load-balancers.ts';
-import { advanceStandIns, type StandInOptions } from './stand-ins.ts';
+import { advanceSurgePods, type SurgePodOptions } from './stand-ins.ts';
 import type { EvictionStatus } from '../service/pod-draining.ts';
 
-export interface DrainInput extends PlannedNodeIdentity, StandInOptions {
+export interface DrainInput extends PlannedNodeIdentity, SurgePodOptions {
   /** UID of the Node object when the operation first read it. */
   readonly uid: string;
   /** When the node was cordoned, ISO 8601. */
@@ -84,13 +84,13 @@ const FAST_POLLING: RetryOptions = {
 export const drainMutations = (access: ServicesAccess) => ({
   /**
    * Takes a node out of load balancers and evicts its pods, respecting disruption budgets, router connection draining and
-   * grace periods. Returns when the node is gone, when it is empty and its stand-ins have stopped, when its readiness
+   * grace periods. Returns when the node is gone, when it is empty and its surge pods have stopped, when its readiness
    * changes, or (rate-limited) when the blocked pods change.
    */
   'node.drain': asActivity('drain the node', async (drain: DrainInput): Promise<DrainResult> => {
     const signal = Context.current().cancellationSignal;
     const node = drain.terminatesAt && (await readNodeOfInstance(access.kubernetes, drain, signal));
-    if (node) await addMissingSuccessors(access, node, signal);
+    if (node) await addMissingTakeoverNodes(access, node, signal);
     return retryWithinAttempt(() => advanceDrain(access, drain, signal), FAST_POLLING);
   }),
 });
@@ -112,7 +112,7 @@ async function advanceDrain(
     return needsEviction(view) && !wasPodCreatedAfterCordon(view, drain.cordonedAt);
   });
   const balancers = await leaveLoadBalancers(cluster, node);
-  const { free, waits } = await advanceStandIns({ ...drain, cluster, access }, pods);
+  const { free, waits } = await advanceSurgePods({ ...drain, cluster, access }, pods);
   if (pods.length + waits.length === 0 && balancers === undefined) {
     // The caller omits `known` once the drain has timed out.
     if (ready && drain.known !== undefined) requireUnmounted(node, all);

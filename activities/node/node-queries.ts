@@ -33,7 +33,7 @@ import {
   budgetsMatchingPod,
   type DisruptionBudgetView,
 } from '../../domain/zone/kubernetes/disruption-budgets.ts';
-import { findStandInCandidates } from '../service/stand-in-sets.ts';
+import { findSurgePodCandidates } from '../service/stand-in-sets.ts';
 
 export interface NodeDescription extends NodeDrainSummary {
   /** UID of the Node object. Absent if the instance has no node. */
@@ -66,7 +66,7 @@ export const nodeQueries = (access: KubernetesAccess) => {
           ready: node !== undefined && nodeNotReadyReason(node) === undefined,
           cordoned: node?.spec?.unschedulable === true,
           ...summary,
-          ...(summary.services.length > 0 && { standIns: await expectedStandIns(cluster(), pods, budgets) }),
+          ...(summary.services.length > 0 && { standIns: await expectedSurgePods(cluster(), pods, budgets) }),
           ...(stored.length > 0 && { stored }),
         };
       },
@@ -128,13 +128,13 @@ export const nodeQueries = (access: KubernetesAccess) => {
 };
 
 /** Leaves out the pods of a service that is already below its budget, because they block the drain all the same. */
-async function expectedStandIns(
+async function expectedSurgePods(
   cluster: KubernetesApis,
   pods: readonly V1Pod[],
   budgets: readonly DisruptionBudgetView[],
 ): Promise<NonNullable<NodeDrainSummary['standIns']>> {
   const broken = budgets.filter(({ healthy, desired }) => healthy < desired);
-  return (await findStandInCandidates(cluster, pods, budgets)).flatMap(({ pod, service }) => {
+  return (await findSurgePodCandidates(cluster, pods, budgets)).flatMap(({ pod, service }) => {
     const view = summarizePod(pod);
     return budgetsMatchingPod(view, broken).length > 0 ? [] : [{ pod: view.pod, service }];
   });

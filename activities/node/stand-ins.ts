@@ -1,31 +1,31 @@
-/** Starts stand-ins before a drain evicts their originals, and stops them once the originals serve on other nodes. */
+/** Starts surge pods before a drain evicts their originals, and stops them once the originals serve on other nodes. */
 import type { V1Pod } from '@kubernetes/client-node';
-import { isStandIn } from '../../domain/services/kubernetes/stand-ins.ts';
+import { isSurgePod } from '../../domain/services/kubernetes/stand-ins.ts';
 import { httpStatusOfKubernetesError, kubernetesErrorReason } from '../cloud/kubernetes/errors.ts';
 import { listDisruptionBudgets, summarizePod, type KubernetesApis } from '../cloud/kubernetes/pods.ts';
 import type { ServicesAccess } from '../service/access.ts';
 import {
-  createStandIn,
-  deleteStandIn,
-  findStandInCandidates,
-  giveUpStandIn,
-  listStandIns,
-  renewStandIn,
+  createSurgePod,
+  deleteSurgePod,
+  findSurgePodCandidates,
+  giveUpSurgePod,
+  listSurgePods,
+  renewSurgePod,
   serves,
-  type StandIn,
-  type StandInCandidate,
+  type SurgePod,
+  type SurgePodCandidate,
 } from '../service/stand-in-sets.ts';
 import type { EvictionOptions } from './evictions.ts';
 import type { EvictionStatus } from '../service/pod-draining.ts';
-import { isRouted, stopStandIn, whyDown } from '../service/stop-stand-ins.ts';
+import { isRouted, stopSurgePod, whyDown } from '../service/stop-stand-ins.ts';
 
-export interface StandInOptions extends EvictionOptions {
+export interface SurgePodOptions extends EvictionOptions {
   readonly node: string;
-  /** The services that must get no stand-ins. If this is absent, stand-ins are disabled for all services. */
+  /** The services that must get no surge pods. If this is absent, surge pods are disabled for all services. */
   readonly withoutSurge?: readonly string[] | undefined;
 }
 
-interface Drain extends StandInOptions {
+interface Drain extends SurgePodOptions {
   readonly cluster: KubernetesApis;
   readonly access: ServicesAccess;
 }
@@ -33,27 +33,27 @@ interface Drain extends StandInOptions {
 const RENEW_MS = 15_000;
 /** How long a pod may be without a node before the zone counts as having no room for it. */
 const NO_ROOM_MS = 10_000;
-/** How long an optional stand-in may take to start. */
+/** How long an optional surge pod may take to start. */
 const START_MS = 300_000;
 
-/** Advances every stand-in of a drain by one step. Returns the pods that can be evicted now, and what else to wait for. */
-export async function advanceStandIns(
+/** Advances every surge pod of a drain by one step. Returns the pods that can be evicted now, and what else to wait for. */
+export async function advanceSurgePods(
   drain: Drain,
   pods: readonly V1Pod[],
 ): Promise<{ readonly free: readonly V1Pod[]; readonly waits: readonly EvictionStatus[] }> {
   const { cluster, node, withoutSurge, skipBudgets } = drain;
-  const standIns = withoutSurge === undefined ? [] : await listStandIns(cluster, node);
+  const surgePods = withoutSurge === undefined ? [] : await listSurgePods(cluster, node);
   const lacking = pods.filter(
-    (pod) => !standIns.some(({ original }) => original?.metadata?.uid === pod.metadata?.uid),
+    (pod) => !surgePods.some(({ original }) => original?.metadata?.uid === pod.metadata?.uid),
   );
-  // Stand-ins that run on this node belong to another node's drain, which will stop them.
+  // Surge pods that run on this node belong to another node's drain, which will stop them.
   const foreign = skipBudgets
     ? []
-    : pods.filter((pod) => isStandIn(summarizePod(pod)) && !summarizePod(pod).withdrawn);
+    : pods.filter((pod) => isSurgePod(summarizePod(pod)) && !summarizePod(pod).withdrawn);
   const started = (await candidatesAmong(drain, lacking)).map((one) => start(drain, one));
   const waits = [
-    ...(await Promise.all([...started, ...standIns.map((one) => advance(drain, one, pods))])),
-    ...foreign.map((pod) => held(pod, 'it stands in for an instance that is still moving')),
+    ...(await Promise.all([...started, ...surgePods.map((one) => advance(drain, one, pods))])),
+    ...foreign.map((pod) => held(pod, 'it is the surge pod of an instance that is still moving')),
   ].filter((wait) => wait !== undefined);
   const free = pods.filter((pod) => !waits.some(({ blocked }) => blocked?.pod === summarizePod(pod).pod));
   return { free, waits };
@@ -66,70 +66,70 @@ const held = (pod: V1Pod, because: string): EvictionStatus => ({
 async function candidatesAmong(
   { cluster, withoutSurge, skipBudgets, terminatesAt }: Drain,
   pods: readonly V1Pod[],
-): Promise<readonly StandInCandidate[]> {
+): Promise<readonly SurgePodCandidate[]> {
   if (withoutSurge === undefined || skipBudgets || pods.length === 0) return [];
   const budgets = await listDisruptionBudgets(cluster);
-  const all = await findStandInCandidates(cluster, pods, budgets, terminatesAt !== undefined);
+  const all = await findSurgePodCandidates(cluster, pods, budgets, terminatesAt !== undefined);
   return all.filter(({ service }) => !withoutSurge.includes(service));
 }
 
-async function start({ cluster }: Drain, candidate: StandInCandidate): Promise<EvictionStatus | undefined> {
+async function start({ cluster }: Drain, candidate: SurgePodCandidate): Promise<EvictionStatus | undefined> {
   const { pod, need } = candidate;
   try {
-    await createStandIn(cluster, candidate);
-    return held(pod, 'waiting for its stand-in to be created');
+    await createSurgePod(cluster, candidate);
+    return held(pod, 'waiting for its surge pod to be created');
   } catch (error) {
-    // A quota or an admission policy can refuse the stand-in.
+    // A quota or an admission policy can refuse the surge pod.
     if (![400, 403, 422].includes(httpStatusOfKubernetesError(error) ?? 0)) throw error;
     return need === 'optional'
       ? undefined
-      : held(pod, `its stand-in was refused: ${kubernetesErrorReason(error)}`);
+      : held(pod, `its surge pod was refused: ${kubernetesErrorReason(error)}`);
   }
 }
 
 /** @param pods the pods that the drain still waits for */
 async function advance(
   drain: Drain,
-  standIn: StandIn,
+  surgePod: SurgePod,
   pods: readonly V1Pod[],
 ): Promise<EvictionStatus | undefined> {
   const { cluster, node } = drain;
-  const { pod, original, isOptional, isSurplus } = standIn;
-  if (Date.now() > standIn.renewedAt + RENEW_MS) await renewStandIn(cluster, standIn);
+  const { pod, original, isOptional, isSurplus } = surgePod;
+  if (Date.now() > surgePod.renewedAt + RENEW_MS) await renewSurgePod(cluster, surgePod);
   if (original?.spec?.nodeName === node && !isSurplus) {
-    if (serves(original)) return holdOriginal(drain, standIn, original);
+    if (serves(original)) return holdOriginal(drain, surgePod, original);
     // An evicted pod finishes shortly before it is deleted. The drain must not end in between.
     if (pods.some(({ metadata }) => metadata?.uid === original.metadata?.uid)) return undefined;
   }
-  // The stand-in may have taken the only place that has enough CPU or memory.
+  // The surge pod may have taken the only place that has enough CPU or memory.
   if (isOptional && lacksRoom(original) && pod?.spec?.nodeName) {
-    await deleteStandIn(cluster, standIn);
+    await deleteSurgePod(cluster, surgePod);
     return undefined;
   }
-  return stopStandIn(drain, standIn);
+  return stopSurgePod(drain, surgePod);
 }
 
 /** Returns why the original must keep serving, or `undefined` once it may go. */
 async function holdOriginal(
   drain: Drain,
-  standIn: StandIn,
+  surgePod: SurgePod,
   original: V1Pod,
 ): Promise<EvictionStatus | undefined> {
   const { cluster, access, skipBudgets, terminatesAt } = drain;
-  const { pod, service, isOptional, isGivenUp, createdAt } = standIn;
+  const { pod, service, isOptional, isGivenUp, createdAt } = surgePod;
   if (isGivenUp) return undefined;
   if (pod && summarizePod(pod).withdrawn) {
-    await stopStandIn(drain, standIn);
-    return held(original, 'waiting for an earlier stand-in to stop');
+    await stopSurgePod(drain, surgePod);
+    return held(original, 'waiting for an earlier surge pod to stop');
   }
   if (await isRouted(access, service, pod)) return undefined;
   const isLate = Date.now() > createdAt + (pod?.spec?.nodeName ? START_MS : NO_ROOM_MS);
   // If AWS is about to terminate the machine, keep trying: the replacement machine may still add capacity.
   if (terminatesAt === undefined && (skipBudgets || (isOptional && isLate)))
-    await giveUpStandIn(cluster, standIn);
+    await giveUpSurgePod(cluster, surgePod);
   return skipBudgets
     ? undefined
-    : held(original, `waiting for its stand-in to serve: ${await whyDown(cluster, pod)}`);
+    : held(original, `waiting for its surge pod to serve: ${await whyDown(cluster, pod)}`);
 }
 
 export const lacksRoom = (pod: V1Pod | undefined): boolean =>

@@ -26,7 +26,7 @@ export async function createSelfSignedCa(
     subject: subjectName(subject),
     serial: newSerial(),
     ...validity(notBefore, lifetimeDays),
-    extensions: x509.authorityExtensions(privateKey, 'sha1'),
+    extensions: x509.caExtensions(privateKey, 'sha1'),
   };
   return {
     certificatePem: x509.signCertificate(contents, privateKey),

@@ -1,6 +1,6 @@
 import { NotYet } from '../../domain/errors.ts';
 import { outdatedRouters, type ServiceRouting } from './routing.ts';
-import { isStandInNumber } from '../../domain/discovery/traffic.ts';
+import { isSurgePodNumber } from '../../domain/discovery/traffic.ts';
 
 const DELAY_MS = 1_000;
 
@@ -19,7 +19,7 @@ export function requireSafeToDeregister(
 ): void {
   requireRoutingNotFrozen(service, routing);
   const others = [...routing.hosts.keys()].filter(
-    (number) => !leaving.includes(number) && !isStandInNumber(number),
+    (number) => !leaving.includes(number) && !isSurgePodNumber(number),
   ).length;
   if (others < keep)
     throw new NotYet(

@@ -13,7 +13,7 @@ import {
   type InstancePod,
 } from './instance-pods.ts';
 import type { ServiceInstanceRange } from './instances.ts';
-import { isStandInNumber } from '../../domain/discovery/traffic.ts';
+import { isSurgePodNumber } from '../../domain/discovery/traffic.ts';
 
 const DELAY_MS = 250;
 /** The time that kube-proxy and ingress controllers get to drop an endpoint. */
@@ -35,7 +35,7 @@ const requireEndpoints =
       instanceNumbers(instances),
     ];
     const { length } = pods.filter(
-      (pod) => isEndpoint(pod) && !isStandInNumber(pod.number) && numbers.includes(pod.number) === among,
+      (pod) => isEndpoint(pod) && !isSurgePodNumber(pod.number) && numbers.includes(pod.number) === among,
     );
     if (length < wanted)
       throw new NotYet(

@@ -41,7 +41,7 @@ export const servicesRecordQueries = ({ ec2, s3 }: Aws) => ({
     },
   ),
 
-  /** Returns the services that must get no stand-ins in a drain. */
+  /** Returns the services that must get no surge pods in a drain. */
   'services.withoutSurge': asActivity(
     'read the strategies of the services',
     async (name: ZoneServicesLocation): Promise<string[]> => {

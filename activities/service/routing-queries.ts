@@ -20,7 +20,7 @@ import { retryCheckOnRoutingChanges, retryCheckOnServiceChanges } from './watch-
 import { listInstancePods, type InstancePod } from './instance-pods.ts';
 import { connectKubernetesClients, listStatefulSets } from './stateful-sets.ts';
 import { nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
-import { FIRST_STAND_IN_NUMBER, isStandInNumber } from '../../domain/discovery/traffic.ts';
+import { FIRST_STAND_IN_NUMBER, isSurgePodNumber } from '../../domain/discovery/traffic.ts';
 import { deploymentGenerations } from '../application/describe.ts';
 
 const DELAY_MS = 1_000;
@@ -101,7 +101,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
       listInstancePods(cluster(), service),
       readEffectiveRouting(access, service),
     ]);
-    const serving = [...routing.hosts.keys()].filter((number) => !isStandInNumber(number)).length;
+    const serving = [...routing.hosts.keys()].filter((number) => !isSurgePodNumber(number)).length;
     const sets = serving < before ? await listStatefulSets(cluster(), service) : [];
     // An autoscaler may have removed instances since they were counted.
     const scalable = [
@@ -224,7 +224,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
           if (frozenSince !== undefined) return { cut: [], frozenSince };
           const { because, note, open } = checkDrainProgress(
             routing,
-            withDroppedStandIns(routing, going.flatMap(instanceNumbers)),
+            withDroppedSurgePods(routing, going.flatMap(instanceNumbers)),
             lastDrainState(),
             drainSeconds,
           );
@@ -236,8 +236,8 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
   };
 };
 
-/** Adds the stand-ins that the routers have dropped with their originals. `service.settle` drains the others. */
-const withDroppedStandIns = (routing: ServiceRouting, numbers: readonly number[]): number[] => [
+/** Adds the surge pods that the routers have dropped with their originals. `service.settle` drains the others. */
+const withDroppedSurgePods = (routing: ServiceRouting, numbers: readonly number[]): number[] => [
   ...numbers,
   ...numbers.map((number) => FIRST_STAND_IN_NUMBER + number).filter((one) => !isInRouters(routing, one)),
 ];

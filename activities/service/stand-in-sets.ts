@@ -1,4 +1,4 @@
-/** Creates, reads and deletes the StatefulSets of stand-ins: see `domain/services/kubernetes/stand-ins.ts`. */
+/** Creates, reads and deletes the StatefulSets of surge pods: see `domain/services/kubernetes/stand-ins.ts`. */
 import type { V1Pod, V1PodTemplateSpec, V1StatefulSet } from '@kubernetes/client-node';
 import {
   INSTANCE_NUMBER_LABEL,
@@ -12,11 +12,11 @@ import {
   SERVICES_NAMESPACE,
 } from '../../domain/services/kubernetes/objects.ts';
 import {
-  isStandIn,
-  STAND_IN_LABEL,
-  standInIdentity,
-  standInNeed,
-  type StandInNeed,
+  isSurgePod,
+  SURGE_POD_LABEL,
+  surgePodIdentity,
+  surgePodNeed,
+  type SurgePodNeed,
 } from '../../domain/services/kubernetes/stand-ins.ts';
 import type { DisruptionBudgetView } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import { isPodServing } from '../../domain/zone/kubernetes/pods.ts';
@@ -29,13 +29,13 @@ import {
   type PodName,
 } from '../cloud/kubernetes/pods.ts';
 
-/** Annotations of a stand-in's StatefulSet. */
+/** Annotations of a surge pod's StatefulSet. */
 const NODE = 'zonewright.dev/drained-node';
 const NEED = 'zonewright.dev/need';
 export const RENEWED_AT_ANNOTATION = 'zonewright.dev/renewed-at';
 
-/** A stand-in, named by its StatefulSet. */
-export interface StandIn extends PodName {
+/** A surge pod, named by its StatefulSet. */
+export interface SurgePod extends PodName {
   readonly service: string;
   /** The node whose drain started it. */
   readonly node: string;
@@ -52,11 +52,11 @@ export interface StandIn extends PodName {
   readonly isSurplus: boolean;
 }
 
-export interface StandInCandidate {
+export interface SurgePodCandidate {
   readonly pod: V1Pod;
   readonly service: string;
   readonly set: V1StatefulSet;
-  readonly need: StandInNeed;
+  readonly need: SurgePodNeed;
 }
 
 export const instanceNumberOf = ({ metadata }: V1Pod): number =>
@@ -79,16 +79,16 @@ async function listSets(
   return (await Promise.all(lists)).flatMap(({ items }) => items);
 }
 
-/** Selects the pods that should get a stand-in before their eviction. */
-export async function findStandInCandidates(
+/** Selects the pods that should get a surge pod before their eviction. */
+export async function findSurgePodCandidates(
   cluster: KubernetesApis,
   pods: readonly V1Pod[],
   budgets: readonly DisruptionBudgetView[],
   isUrgent = false,
-): Promise<StandInCandidate[]> {
+): Promise<SurgePodCandidate[]> {
   const instances = pods.filter((pod) => {
     const view = summarizePod(pod);
-    return view.service !== undefined && isPodServing(view) && !isStandIn(view) && !writesToDataVolume(pod);
+    return view.service !== undefined && isPodServing(view) && !isSurgePod(view) && !writesToDataVolume(pod);
   });
   const sets = await listSets(
     cluster,
@@ -101,9 +101,9 @@ export async function findStandInCandidates(
     const [set, ...others] = sets.filter(
       ({ metadata, spec }) => metadata?.labels?.[SERVICE_LABEL] === service && spec?.replicas !== 0,
     );
-    // In an unfinished roll, routers before 0.4.0 would mistake every stand-in for the new version.
+    // In an unfinished roll, routers before 0.4.0 would mistake every surge pod for the new version.
     if (!set?.spec || others.length > 0 || set.spec.template.spec?.nodeName) return [];
-    const need = standInNeed(view, set.spec.replicas ?? 0, budgets, isUrgent);
+    const need = surgePodNeed(view, set.spec.replicas ?? 0, budgets, isUrgent);
     return need === undefined ? [] : [{ pod, service, set, need }];
   });
 }
@@ -111,7 +111,7 @@ export async function findStandInCandidates(
 /** The data volume, what is in it, and its parent. */
 const DATA_PATHS = /^\/srv(\/?$|\/data(\/|$))/;
 
-/** A stand-in for such a pod would serve without its data. */
+/** A surge pod for such a pod would serve without its data. */
 const writesToDataVolume = ({ spec }: V1Pod): boolean =>
   (spec?.containers ?? [])
     .flatMap(({ volumeMounts = [] }) => volumeMounts.filter(({ readOnly }) => readOnly !== true))
@@ -120,13 +120,13 @@ const writesToDataVolume = ({ spec }: V1Pod): boolean =>
     );
 
 /** The StatefulSet has no service label, so it does not count as a generation. It is deleted with its generation. */
-export async function createStandIn(
+export async function createSurgePod(
   { apps }: KubernetesApis,
-  { pod, service, set, need }: StandInCandidate,
+  { pod, service, set, need }: SurgePodCandidate,
 ): Promise<void> {
-  const { name, number } = standInIdentity(service, instanceNumberOf(pod));
+  const { name, number } = surgePodIdentity(service, instanceNumberOf(pod));
   const { namespace, name: original } = podNameOf(pod);
-  const matchLabels = { [STAND_IN_LABEL]: original };
+  const matchLabels = { [SURGE_POD_LABEL]: original };
   const owner = { name: set.metadata?.name ?? '', uid: set.metadata?.uid ?? '' };
   const body: V1StatefulSet = {
     metadata: {
@@ -161,27 +161,27 @@ function templateOf(
 ): V1PodTemplateSpec {
   const template = structuredClone(original);
   const { metadata, spec } = template;
-  // With `one_per_node`, the stand-in would keep the original off the only free node.
+  // With `one_per_node`, the surge pod would keep the original off the only free node.
   if (metadata?.annotations?.[SERVING_PORT_ANNOTATION] === undefined) delete spec?.affinity?.podAntiAffinity;
   if (metadata) metadata.labels = { ...metadata.labels, ...labels, [GENERATION_LABEL]: '0' };
   return template;
 }
 
-/** Lists the stand-ins that the drain of `node` has started (default: all). */
-export async function listStandIns(cluster: KubernetesApis, node?: string): Promise<StandIn[]> {
+/** Lists the surge pods that the drain of `node` has started (default: all). */
+export async function listSurgePods(cluster: KubernetesApis, node?: string): Promise<SurgePod[]> {
   const markers = await cluster.core.listNamespacedService({
     namespace: SERVICES_NAMESPACE,
     labelSelector: NAMESPACE_LABEL,
   });
-  const all = await listStandInsIn(cluster, [SERVICES_NAMESPACE, ...markers.items.map(markedNamespace)]);
+  const all = await listSurgePodsIn(cluster, [SERVICES_NAMESPACE, ...markers.items.map(markedNamespace)]);
   return all.filter((one) => node === undefined || one.node === node);
 }
 
-export async function listStandInsIn(
+export async function listSurgePodsIn(
   cluster: KubernetesApis,
   namespaces: readonly string[],
-): Promise<StandIn[]> {
-  const sets = await listSets(cluster, namespaces, STAND_IN_LABEL);
+): Promise<SurgePod[]> {
+  const sets = await listSets(cluster, namespaces, SURGE_POD_LABEL);
   if (sets.length === 0) return [];
   const names = sets.flatMap((set) => [originalNameOf(set), ...podNamesOf(set)]);
   const [pods, generations] = await Promise.all([
@@ -193,17 +193,17 @@ export async function listStandInsIn(
     ),
   ]);
   const wanted = new Set(generations.flatMap(podNamesOf));
-  return sets.map((set) => standInOf(set, pods, wanted));
+  return sets.map((set) => surgePodOf(set, pods, wanted));
 }
 
-const originalNameOf = ({ metadata }: V1StatefulSet): string => metadata?.labels?.[STAND_IN_LABEL] ?? '';
+const originalNameOf = ({ metadata }: V1StatefulSet): string => metadata?.labels?.[SURGE_POD_LABEL] ?? '';
 const podNamesOf = ({ metadata, spec }: V1StatefulSet): string[] =>
   Array.from(
     { length: spec?.replicas ?? 0 },
     (_, at) => `${metadata?.name}-${(spec?.ordinals?.start ?? 0) + at}`,
   );
 
-function standInOf(set: V1StatefulSet, pods: readonly V1Pod[], wanted: ReadonlySet<string>): StandIn {
+function surgePodOf(set: V1StatefulSet, pods: readonly V1Pod[], wanted: ReadonlySet<string>): SurgePod {
   const { name = '', namespace = '', uid = '', annotations = {}, creationTimestamp } = set.metadata ?? {};
   const originalName = originalNameOf(set);
   return {
@@ -225,24 +225,24 @@ function standInOf(set: V1StatefulSet, pods: readonly V1Pod[], wanted: ReadonlyS
   };
 }
 
-async function patch({ apps }: KubernetesApis, { name, namespace }: StandIn, body: object): Promise<void> {
+async function patch({ apps }: KubernetesApis, { name, namespace }: SurgePod, body: object): Promise<void> {
   await undefinedIf404(
     apps.patchNamespacedStatefulSet({ name, namespace, body, fieldManager: 'zonewright' }),
   );
 }
 
-/** Shows the borders that the stand-in is not abandoned. */
-export const renewStandIn = (cluster: KubernetesApis, standIn: StandIn): Promise<void> =>
-  patch(cluster, standIn, {
+/** Shows the borders that the surge pod is not abandoned. */
+export const renewSurgePod = (cluster: KubernetesApis, surgePod: SurgePod): Promise<void> =>
+  patch(cluster, surgePod, {
     metadata: { annotations: { [RENEWED_AT_ANNOTATION]: new Date().toISOString() } },
   });
 
-export const giveUpStandIn = (cluster: KubernetesApis, standIn: StandIn): Promise<void> =>
-  patch(cluster, standIn, { spec: { replicas: 0 } });
+export const giveUpSurgePod = (cluster: KubernetesApis, surgePod: SurgePod): Promise<void> =>
+  patch(cluster, surgePod, { spec: { replicas: 0 } });
 
-export async function deleteStandIn(
+export async function deleteSurgePod(
   { apps }: KubernetesApis,
-  { name, namespace, uid }: StandIn,
+  { name, namespace, uid }: SurgePod,
 ): Promise<void> {
   await undefinedIf404(
     apps.deleteNamespacedStatefulSet({ name, namespace, body: { preconditions: { uid } } }),

@@ -1,4 +1,4 @@
-/** Stops stand-ins without cutting their requests: for a drain, for a change of their service, or once they are abandoned. */
+/** Stops surge pods without cutting their requests: for a drain, for a change of their service, or once they are abandoned. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connectKubernetes } from '../cloud/kubernetes/client.ts';
 import {
@@ -11,13 +11,13 @@ import {
 import type { ServicesAccess } from './access.ts';
 import { readServiceRouting } from './routing.ts';
 import {
-  deleteStandIn,
-  listStandIns,
-  renewStandIn,
+  deleteSurgePod,
+  listSurgePods,
+  renewSurgePod,
   serves,
   instanceNumberOf,
-  listStandInsIn,
-  type StandIn,
+  listSurgePodsIn,
+  type SurgePod,
 } from './stand-in-sets.ts';
 import type { V1Pod } from '@kubernetes/client-node';
 import { NotYet } from '../../domain/errors.ts';
@@ -27,16 +27,16 @@ import { readEffectiveRouting } from './current-routing.ts';
 import { namespaceOf } from './instance-pods.ts';
 import { drainStatus, type EvictionStatus } from './pod-draining.ts';
 
-/** Deregisters, drains and deletes a stand-in, once its original serves. Returns `undefined` when it is deleted. */
-export async function stopStandIn(
+/** Deregisters, drains and deletes a surge pod, once its original serves. Returns `undefined` when it is deleted. */
+export async function stopSurgePod(
   { cluster, access, operation }: { cluster: KubernetesApis; access: ServicesAccess; operation: string },
-  standIn: StandIn,
+  surgePod: SurgePod,
 ): Promise<EvictionStatus | undefined> {
-  const { pod, original, service, isSurplus, namespace, originalName } = standIn;
+  const { pod, original, service, isSurplus, namespace, originalName } = surgePod;
   if (pod?.spec?.nodeName) {
     if (!summarizePod(pod).withdrawn) {
       if (!isSurplus && !(await isRouted(access, service, original))) {
-        const because = `its stand-in stays until it serves again: ${await whyDown(cluster, original)}`;
+        const because = `its surge pod stays until the instance serves again: ${await whyDown(cluster, original)}`;
         return { blocked: { pod: `${namespace}/${originalName}`, by: 'routers', because } };
       }
       await setPodDeregistered(cluster, podNameOf(pod), operation);
@@ -45,7 +45,7 @@ export async function stopStandIn(
     const wait = await drainStatus(cluster, pod, await readEffectiveRouting(access, service));
     if (wait) return wait;
   }
-  await deleteStandIn(cluster, standIn);
+  await deleteSurgePod(cluster, surgePod);
   return undefined;
 }
 
@@ -64,11 +64,11 @@ export const whyDown = async ({ core }: KubernetesApis, pod: V1Pod | undefined):
     ? 'Kubernetes has not created the pod'
     : truncate(await whyPodIsDown(core, { ...podNameOf(pod), status: pod.status ?? {} }), 160);
 
-/** Shorter than the timeout of `service.settle`, so that a stand-in cannot fail a committed change. */
+/** Shorter than the timeout of `service.settle`, so that a surge pod cannot fail a committed change. */
 const SURPLUS_MS = 240_000;
 
 /**
- * Stops the stand-ins of instances that a change has stopped. Kubernetes would delete them undrained with their generation.
+ * Stops the surge pods of instances that a change has stopped. Kubernetes would delete them undrained with their generation.
  *
  * @throws {NotYet} until they are deleted
  */
@@ -79,49 +79,49 @@ export async function stopSurplusStandIns(
 ): Promise<void> {
   const cluster = connectKubernetes(access.kubernetes, signal);
   const namespace = await namespaceOf({ access: access.kubernetes, signal }, service);
-  const all = await listStandInsIn(cluster, [namespace]);
+  const all = await listSurgePodsIn(cluster, [namespace]);
   const surplus = all.filter((one) => one.service === service && one.isSurplus);
   const waits = await Promise.all(
-    surplus.map((one) => stopStandIn({ cluster, access, operation: 'border' }, one)),
+    surplus.map((one) => stopSurgePod({ cluster, access, operation: 'border' }, one)),
   );
   if (waits.some((wait) => wait !== undefined) && activityAgeMs() < SURPLUS_MS)
-    throw new NotYet(`draining the stand-ins of "${service}"`, 500);
+    throw new NotYet(`draining the surge pods of "${service}"`, 500);
 }
 
 const EVERY_MS = 20_000;
 const ABANDONED_MS = 60_000;
 
 /**
- * Stops the stand-ins that a terminated operation, a machine's death during its drain, or a restore has left behind. Every
- * border runs this. It needs no zone lock, because it touches only stand-ins.
+ * Stops the surge pods that a terminated operation, a machine's death during its drain, or a restore has left behind. Every
+ * border runs this. It needs no zone lock, because it touches only surge pods.
  */
-export async function keepStoppingAbandonedStandIns(
+export async function keepStoppingAbandonedSurgePods(
   access: ServicesAccess,
   signal: AbortSignal,
   onFailure: (error: unknown) => void,
 ): Promise<void> {
   while (await sleep(EVERY_MS, true, { signal }).catch(() => false))
-    await stopAbandonedStandIns(access, AbortSignal.any([signal, AbortSignal.timeout(EVERY_MS)])).catch(
+    await stopAbandonedSurgePods(access, AbortSignal.any([signal, AbortSignal.timeout(EVERY_MS)])).catch(
       onFailure,
     );
 }
 
-/** Deregisters each abandoned stand-in whose original serves. A later call deletes it, after its `drain_seconds`. */
-export async function stopAbandonedStandIns(
+/** Deregisters each abandoned surge pod whose original serves. A later call deletes it, after its `drain_seconds`. */
+export async function stopAbandonedSurgePods(
   access: ServicesAccess,
   signal: AbortSignal,
   now = Date.now(),
 ): Promise<void> {
   const cluster = connectKubernetes(access.kubernetes, signal);
-  for (const standIn of await listStandIns(cluster)) {
-    const { pod, original, service, isSurplus, renewedAt } = standIn;
+  for (const surgePod of await listSurgePods(cluster)) {
+    const { pod, original, service, isSurplus, renewedAt } = surgePod;
     if (now < renewedAt + ABANDONED_MS) continue;
-    if (!pod?.spec?.nodeName) await deleteStandIn(cluster, standIn);
+    if (!pod?.spec?.nodeName) await deleteSurgePod(cluster, surgePod);
     else if (summarizePod(pod).withdrawn) {
       const { definition } = await readServiceRouting(access.discovery, service);
-      if (now >= renewedAt + (definition?.drainSeconds ?? 0) * 1_000) await deleteStandIn(cluster, standIn);
+      if (now >= renewedAt + (definition?.drainSeconds ?? 0) * 1_000) await deleteSurgePod(cluster, surgePod);
     } else if (isSurplus || serves(original)) {
-      await renewStandIn(cluster, standIn);
+      await renewSurgePod(cluster, surgePod);
       await setPodDeregistered(cluster, podNameOf(pod), 'border');
     }
   }

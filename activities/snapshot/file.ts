@@ -86,7 +86,7 @@ function describeDatabase(head: Buffer, bytes: number): Pick<SnapshotFile, 'byte
   return { bytes, hasChecksum: rest !== 0 };
 }
 
-class EndlessArchive extends SnapshotRejected {}
+class ArchiveTooLarge extends SnapshotRejected {}
 
 /** Searches nested archives for etcd databases. Only databases, and zip files inside other archives, are written to disk. */
 class Search {
@@ -148,7 +148,7 @@ class Search {
 
   #isFatal(error: unknown): boolean {
     const isOfDisk = error instanceof ZonewrightError || (error as NodeJS.ErrnoException).syscall === 'write';
-    return this.#signal.aborted || isOfDisk || error instanceof EndlessArchive;
+    return this.#signal.aborted || isOfDisk || error instanceof ArchiveTooLarge;
   }
 
   async *#counted(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
@@ -156,7 +156,7 @@ class Search {
       this.#signal.throwIfAborted();
       this.#unpacked += chunk.length;
       if (this.#unpacked > this.#budget)
-        throw new EndlessArchive(
+        throw new ArchiveTooLarge(
           `it unpacks to more than ${formatMegabytes(this.#budget)} that are not an etcd database; extract the snapshot yourself`,
         );
       yield chunk;
@@ -179,7 +179,7 @@ class Search {
       for await (const chunk of content) {
         bytes += chunk.length;
         if (bytes > limit)
-          throw new EndlessArchive('it is damaged: it is far larger than the header of its database says');
+          throw new ArchiveTooLarge('it is damaged: it is far larger than the header of its database says');
         if (bytes > checked) await requireDiskSpace(workDir, step).then(() => (checked += step));
         yield chunk;
       }

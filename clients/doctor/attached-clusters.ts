@@ -18,7 +18,7 @@ import type { SkippedCheckReporter } from './skipping.ts';
 import { pathToFileURL } from 'node:url';
 import { modulePath } from '../../bin/installation.ts';
 import { otherClusterRemedy, whyOtherCluster, type ExpectedCluster } from '../../domain/etcd/identity.ts';
-import { mayBeServed } from '../../connections/temporal-probe.ts';
+import { mayTemporalBeUp } from '../../connections/temporal-probe.ts';
 import { withAws } from '../../connections/aws.ts';
 import { readScheduleCopy } from '../schedules/stored-schedules.ts';
 import { latestBackup } from '../../domain/etcd/latest.ts';
@@ -68,7 +68,7 @@ export async function findClusterBackupIssues(
   context: ZonewrightContext,
   cluster: AttachedCluster,
 ): Promise<InputIssue[]> {
-  if (!(await mayBeServed(context))) return findIssuesWithoutServe(context, cluster);
+  if (!(await mayTemporalBeUp(context))) return findIssuesWithoutServe(context, cluster);
   const { name, host, attachedAt } = cluster;
   const client = await connectTemporal(context);
   try {

@@ -183,7 +183,7 @@ async function simulateAll(
 let lastSimulation: Promise<unknown> = Promise.resolve();
 
 /** IAM has low rate limits, so the checks of all roles share one queue. */
-function inTurn<T>(send: () => Promise<T>): Promise<T> {
+function runSerially<T>(send: () => Promise<T>): Promise<T> {
   const sent = lastSimulation.then(send);
   lastSimulation = sent.catch(() => undefined);
   return sent;
@@ -216,7 +216,7 @@ async function simulate(
     // IAM is global, so the simulator does not know the region.
     ContextEntries: [entry('aws:RequestedRegion', region), ...conditions],
   });
-  const { EvaluationResults = [] } = await inTurn(() => iam.send(command));
+  const { EvaluationResults = [] } = await runSerially(() => iam.send(command));
   return EvaluationResults.filter(
     ({ EvalDecision, OrganizationsDecisionDetail: organization }) =>
       // Ignore denials by service control policies: the simulator does not evaluate their conditions.

@@ -71,7 +71,7 @@ function assertSameStore({ name, aws, store }: ZonewrightContext, options: Store
         'usage',
         `Cannot use ${flag} "${given}": context "${name}" has ${actual === undefined ? 'none' : `"${actual}"`}`,
         {
-          expectation: `no ${flag}, or ZONEWRIGHT_CONTEXT with the name of a new context for this store`,
+          expectation: `the same value; omit ${flag}, or set ZONEWRIGHT_CONTEXT to a new name to create another context`,
         },
       );
 }

@@ -12,7 +12,7 @@ import { findZoneSchedules } from '../../connections/state/schedules.ts';
 import { scheduleKey, backupScheduleId } from '../../domain/schedules.ts';
 import { readClusterRecord } from '../../planning/etcd/attached-clusters.ts';
 import { deleteScheduleCopy } from '../schedules/stored-schedules.ts';
-import { mayBeServed } from '../../connections/temporal-probe.ts';
+import { mayTemporalBeUp } from '../../connections/temporal-probe.ts';
 
 /** Returns the ids of the deleted schedules. Running it again finishes an interrupted run, or cleans up another machine. */
 export async function detachCluster(
@@ -44,7 +44,7 @@ async function deleteSchedules(context: ZonewrightContext, name: string): Promis
   const copy = await withAws(context, (aws) =>
     readObjectText(aws, context.store.bucket, scheduleKey(backupScheduleId(name))),
   );
-  if (!(await mayBeServed(context))) {
+  if (!(await mayTemporalBeUp(context))) {
     await deleteScheduleCopy(context, backupScheduleId(name));
     return copy === undefined ? [] : [backupScheduleId(name)];
   }

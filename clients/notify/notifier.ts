@@ -275,8 +275,8 @@ function operationEvent(
   if (endedAt !== undefined) {
     if (endedAt < began) return undefined;
     if (state === 'done') return detected('ended', 'done', 'is done');
-    const hasMadeWay = reported?.decisions.some(({ reason }) => reason === MAKE_WAY_REASON);
-    return FAILED.includes(state) || hasMadeWay
+    const wasPreempted = reported?.decisions.some(({ reason }) => reason === MAKE_WAY_REASON);
+    return FAILED.includes(state) || wasPreempted
       ? detected('ended', 'failed', `has ended: ${state}`)
       : undefined;
   }

@@ -23,7 +23,7 @@ export function signAuthority(name: string, key: KeyObject, now: number): string
     subject: x509.distinguishedName(name, ['Kubernetes']),
     notBefore: now - BACKDATED_MS,
     notAfter: now + AUTHORITY_DAYS * DAY,
-    extensions: x509.authorityExtensions(key, 'sha256'),
+    extensions: x509.caExtensions(key, 'sha256'),
   };
   return x509.signCertificate(contents, key);
 }

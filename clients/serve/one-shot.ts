@@ -23,7 +23,7 @@ import { createProgressEstimator, obtainAllTools } from '../../toolchain/index.t
 import { embeddedTemporalProcess } from './processes.ts';
 import { SupervisedProcess } from './supervised-process.ts';
 import { keepHeapSmall } from '../../connections/small-heap.ts';
-import { mayBeServed } from '../../connections/temporal-probe.ts';
+import { mayTemporalBeUp } from '../../connections/temporal-probe.ts';
 
 const STORE_CHECK_MS = 10_000;
 /** The workflow would retry for a day, but no operator is watching a one-shot command. */
@@ -33,7 +33,7 @@ const LOCK_RELEASE_MS = 5_000;
 /** True if a command for this zone or cluster must start a temporary Temporal and its workers. */
 export async function isOneShot(context: ZonewrightContext, name: string): Promise<boolean> {
   if (!isAttachedClusterName(name) || readAttachment(context.name, name) === undefined) return false;
-  return process.env['ZONEWRIGHT_ONE_SHOT'] === '1' || !(await mayBeServed(context));
+  return process.env['ZONEWRIGHT_ONE_SHOT'] === '1' || !(await mayTemporalBeUp(context));
 }
 
 export class OneShot {

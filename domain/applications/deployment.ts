@@ -34,7 +34,7 @@ const RESTARTED_AT = 'kubectl.kubernetes.io/restartedAt';
 /** The time that routers get to drop a pod before it receives SIGTERM. */
 const PRE_STOP_SECONDS = 5;
 
-export interface Surroundings {
+export interface DeploymentContext {
   readonly live: Deployment | undefined;
   /** The `minReplicas` of the Deployment's autoscaler, if any. */
   readonly minReplicas: number | undefined;
@@ -48,12 +48,11 @@ export interface Surroundings {
 export function desiredDeployment(
   written: Deployment,
   target: DeploymentTarget,
-  surroundings: Surroundings,
+  context: DeploymentContext,
 ): Deployment {
   const { service, port, isStatic, maxSurge, maxUnavailable } = target;
   const { strategy, template } = written.spec;
-  const restartedAt =
-    surroundings.restartedAt ?? surroundings.live?.spec.template.metadata.annotations?.[RESTARTED_AT];
+  const restartedAt = context.restartedAt ?? context.live?.spec.template.metadata.annotations?.[RESTARTED_AT];
   const limits = {
     ...(maxSurge !== undefined && { maxSurge }),
     ...(maxUnavailable !== undefined && { maxUnavailable }),
@@ -69,13 +68,13 @@ export function desiredDeployment(
     annotations: {
       ...(restartedAt !== undefined && { [RESTARTED_AT]: restartedAt }),
       ...template.metadata.annotations,
-      ...(surroundings.restartedAt !== undefined && { [RESTARTED_AT]: surroundings.restartedAt }),
+      ...(context.restartedAt !== undefined && { [RESTARTED_AT]: context.restartedAt }),
       [SERVING_PORT_ANNOTATION]: String(port),
     },
   };
   const spec = {
     ...written.spec,
-    replicas: desiredCount(target, surroundings),
+    replicas: desiredCount(target, context),
     ...(overridesLimits && {
       strategy: { ...strategy, rollingUpdate: { ...strategy?.rollingUpdate, ...limits } },
     }),
@@ -87,7 +86,7 @@ export function desiredDeployment(
 /** Keeps a replica count that an autoscaler or a user has set, so that adding or removing an autoscaler loses no capacity. */
 function desiredCount(
   { replicas, keepsCount, inheritedCount = 0 }: DeploymentTarget,
-  { live, minReplicas, numberedCount }: Surroundings,
+  { live, minReplicas, numberedCount }: DeploymentContext,
 ): number {
   const isLeftToOthers = replicas === undefined || minReplicas !== undefined;
   const first = isLeftToOthers ? Math.max(replicas ?? 1, minReplicas ?? 0, numberedCount) : replicas;

@@ -7,7 +7,7 @@ import { parseAddress } from '../network/cidr.ts';
 export const TEMPLATE_HASH_LABEL = 'pod-template-hash';
 
 const BLOCK_SIZE = 10_000_000;
-/** The blocks from 2 to 89, which lie between the ordinals of StatefulSets and the numbers of a drain's stand-ins. */
+/** The blocks from 2 to 89, which lie between the ordinals of StatefulSets and the numbers of a drain's surge pods. */
 const [FIRST_BLOCK, BLOCKS] = [2, 88];
 /** Enough for a pod network of /9. */
 const ADDRESSES = 2 ** 23;

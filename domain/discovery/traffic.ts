@@ -26,11 +26,11 @@ export const trafficSplitSchema: z.ZodType<TrafficSplit> = z.object({
   before: z.lazy(() => trafficSplitSchema).optional(),
 });
 
-/** A stand-in's instance number is this offset plus the number of the instance that it covers for. */
+/** A surge pod's instance number is this offset plus the number of the instance that it covers for. */
 export const FIRST_STAND_IN_NUMBER = 900_000_000;
-export const isStandInNumber = (number: number): boolean => number >= FIRST_STAND_IN_NUMBER;
+export const isSurgePodNumber = (number: number): boolean => number >= FIRST_STAND_IN_NUMBER;
 
-/** A stand-in is on the same side of a split as its original. */
+/** A surge pod is on the same side of a split as its original. */
 export const isOldInstance = (number: number, { first }: Pick<TrafficSplit, 'first'>): boolean =>
   isDeploymentNumber(first) || isDeploymentNumber(number)
     ? blockOf(number) !== first

@@ -123,7 +123,7 @@ export function nextLockState(
 ): LockState {
   const { lives, quiet, at } = findings;
   const isRunning = ({ operation }: { readonly operation: string }) => lives.get(operation) === 'at work';
-  const queued = requests.toSorted(compareByTurn).filter(isRunning);
+  const queued = requests.toSorted(compareByGrantOrder).filter(isRunning);
   const number = holding.number + 1;
   if (isLockHeld(holding)) {
     if (!holding.holders.some(isRunning)) return { ...holding, number, operation: '', since: at };
@@ -206,7 +206,7 @@ export const yieldsToOthers = ({ type }: LockRequest): boolean => type === 'Chec
 const rankOf = (request: LockRequest): number => (request.urgent ? -1 : Number(yieldsToOthers(request)));
 
 /** The order in which requests are granted. */
-export const compareByTurn = (a: LockRequest, b: LockRequest): number =>
+export const compareByGrantOrder = (a: LockRequest, b: LockRequest): number =>
   rankOf(a) - rankOf(b) || compareByArrival(a, b);
 
 /** Builds the fencing token of the current lease. Pass the holder's service lock, or omit it for a whole-zone lock. */

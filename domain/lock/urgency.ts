@@ -37,7 +37,7 @@ export function urgencyOf(type: string, input: object): Pick<LockRequest, 'urgen
 }
 
 /** @param waitedMs how long the request has waited for this holder */
-export function mustMakeWay(
+export function shouldPreempt(
   {
     type,
     state,

@@ -2,7 +2,7 @@
 import { isAdoptZoneRequest } from './epoch.ts';
 import {
   compareByArrival,
-  compareByTurn,
+  compareByGrantOrder,
   holdsLock,
   yieldsToOthers,
   type LockRequest,
@@ -103,7 +103,7 @@ export function requestsToCheck(
   const isUnchecked = ({ operation }: LockRequest) => !lives.has(operation);
   const isUrgent = (request: LockRequest) =>
     skipsQueue(request) || holdsLock(holding, request) || ending.includes(request.operation);
-  const queued = requests.filter((request) => !isUrgent(request)).toSorted(compareByTurn);
+  const queued = requests.filter((request) => !isUrgent(request)).toSorted(compareByGrantOrder);
   const isBlocked = queued.some(
     (one) => one.services === undefined && !yieldsToOthers(one) && lives.get(one.operation) === 'at work',
   );

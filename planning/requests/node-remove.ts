@@ -123,7 +123,7 @@ export function formatNodeRemovalPlan(
     ...(unknown ? ["its pods are unknown: the zone's Temporal worker is not responding"] : []),
     ...list('pods that are evicted:', load?.evict ?? []),
     ...list(
-      'of these, a stand-in on another node first takes over from:',
+      'of these, a surge pod on another node first takes over from:',
       (load?.standIns ?? []).map(({ pod }) => pod),
     ),
     ...list(

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { format } from 'node:util';
 import { initialLockState, nextLockState } from '../../domain/lock/leases.ts';
 import { requestsToCheck, WaitingList } from '../../domain/lock/waiting-list.ts';
-import { mustMakeWay, urgencyOf, losesLease } from '../../domain/lock/urgency.ts';
+import { shouldPreempt, urgencyOf, losesLease } from '../../domain/lock/urgency.ts';
 
 let second = 0;
 const request = (operation, more = {}) => ({
@@ -78,7 +78,7 @@ for (const [type, input, holder, status, minutes, expected] of [
     () => {
       const times = { waitedMs: minutes * 60_000, nowMs: 0 };
       assert.equal(
-        mustMakeWay({ type: holder, ...status }, { type, ...urgencyOf(type, input) }, times),
+        shouldPreempt({ type: holder, ...status }, { type, ...urgencyOf(type, input) }, times),
         expected,
       );
     },

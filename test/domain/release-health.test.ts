@@ -110,7 +110,7 @@ test('a restart in place is a fault of the release, and a move is not', () => {
   assert.deepEqual(changes.map(verdict), ['healthy', 'failed', 'failed', 'again', 'again', 'again']);
 });
 
-test('a stand-in is on the same side of a split as its original', () => {
+test('a surge pod is on the same side of a split as its original', () => {
   const numbers = [1, 2, 900_000_001, 900_000_002];
   const routed = (percent) => [
     ...instanceWeights(numbers, { operation: 'o', sequence: 0, first: 2, percent }).keys(),

@@ -6,8 +6,8 @@ import { drainUndoHandler, serialCordonHandler } from '../../activities/node/dra
 import { drainMutations } from '../../activities/node/drain-mutations.ts';
 import { EXCLUDED_AT_ANNOTATION, EXCLUDED_LABEL } from '../../activities/node/load-balancers.ts';
 import { nodeQueries } from '../../activities/node/node-queries.ts';
-import { stopAbandonedStandIns } from '../../activities/service/stop-stand-ins.ts';
-import { listStandIns, serves } from '../../activities/service/stand-in-sets.ts';
+import { stopAbandonedSurgePods } from '../../activities/service/stop-stand-ins.ts';
+import { listSurgePods, serves } from '../../activities/service/stand-in-sets.ts';
 import { servicesWithoutSurge, withPlannedStandIns } from '../../domain/services/kubernetes/stand-ins.ts';
 import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
@@ -105,7 +105,7 @@ const drain = (node, more = {}) =>
 const settlesAt = (count) =>
   eventually(`${count} pods`, async () => {
     const all = await pods();
-    return all.length === count && all.every(serves) && (await listStandIns(api)).length === 0;
+    return all.length === count && all.every(serves) && (await listSurgePods(api)).length === 0;
   });
 
 async function deploy(count, more = {}) {
@@ -183,29 +183,29 @@ test('a drain does not end while an evicted pod has finished but still exists', 
   await settlesAt(1);
 });
 
-test('an undo stops a stand-in, and the border stops an abandoned one', async () => {
+test('an undo stops a surge pod, and the border stops an abandoned one', async () => {
   await deploy(1);
   const [node] = await usedNodes();
   const begin = async () => {
     await cordon(node);
     await step(node);
-    await eventually('the stand-in', async () => (await pods()).filter(serves).length === 2);
+    await eventually('the surge pod', async () => (await pods()).filter(serves).length === 2);
   };
   await begin();
   await step(node);
   await undo(node);
   await settlesAt(1);
   await begin();
-  await stopAbandonedStandIns(access, signal);
+  await stopAbandonedSurgePods(access, signal);
   assert.equal((await pods()).filter(serves).length, 2);
-  await stopAbandonedStandIns(access, signal, Date.now() + 600_000);
+  await stopAbandonedSurgePods(access, signal, Date.now() + 600_000);
   assert.equal((await pods()).filter(serves).length, 1);
-  await stopAbandonedStandIns(access, signal, Date.now() + 600_000);
+  await stopAbandonedSurgePods(access, signal, Date.now() + 600_000);
   await settlesAt(1);
   assert.deepEqual(await usedNodes(), [node]);
 });
 
-test('a service with surge 0 gets no stand-in, and the plan says that it blocks', async () => {
+test('a service with surge 0 gets no surge pod, and the plan says that it blocks', async () => {
   await deploy(1, { strategy: { surge: 0, max_unavailable: 1 } });
   const [[node], withoutSurge] = [await usedNodes(), servicesWithoutSurge(lab.recorded)];
   const seen = await inActivity(() => nodeQueries(access.kubernetes)['node.look'](planOf(node)));
@@ -217,7 +217,7 @@ test('a service with surge 0 gets no stand-in, and the plan says that it blocks'
 });
 
 for (const path of ['/srv/data', '/srv/data/web', '/srv'])
-  test(`an instance that writes to ${path} gets no stand-in`, async () => {
+  test(`an instance that writes to ${path} gets no surge pod`, async () => {
     await deploy(1, withContainer({ volumes: { [path]: '/data:rw' } }));
     const [node] = await usedNodes();
     await cordon(node);
@@ -225,17 +225,17 @@ for (const path of ['/srv/data', '/srv/data/web', '/srv'])
     await settlesAt(1);
   });
 
-/** Leaves a stand-in for the last instance, as a terminated drain does, and a request to it that stays open. */
-async function leaveStandIn(t, count) {
+/** Leaves a surge pod for the last instance, as a terminated drain does, and a request to it that stays open. */
+async function leaveSurgePod(t, count) {
   const service = await deploy(count);
   const node = (await usedNodes()).at(-1);
   await cordon(node);
   await step(node);
-  await eventually('the stand-in', async () => (await pods()).filter(serves).length === count + 1);
+  await eventually('the surge pod', async () => (await pods()).filter(serves).length === count + 1);
   await retryActivity(() => cordons().delete({ owner, plan: planOf(node) }));
   await patchNode(node, { spec: { taints: null } });
-  const [{ pod }] = await listStandIns(api);
-  const release = await eventually('a request to the stand-in', async () => {
+  const [{ pod }] = await listSurgePods(api);
+  const release = await eventually('a request to the surge pod', async () => {
     const open = request(`${service.url}echo`, { method: 'POST', agent: false });
     t.after(() => open.destroy());
     open.write('begun');
@@ -261,24 +261,24 @@ for (const [what, count, left, change] of [
   ['scaling down', 2, 1, (service) => service.deploy('1', { num_instances: 1 })],
   ['a removal', 1, 0, async () => (await lab.apply({}, options, true)).result()],
 ] as const)
-  test(`${what} waits for the requests of a leftover stand-in, and deletes it`, async (t) => {
-    const { service, release } = await leaveStandIn(t, count);
+  test(`${what} waits for the requests of a leftover surge pod, and deletes it`, async (t) => {
+    const { service, release } = await leaveSurgePod(t, count);
     const changed = change(service);
     await eventually(
-      'the routers to drop the stand-in',
+      'the routers to drop the surge pod',
       async () =>
         !isInRouters(await readServiceRouting(access.discovery, 'web'), FIRST_STAND_IN_NUMBER + count),
     );
     await sleep(3_000);
-    assert.equal((await listStandIns(api)).length, 1);
+    assert.equal((await listSurgePods(api)).length, 1);
     await release();
     await changed;
-    assert.deepEqual(await listStandIns(api), []);
+    assert.deepEqual(await listSurgePods(api), []);
     await settlesAt(left);
   });
 
-test('a leftover stand-in counts as neither a generation nor a recovered instance', async (t) => {
-  await (await leaveStandIn(t, 1)).release();
+test('a leftover surge pod counts as neither a generation nor a recovered instance', async (t) => {
+  await (await leaveSurgePod(t, 1)).release();
   const { generations } = await inActivity(() => queries()['service.look']({ service: 'web' }));
   assert.deepEqual(
     generations.map(({ count, announced, up }) => [count, announced, up]),

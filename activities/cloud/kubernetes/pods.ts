@@ -34,13 +34,16 @@ export type KubernetesApis = ReturnType<typeof connectKubernetes>;
 
 /** All pods that are bound to a node. */
 export const listPodsOnNode = async ({ core }: KubernetesApis, node: string): Promise<readonly V1Pod[]> =>
-  withoutFalseClaims(core, await core.listPodForAllNamespaces({ fieldSelector: `spec.nodeName=${node}` }));
+  withoutCopiedAnnotations(
+    core,
+    await core.listPodForAllNamespaces({ fieldSelector: `spec.nodeName=${node}` }),
+  );
 
 /**
  * `summarizePod` recognizes service instances by the serving port annotation. This removes the annotation from pods outside
  * their service's namespace, which have only copied it.
  */
-async function withoutFalseClaims(core: CoreV1Api, { items }: V1PodList): Promise<V1Pod[]> {
+async function withoutCopiedAnnotations(core: CoreV1Api, { items }: V1PodList): Promise<V1Pod[]> {
   const claiming = items.filter(({ metadata }) => metadata?.annotations?.[SERVING_PORT_ANNOTATION]);
   if (claiming.length === 0) return items;
   const markers = await core.listNamespacedService({
@@ -76,7 +79,7 @@ export const listServicePods = async (
   { core }: KubernetesApis,
   labelSelector: string = SERVICE_LABEL,
 ): Promise<readonly V1Pod[]> =>
-  withoutFalseClaims(core, await core.listPodForAllNamespaces({ labelSelector }));
+  withoutCopiedAnnotations(core, await core.listPodForAllNamespaces({ labelSelector }));
 
 export const listDisruptionBudgets = async ({
   policy,

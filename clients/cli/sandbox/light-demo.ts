@@ -112,7 +112,7 @@ async function killWorkerHalfWay(demo: LightDemo, ended: AbortSignal): Promise<v
   process.kill(worker.pid, 'SIGKILL');
   while (isAlive(worker)) await sleep(20);
   await bringSandboxUp({ home });
-  narrator.print('  a new Temporal worker has started, and takes over once Temporal misses the old one');
+  narrator.print("  a new Temporal worker has started, and takes over once the old worker's tasks time out");
 }
 
 async function explainStuckRoll({ narrator, once }: LightDemo, operation: string): Promise<void> {

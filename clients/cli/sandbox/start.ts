@@ -109,7 +109,7 @@ async function wantsLightDemo({ light: asked, file }: StartCommandOptions): Prom
   const light = asked ?? process.getuid?.() !== 0;
   if (light && file !== undefined)
     throw new ClientError('usage', `Cannot create the zone of "${file}": the light demo has no machines`, {
-      expectation: 'root and no --light, or no --file',
+      expectation: 'the full demo; run it as root without --light, or omit --file',
     });
   if (isLightSandbox(sandboxHome()) === !light)
     throw new ClientError(

@@ -14,7 +14,7 @@ import { serviceContainersOf } from '../../../domain/services/kubernetes/shape.t
 import { committedVersionOf } from '../../../domain/services/state/committed.ts';
 import { formatServiceLeftovers, type ServiceLeftovers } from '../../../domain/services/state/leftovers.ts';
 import { findServiceLeftovers } from '../../services/leftovers.ts';
-import { isStandInNumber } from '../../../domain/discovery/traffic.ts';
+import { isSurgePodNumber } from '../../../domain/discovery/traffic.ts';
 
 export async function printService(output: Output, name: string, service: string): Promise<void> {
   const state = await readZoneState(loadContext(), name);
@@ -87,7 +87,7 @@ function serviceText({ service, domain, recorded, urls, instances, leftovers }: 
             `@${one.instance}`,
             one.node || '-',
             one.address || '-',
-            stateText(one) + (isStandInNumber(one.instance) ? ' (stand-in)' : ''),
+            stateText(one) + (isSurgePodNumber(one.instance) ? ' (surge pod)' : ''),
             String(one.restarts),
           ]),
         ),

@@ -61,7 +61,7 @@ export function addInitCommand(program: CliCommand): void {
 }
 
 async function initProject(output: Output, directory: string, options: InitOptions): Promise<void> {
-  assertIsNoListItem(directory, options);
+  assertNotListItem(directory, options);
   const project = options.sandbox ? await forSandbox(directory) : await forAws(output, directory, options);
   const steps = options.sandbox ? sandboxSteps(project) : awsSteps(project);
   const reused = project.contextFile !== null && !project.written.includes(project.contextFile);
@@ -75,7 +75,7 @@ async function initProject(output: Output, directory: string, options: InitOptio
 }
 
 /** In `--ssh-from A B`, the shell passes B as the directory. @throws {ClientError} if it looks like an item of a list */
-function assertIsNoListItem(directory: string, { sshFrom, availabilityZones }: InitOptions): void {
+function assertNotListItem(directory: string, { sshFrom, availabilityZones }: InitOptions): void {
   const isRange = sshFrom !== undefined && /^(\d+(\.\d+){3}|[\da-f]*:[\da-f:]*)([/,]|$)/.test(directory);
   const isZone = availabilityZones !== undefined && /^([a-z]+-){2,3}\d[a-z](,|$)/.test(directory);
   if (!isRange && !isZone) return;

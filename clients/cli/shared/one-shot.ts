@@ -41,7 +41,7 @@ export async function performOneShot(
     if (typeof request === 'number') return request;
     await approvePlans(command, [request]);
     if (command.isBackup) await assertEtcdAnswers(context, cluster);
-    const outcome = await runToItsEnd(oneShot, command, request);
+    const outcome = await runToCompletion(oneShot, command, request);
     const { contentLoss } =
       outcome.state === 'done' ? (outcome.result as OperationResult<'EtcdBackupRestore'>) : {};
     if (outcome.state === 'failed')
@@ -89,7 +89,7 @@ async function assertEtcdAnswers(context: ZonewrightContext, cluster: string): P
  * Each question takes its default, because no user can answer. Ctrl-C, SIGTERM and the end of `--wait` abort the operation,
  * because it cannot outlive this process.
  */
-async function runToItsEnd(
+async function runToCompletion(
   oneShot: OneShot,
   command: OneShotCommand,
   request: OperationRequest,

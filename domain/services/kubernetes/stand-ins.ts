@@ -1,5 +1,5 @@
 /**
- * A stand-in is a temporary copy of a service instance (the original), which serves while a drain moves the original. It has
+ * A surge pod is a temporary copy of a service instance (the original), which serves while a drain moves the original. It has
  * a separate StatefulSet, so the service's replica count, autoscaler and spread over nodes are not affected.
  */
 import { budgetsMatchingPod, type DisruptionBudgetView } from '../../zone/kubernetes/disruption-budgets.ts';
@@ -9,31 +9,31 @@ import { resolveInstanceCount } from '../spec/strategy.ts';
 import type { RecordedService } from '../state/record.ts';
 import { FIRST_STAND_IN_NUMBER } from '../../discovery/traffic.ts';
 
-/** Label of a stand-in's StatefulSet and pod. Its value is the name of the original pod. */
-export const STAND_IN_LABEL = 'zonewright.dev/stands-in-for';
+/** Label of a surge pod's StatefulSet and pod. Its value is the name of the original pod. */
+export const SURGE_POD_LABEL = 'zonewright.dev/stands-in-for';
 
 /** The agents of every release register a pod with this StatefulSet name and number, and no generation uses them. */
-export const standInIdentity = (service: string, instance: number) => ({
+export const surgePodIdentity = (service: string, instance: number) => ({
   name: `${service}-g0${instance}`,
   number: FIRST_STAND_IN_NUMBER + instance,
 });
 
-export const isStandIn = ({ labels }: PodView): boolean => STAND_IN_LABEL in labels;
+export const isSurgePod = ({ labels }: PodView): boolean => SURGE_POD_LABEL in labels;
 
-/** `required`: the disruption budget allows no eviction without a stand-in. `optional`: it only keeps up the capacity. */
-export type StandInNeed = 'required' | 'optional';
+/** `required`: the disruption budget allows no eviction without a surge pod. `optional`: it only keeps up the capacity. */
+export type SurgePodNeed = 'required' | 'optional';
 
 /**
- * Returns `undefined` if the instance's budget has room for an eviction, or if a stand-in would not help.
+ * Returns `undefined` if the instance's budget has room for an eviction, or if a surge pod would not help.
  *
  * @param isUrgent there is no time to move the instances one after another
  */
-export function standInNeed(
+export function surgePodNeed(
   pod: PodView,
   replicas: number,
   budgets: readonly DisruptionBudgetView[],
   isUrgent: boolean,
-): StandInNeed | undefined {
+): SurgePodNeed | undefined {
   const [budget, ...others] = budgetsMatchingPod(pod, budgets);
   if (budget === undefined) return 'optional';
   if (others.length > 0 || budget.needsAll) return undefined;

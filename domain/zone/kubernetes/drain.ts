@@ -13,7 +13,7 @@ export interface BlockedPod {
   readonly pod: string;
   /**
    * What blocks the pod. `eviction`: a disruption budget forbids evicting it, though it could be deleted. `routers`:
-   * routers still send requests to it, or to its stand-in. `end`: it is still terminating after its grace period.
+   * routers still send requests to it, or to its surge pod. `end`: it is still terminating after its grace period.
    */
   readonly by: 'eviction' | 'routers' | 'end';
   /** The reason, e.g. "The disruption budget web needs 2 healthy pods and has 2 currently". */
@@ -33,7 +33,7 @@ export interface NodeDrainSummary {
   readonly stored?: readonly string[];
   /** Services that have instances among the evicted pods. */
   readonly services: readonly string[];
-  /** Service instances that get a stand-in before their eviction. Absent without services, or if the border is older than 0.4.0. */
+  /** Service instances that get a surge pod before their eviction. Absent without services, or if the border is older than 0.4.0. */
   readonly standIns?: readonly { readonly pod: string; readonly service: string }[];
   /** Pods that stay until the machine is terminated: DaemonSet pods and static pods. */
   readonly stay: readonly string[];

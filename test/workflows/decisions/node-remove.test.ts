@@ -162,7 +162,7 @@ decisionTable({ type: 'NodeRemove', world, input }, [
     then: 'Conflict',
   },
   {
-    when: 'the border can start stand-ins, and learns which services allow none',
+    when: 'the border can start surge pods, and learns which services allow none',
     answers: {
       'node.look': { standIns: [{ pod: 'default/web-g1-1', service: 'web' }] },
       'services.withoutSurge': () => ['db'],

@@ -45,7 +45,7 @@ export function testDrain(zone: OwnZone): void {
     );
     const [instanceId] = pods[0].spec.nodeName.split('.');
     const { stdout } = await good('node', 'remove', zone.name, instanceId, '--plan');
-    assert.match(stdout, /a stand-in on another node first takes over from:\n {2}default\/web-/);
+    assert.match(stdout, /a surge pod on another node first takes over from:\n {2}default\/web-/);
     assert.doesNotMatch(stdout, /disruption budget web/);
 
     const load = zone.load();
@@ -54,6 +54,6 @@ export function testDrain(zone: OwnZone): void {
     await until('only the recorded instances to run', 30, async () => (await names()) === before);
     const { failed, errors, answers } = await load.stop();
     assert.deepEqual([failed, errors], [0, {}]);
-    assert.match(Object.keys(answers).join(' '), /web-g0\d+-9/, 'a stand-in has served');
+    assert.match(Object.keys(answers).join(' '), /web-g0\d+-9/, 'a surge pod has served');
   });
 }
