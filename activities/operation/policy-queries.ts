@@ -4,10 +4,11 @@ import { Context } from '@temporalio/activity';
 import type { Client } from '@temporalio/client';
 import { isEqualJson } from '../../domain/hash.ts';
 import { findSchedule } from '../../connections/state/schedules.ts';
-import { scheduleKey, backupScheduleId } from '../../domain/schedules.ts';
+import { scheduleKey } from '../../domain/schedules.ts';
 import { readSchedule, readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
+import { isOldBackup } from '../compat/old-schedules.ts';
 
 export interface ScheduledStart {
   /** The id of the schedule that the operation's actor names. */
@@ -52,10 +53,3 @@ export const policyQueries = (
       (await readZoneWatchSettings(s3, bucket, zone, Context.current().cancellationSignal)) !== undefined,
   ),
 });
-
-/** Release 0.1.0 stored no copy of its backup schedules, which can be recognized by their `retention`. */
-const isOldBackup = ({ id, type, input }: ScheduledStart): boolean =>
-  type === 'EtcdBackupRestore' &&
-  'retention' in input &&
-  'zone' in input &&
-  id === backupScheduleId(String(input.zone));

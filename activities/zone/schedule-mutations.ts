@@ -4,17 +4,10 @@ import { Context } from '@temporalio/activity';
 import { ScheduleNotFoundError, type Client } from '@temporalio/client';
 import { readRetention, updateRetentionRecord } from '../../connections/backups/catalogue.ts';
 import { withRetentionRules } from '../../domain/etcd/retention-record.ts';
-import { mergeRetentionRules, retentionSchema, type Retention } from '../../domain/etcd/retention.ts';
-import { parse } from '../../domain/input/parse.ts';
+import type { Retention } from '../../domain/etcd/retention.ts';
 import { findZoneSchedules, upsertSchedule } from '../../connections/state/schedules.ts';
 import { scheduleOf, type ScheduledOperation } from '../../domain/scheduled-operation.ts';
-import {
-  scheduleTimeouts,
-  scheduleKey,
-  scheduleOptions,
-  storedSchedule,
-  type StoredSchedule,
-} from '../../domain/schedules.ts';
+import { scheduleKey, type StoredSchedule } from '../../domain/schedules.ts';
 import { planCarryOver } from '../../domain/plans/zone/carry-over.ts';
 import {
   serializeZoneWatch,
@@ -30,6 +23,7 @@ import { putObject, readObject } from '../cloud/store/objects.ts';
 import { readSchedules, readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
+import { migrateSchedule } from '../compat/schedule-mutations.ts';
 
 export const scheduleMutations = (
   { s3 }: { readonly s3: S3Client },
@@ -76,37 +70,9 @@ export const scheduleMutations = (
       carryOver({ s3, temporal, bucket }, from, to),
   ),
 
-  /**
-   * Migrates a schedule created by 0.1.0: moves its `retention` into the zone's retention rules, and stores a copy for
-   * `zone adopt`. The Temporal schedule is updated last, so a retry still finds the `retention`.
-   */
-  'schedule.migrate': asActivity('migrate the schedule', async ({ id }: { readonly id: string }) => {
-    const signal = Context.current().cancellationSignal;
-    const handle = temporal.schedule.getHandle(id);
-    const described = await handle.describe().catch((error: unknown) => {
-      if (error instanceof ScheduleNotFoundError) return undefined;
-      throw error;
-    });
-    if (described === undefined) return;
-    const found = storedSchedule(described);
-    const { retention, ...input } = found.input;
-    if (retention !== undefined) {
-      const rules = parse(retentionSchema, retention, `the retention of schedule "${id}"`);
-      await updateRetentionRecord(s3BackupStore(s3, bucket, signal), found.zone, (record) =>
-        withRetentionRules(record, mergeRetentionRules(record.rules, rules)),
-      );
-    }
-    const schedule = { ...found, input: { ...input, limitMs: scheduleTimeouts(found.everyMs).limitMs } };
-    await putObject(s3, { bucket, key: scheduleKey(id) }, JSON.stringify(schedule), undefined, { signal });
-    await assertMayMutate('UpdateSchedule');
-    const { spec, action, policies } = scheduleOptions(schedule);
-    await handle.update(({ state }) => ({
-      spec,
-      action,
-      policies,
-      state: { paused: state.paused, note: state.note ?? '' },
-    }));
-  }),
+  'schedule.migrate': asActivity('migrate the schedule', ({ id }: { readonly id: string }) =>
+    migrateSchedule(s3, temporal, bucket, id),
+  ),
 });
 
 interface Stores {

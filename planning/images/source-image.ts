@@ -10,14 +10,12 @@ import { collectPages } from '../../connections/pagination.ts';
 import {
   imageWithoutEtcdQuotaProblem,
   outdatedImageProblem,
-  type Tags,
-} from '../../domain/zone/state/releases.ts';
-import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { kubernetesVersionMismatch } from '../../domain/zone/spec/versions.ts';
-import {
   imageComponentSettingsProblem,
   imagePoolsProblem,
-} from '../../domain/zone/state/component-settings-support.ts';
+} from '../../domain/compat/outdated-images.ts';
+import type { Tags } from '../../domain/zone/state/releases.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import { kubernetesVersionMismatch } from '../../domain/zone/spec/versions.ts';
 
 const { paginateDescribeImages } = loadEc2Sdk();
 

@@ -1,10 +1,10 @@
 /** Finds an operation by its workflow id, or by the id with a run suffix that tags, records and commands use. */
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
-import { printDeprecationWarning } from '../../connections/deprecation.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { withDecodedActivities } from '../../connections/payloads/pending-activities.ts';
 import { operationIdOfRun } from '../../domain/operations/operation-id.ts';
 import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts';
+import { describeByDeprecatedId } from '../compat/operation-ids.ts';
 
 /** Matches `roll-zone03-web.c2ca84dc`: the workflow id, then the last eight characters of the first run id. */
 const NAME_WITH_RUN = /^(.+)\.([0-9a-f]{8})$/;
@@ -58,30 +58,5 @@ async function earlierRun(client: Client, workflowId: string, name: string): Pro
   const query = `${visibilityEqualsCondition('WorkflowId', workflowId)} AND ${EXCLUDE_CONTINUED_AS_NEW_FILTER}`;
   for await (const info of client.workflow.list({ query }))
     if (operationIdOfRun(info) === name) return info.runId;
-  return undefined;
-}
-
-/** In 0.1.0, the id of an `etcd prove` operation contained a dot: `prove-zone03-backup-zone03.69300b96`. */
-const PROOF_WITH_DOT = /^prove-.+\.[0-9a-f]{8}$/;
-
-/** Describes an `etcd prove` operation by its 0.1.0 id. Tries the id with dashes for dots first, then as given. */
-async function describeByDeprecatedId(
-  client: Client,
-  id: string,
-): Promise<WorkflowExecutionDescription | undefined> {
-  if (!PROOF_WITH_DOT.test(id)) return undefined;
-  const currentId = id.replaceAll('.', '-');
-  for (const workflowId of [currentId, id]) {
-    try {
-      const found = await withDecodedActivities(
-        client,
-        await client.workflow.getHandle(workflowId).describe(),
-      );
-      if (workflowId === currentId) printDeprecationWarning(`operation id "${id}": use "${currentId}"`);
-      return found;
-    } catch (error) {
-      if (!(error instanceof WorkflowNotFoundError)) throw error;
-    }
-  }
   return undefined;
 }

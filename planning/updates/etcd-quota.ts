@@ -3,7 +3,7 @@ import { DEFAULT_ETCD_QUOTA_GIB } from '../../domain/etcd/quota.ts';
 import { GIBIBYTE, whyQuotaIsTooSmall } from '../../domain/etcd/upkeep.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { imageWithoutEtcdQuotaProblem } from '../../domain/zone/state/releases.ts';
+import { imageWithoutEtcdQuotaProblem } from '../../domain/compat/outdated-images.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { describeImageTags } from '../../connections/ec2-readers.ts';

@@ -9,7 +9,6 @@ import type { SettingsRequest } from '../../domain/zone/spec/settings-request.ts
 import { changedSettingKeys } from '../../domain/plans/zone/update-settings.ts';
 import type { CloudRole } from '../../domain/zone/spec/cloud-roles.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { findVerifiedImage } from '../images/catalog.ts';
@@ -18,6 +17,7 @@ import { assertTemporalTlsTrusted } from '../account/temporal-identity.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { prepareResourcesUpdate, type UpdatedZoneFile } from './update-resources.ts';
 import { settingChangeLines } from './update-settings-text.ts';
+import { oldBorderProblem } from '../../domain/compat/outdated-images.ts';
 
 export interface SettingsOptions {
   /** Connect the borders to the context's zone proxy. */
@@ -165,12 +165,3 @@ async function needsNewImage(
   const remedy = 'name a new image, or a recipe, under "image"';
   throw new InvalidInput(file, [{ path: 'image', value: imageId, expected: `${expected}; ${remedy}` }]);
 }
-
-const oldBorderProblem = (
-  imageId: string,
-  release: string | undefined,
-  need: string | false,
-): string | undefined =>
-  need && release !== undefined && isOlderRelease(release, '0.3.0')
-    ? `an image of zonewright 0.3.0 or later: ${imageId} was baked by ${release}, whose borders cannot ${need}`
-    : undefined;

@@ -9,7 +9,8 @@ import {
   type MachineVersionSources,
   assertBordersCanRunOperation,
 } from '../../connections/state/releases.ts';
-import { assertImagesNotOutdated, type MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
+import { assertImagesNotOutdated } from '../../domain/compat/outdated-images.ts';
+import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import { describeImageTags } from '../../connections/ec2-readers.ts';
 
 /** Finds the zonewright release that each machine of a zone runs. `role` limits the result to that role. */

@@ -17,7 +17,8 @@ import { initialZoneLayout, planMachineInSlot } from '../../domain/zone/layout/l
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
 import { planUpdate, summarizeUpdatePlan } from '../../domain/plans/zone/update.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
-import { assertImagesNotOutdated, imagesToLaunch } from '../../domain/zone/state/releases.ts';
+import { assertImagesNotOutdated } from '../../domain/compat/outdated-images.ts';
+import { imagesToLaunch } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { unitText } from '../agents/unit-files.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';

@@ -23,7 +23,7 @@ import {
 import { planJoin } from '../../domain/plans/node/join.ts';
 import { planUpdate, summarizeUpdatePlan } from '../../domain/plans/zone/update.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { assertImagesNotOutdated } from '../../domain/zone/state/releases.ts';
+import { assertImagesNotOutdated } from '../../domain/compat/outdated-images.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { machineConfig } from '../agents/machine-fixture.ts';
 import { unitText } from '../agents/unit-files.ts';

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
-import type { UnversionedOperation } from '../../planning/requests/migrate-zone.ts';
+import type { UnversionedOperation } from '../../planning/compat/unversioned-workflows.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { MigrateZoneResult } from '../../workflows/zone/migrate-zone.ts';

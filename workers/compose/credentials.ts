@@ -29,7 +29,7 @@ export interface AwsKey {
 
 export type AwsKeys = Partial<Record<Service, AwsKey | undefined>>;
 
-function readKey(env: Variables, prefix: string): AwsKey | undefined {
+export function readKey(env: Variables, prefix: string): AwsKey | undefined {
   const [idName, secretName] = [`${prefix}AWS_ACCESS_KEY_ID`, `${prefix}AWS_SECRET_ACCESS_KEY`];
   const [id, secret] = [env[idName], env[secretName]];
   if (id && secret) return { id, secret, sessionToken: env[`${prefix}AWS_SESSION_TOKEN`] || undefined };
@@ -63,18 +63,6 @@ export function separateKeys(env: Variables, workflowsCallsAws: boolean): AwsKey
   if (missing.length > 0)
     throw new ClientError('usage', `Cannot use .env: no value for ${missing.join(', ')}`, { expectation });
   return keys;
-}
-
-/** The keys of a `.env` file of release 0.2.0, in which `AWS_ACCESS_KEY_ID` is the default for services that call AWS. */
-export function keysWithSharedDefault(env: Variables): { keys: AwsKeys; sharing: Service[] } {
-  const keys: AwsKeys = {};
-  const sharing: Service[] = [];
-  for (const service of SERVICES.filter((one) => one !== 'workflows')) {
-    const own = readKey(env, VARIABLE_PREFIXES[service]);
-    if (own === undefined) sharing.push(service);
-    keys[service] = own ?? readKey(env, '');
-  }
-  return { keys, sharing };
 }
 
 /** Formats a key as an AWS shared credentials file. */

@@ -1,7 +1,6 @@
 /** Reads what the user gives docker-compose.yml: a context with its files, and the variables of `.env`. */
 import { existsSync, readFileSync } from 'node:fs';
 import { isAbsolute, join, relative } from 'node:path';
-import { printDeprecationWarning } from '../../connections/deprecation.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { readFileUpToLimit } from '../../connections/read-limited.ts';
 import { type ContextFile, contextSchema } from '../../domain/context.ts';
@@ -9,7 +8,8 @@ import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { payloadKmsKeysOf } from '../../domain/payload-encryption.ts';
-import { type AwsKeys, keysWithSharedDefault, separateKeys, type Variables } from './credentials.ts';
+import { type AwsKeys, separateKeys, type Variables } from './credentials.ts';
+import { contextFromVariables } from '../compat/compose-variables.ts';
 
 type ZoneProxy = NonNullable<ContextFile['zoneProxy']>;
 
@@ -116,49 +116,8 @@ function composeIssues({ temporal, zoneProxy }: ContextFile, env: Variables): In
   return [...issues, ...portIssues('zoneProxy.listen', zoneProxy.listen, 'ZONE_PROXY_PORT')];
 }
 
-const CONTEXT_VARIABLES = [
-  'ZONEWRIGHT_NAMESPACE',
-  'ZONEWRIGHT_ENVIRONMENT',
-  'ZONEWRIGHT_DOMAIN',
-  'ZONEWRIGHT_BUCKET',
-  'AWS_REGION',
-  'ZONE_PROXY_ADDRESS',
-] as const;
-
-/** Supports a `.env` file of release 0.2.0, which describes the context in variables. */
-function fromVariables(env: Variables, mounts: string): Omit<UserSettings, 'slackSecrets'> {
-  const missing = CONTEXT_VARIABLES.filter((name) => !env[name]);
-  if (missing.length > 0) {
-    const older = env['ZONEWRIGHT_BUCKET']
-      ? `; a file of an earlier release needs ${missing.join(', ')}`
-      : '';
-    throw new ClientError('usage', 'Cannot use .env: CONTEXT_NAME is not set', {
-      expectation: `CONTEXT_NAME and CONTEXT_HOME, as in .env.example${older}`,
-    });
-  }
-  const zoneProxy = {
-    address: env['ZONE_PROXY_ADDRESS'] ?? '',
-    listen: '0.0.0.0:7234',
-    certFile: './secrets/zone-proxy.crt',
-    keyFile: './secrets/zone-proxy.key',
-  };
-  const written = {
-    temporal: { address: 'localhost:7233', namespace: env['ZONEWRIGHT_NAMESPACE'] },
-    zoneProxy,
-    aws: { region: env['AWS_REGION'] },
-    store: { bucket: env['ZONEWRIGHT_BUCKET'] },
-    environment: { name: env['ZONEWRIGHT_ENVIRONMENT'], domain: env['ZONEWRIGHT_DOMAIN'] },
-  };
-  const context = parse(contextSchema, written, 'the context that .env describes');
-  const { keys, sharing } = keysWithSharedDefault(env);
-  const shared = sharing.length > 1 ? ` These services share AWS credentials: ${sharing.join(', ')}.` : '';
-  printDeprecationWarning(
-    `.env without CONTEXT_NAME; see docs/control-plane/running.md#docker-compose.${shared}`,
-  );
-  return {
-    context: { ...context, zoneProxy },
-    keys,
-    readFile: (key, path) =>
-      readMounted(join(mounts, 'project', path), path, CERTIFICATE_VARIABLES[key] ?? key),
-  };
-}
+const fromVariables = (env: Variables, mounts: string): Omit<UserSettings, 'slackSecrets'> => ({
+  ...contextFromVariables(env),
+  readFile: (key, path) =>
+    readMounted(join(mounts, 'project', path), path, CERTIFICATE_VARIABLES[key] ?? key),
+});

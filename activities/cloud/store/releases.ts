@@ -6,10 +6,8 @@ import {
   type MachineVersionSources,
   assertBordersCanRunOperation,
 } from '../../../connections/state/releases.ts';
-import {
-  assertImagesNotOutdated,
-  type MachineZonewrightVersion,
-} from '../../../domain/zone/state/releases.ts';
+import { assertImagesNotOutdated } from '../../../domain/compat/outdated-images.ts';
+import type { MachineZonewrightVersion } from '../../../domain/zone/state/releases.ts';
 import { describeImageTags } from '../../../connections/ec2-readers.ts';
 import type { WorkerAwsClients } from '../aws/clients.ts';
 import { readManifest } from './zone-manifests.ts';

@@ -20,11 +20,8 @@ import {
 } from '../../compat/legacy-instances.ts';
 import type { ServiceSpec } from '../../services/spec/service.ts';
 import { resolveInstanceCount } from '../../services/spec/strategy.ts';
-import {
-  ALTERED_VALUES_NOTE,
-  hasValuesAlteredByOldReleases,
-  formatContainerArgsAndEnv,
-} from '../../services/spec/values.ts';
+import { ALTERED_VALUES_NOTE, hasValuesAlteredByOldReleases } from '../../compat/altered-values.ts';
+import { formatContainerArgsAndEnv } from '../../services/spec/values.ts';
 import { formatServiceInstanceRange } from '../../services/state/instances.ts';
 import { committedVersionOf } from '../../services/state/committed.ts';
 import {

@@ -1,9 +1,7 @@
 /** The zonewright release of an image or a machine. */
-import { InvalidInput } from '../../errors.ts';
-import { imageEncryptionProblem } from '../../image/encryption-support.ts';
 import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../plans/image/bake.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { activitiesServedByBorder, isOlderRelease } from './border-activities.ts';
+import { activitiesServedByBorder } from './border-activities.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import { certificatesStep, instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, type ManifestEntry, type ZoneManifest } from './zone-manifest.ts';
@@ -38,40 +36,6 @@ export function zonewrightVersionOfImage(tags: Tags): string | undefined {
   if (tags[RELEASE_TAG] !== undefined) return tags[RELEASE_TAG];
   if (tags[AGENTS_TAG] !== undefined) return '0.2.0';
   return tags[BAKE_TAG] === undefined ? undefined : '0.1.0';
-}
-
-/** Returns the "expected" text of a validation error if an image is too old to read the current `machine.json`. */
-export function outdatedImageProblem(imageId: string, tags: Tags): string | undefined {
-  if (zonewrightVersionOfImage(tags) !== '0.1.0') return undefined;
-  return `an image of zonewright 0.2.0 or later: ${imageId} was baked by 0.1.0, and its machines cannot read the configuration that they get now. Bake a new image with "zonewright image bake builtin:zone"; for an existing zone, run "zonewright migrate ZONE"`;
-}
-
-/** Returns the "expected" text of a validation error if an image's agents would refuse `director.etcdQuotaGib`. */
-export function imageWithoutEtcdQuotaProblem(imageId: string, tags: Tags): string | undefined {
-  const release = zonewrightVersionOfImage(tags);
-  if (release === undefined || !isOlderRelease(release, '0.3.0')) return undefined;
-  return `an image of zonewright 0.3.0 or later, or no "director.etcdQuotaGib": ${imageId} was baked by ${release}, and its directors cannot set etcd's quota. For an existing zone, "zonewright zone update FILE --image" bakes a new image from the recipe`;
-}
-
-/**
- * Throws `InvalidInput` if any of the images is too old for its machines to join the zone.
- *
- * @param withEtcdQuota the images that directors with an etcd quota will boot
- */
-export function assertImagesNotOutdated(
-  zone: string,
-  images: ReadonlyMap<string, Tags>,
-  encryptsSecrets = false,
-  withEtcdQuota: readonly string[] = [],
-): void {
-  const issues = [...images].flatMap(([id, tags]) => {
-    const expected =
-      outdatedImageProblem(id, tags) ??
-      (encryptsSecrets ? imageEncryptionProblem(id, tags) : undefined) ??
-      (withEtcdQuota.includes(id) ? imageWithoutEtcdQuotaProblem(id, tags) : undefined);
-    return expected === undefined ? [] : [{ path: 'image', value: id, expected }];
-  });
-  if (issues.length > 0) throw new InvalidInput(`zone "${zone}"`, issues);
 }
 
 /**
