@@ -173,7 +173,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   waves: {
     method:
-      'A zone has a pool of one worker node, and a pool of 100 with `maxSurge: 20`. `zone update` changes the root volume of one pool and then of the other, and is timed from the start of the CLI. The border and the director are machines. The worker nodes are simulated: they get certificates and register, but do not boot, and run no services. The six waves therefore have no waiting to overlap, and the two cores bound the time. In a sample of 45 s, the AWS emulator took 27 s of CPU time, Temporal 13 s, Kubernetes 15 s and zonewright 19 s.',
+      'A zone has a pool of one worker node, and a pool of 100 with `maxSurge: 20`. `zone update` changes the root volume of one pool and then of the other, and is timed from the start of the CLI. The border and the director are machines. The worker nodes are simulated: they get certificates and register, but do not boot, and run no services. The six waves therefore never wait for a boot or a drain, and the two cores limit their speed. In a sample of 45 s, the AWS emulator took 27 s of CPU time, Temporal 13 s, Kubernetes 15 s and zonewright 19 s.',
     tables: [
       columnPerGroup(same('one node', '100 nodes'), same('time', 'S3 calls', 'other AWS calls')),
       list('100 nodes', same('ratio to one node')),
@@ -181,7 +181,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   'large-roll': {
     method:
-      'The method of [hollow-roll](#hollow-roll), with 500 instances and without Argo Rollouts. The scheduler binds 50 pods per second, which limits both rollouts. A Deployment stops old pods while it starts new ones. A roll keeps them until the commit, and writes to pods more often, for the readiness gate. That work fills both cores, and each of its four batches waits for the one before.',
+      'The method of [hollow-roll](#hollow-roll), with 500 instances and without Argo Rollouts. The scheduler binds 50 pods per second, which limits both rollouts. A Deployment stops old pods while it starts new ones. A roll keeps them until the commit, and writes to pods more often, for the readiness gate. That work fills both cores, and each of its four batches waits for the previous batch.',
     tables: [
       comparison([500], ROLLOUT_TOOLS.slice(0, 2)),
       list('zonewright', { 'ratio to the Deployment': 'n = 500/ratio to the Deployment', ...ROUTED }),
@@ -200,7 +200,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   'bad-release': {
     method:
-      'In the zone of [hollow-roll](#hollow-roll), a service and a Deployment of 5 instances get the same bad release at the same time. Failed requests are counted for 15 s, at 100 per second with a timeout of 2 s; the Deployment stays broken afterwards. The late crash comes after 8 s, and the simulated kubelet restarts a container without back-off. Flapping pods fail only their health check. The soak and the error threshold are the defaults. To save time, `--give-up` is 15 s, `drain_seconds` is 5, and a failed roll rolls back without asking. The good releases are five each of ten services that fail a random 2% of 50 requests per second. In the rollback, the old version takes 20 s to start.',
+      'In the zone of [hollow-roll](#hollow-roll), a service and a Deployment of 5 instances get the same bad release at the same time. Failed requests are counted for 15 s, at 100 per second with a timeout of 2 s; the Deployment stays broken afterwards. The late crash comes after 8 s, and the simulated kubelet restarts a container without back-off. Flapping pods fail only their health check. The soak and the error threshold are the defaults. To save time, `--give-up` is 15 s, `drain_seconds` is 5, and a failed roll rolls back without asking. For the good releases, ten services get five releases each, and fail a random 2% of 50 requests per second. In the rollback, the old version takes 20 s to start.',
     tables: [
       rowPerGroup('release', same(...BAD_RELEASES), {
         'committed by zonewright': 'committed',

@@ -43,7 +43,7 @@ const table = new Map(
     .map((line) => line.split('|').map((cell) => cell.trim()))
     .map(([, phase = '', pause = '', abort = '', decide = '']) => [
       phase.slice('it '.length),
-      { pause, abort, decide },
+      { pause, abort, decide: decide === 'no' ? 'no question is open' : decide },
     ]),
 );
 
