@@ -7,7 +7,6 @@ import type { Backup } from '../etcd/catalogue.ts';
 import { bakeId } from '../image/bake.ts';
 import { planBake } from './image/bake.ts';
 import type { InputOf } from '../operations.ts';
-import { planForApproval, withReleasedHash } from './hash.ts';
 import { planDrill, type KnownZone } from './recovery/drill.ts';
 import { assertNamesZone, planRecovery } from './recovery/recover.ts';
 import type { RecoverySource, RecoverySourceName } from '../recovery/source.ts';
@@ -45,6 +44,7 @@ import type { StoredUpdatePlan } from './zone/replan-update.ts';
 import { waveSections } from './zone/replacement-waves.ts';
 import { planReplacementJoins, type JoinsPlan } from './node/spot-nodes.ts';
 import { isReleased, planServiceRelease } from './application/plan.ts';
+import { planForApproval, controlPlaneSeenBy } from '../compat/older-clients.ts';
 
 interface BakeInfo {
   readonly bakeId: string;
@@ -130,7 +130,7 @@ export const planners = {
     { spec, facts, approvedPlan }: InputOf<'CreateZone'>,
     { userData }: PlannerDependencies,
   ) => {
-    const plan = planForApproval({ approvedPlan }, () => planZone(spec, facts, userData.node));
+    const plan = planForApproval({ approvedPlan }, (client) => planZone(spec, facts, userData.node, client));
     return { ...plan, ...(needsWorkerNodeBatches(spec) ? splitIntoWorkerNodeBatches(plan) : {}) };
   },
 
@@ -148,7 +148,7 @@ export const planners = {
     { userData, sources }: PlannerDependencies,
   ): Promise<StoredUpdatePlan> => {
     const manifest = await sources.manifest(zone);
-    const plan = planForApproval(request, () => planUpdate(manifest, request, userData.node));
+    const plan = planForApproval(request, (client) => planUpdate(manifest, request, userData.node, client));
     await assertServicesAllowSettings(manifest, request.spec, () => sources.ground(zone));
     if (plan.kubernetes !== undefined) await assertImageFitsUpdate(manifest, request, sources.imageTags);
     return { ...plan, ...waveSections(plan.moves, plan.waves), outline: summarizeUpdatePlan(plan) };
@@ -159,7 +159,7 @@ export const planners = {
     { userData, sources }: PlannerDependencies,
   ) => {
     const manifest = await sources.manifest(zone);
-    return planForApproval(request, () => planMigration(manifest, request, userData.node));
+    return planForApproval(request, (client) => planMigration(manifest, request, userData.node, client));
   },
 
   UpgradeZone: async (
@@ -169,8 +169,8 @@ export const planners = {
     const [manifest, zoneState] = [await sources.manifest(zone), await sources.ground(zone)];
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await sources.recordSets(hostedZoneId);
-    return planForApproval(request, () =>
-      planUpgrade({ manifest, ground: zoneState, sets }, request, userData.node),
+    return planForApproval(request, (client) =>
+      planUpgrade({ manifest, ground: zoneState, sets }, request, userData.node, client),
     );
   },
 
@@ -180,7 +180,7 @@ export const planners = {
   ): Promise<JoinsPlan> => {
     const manifest = await sources.manifest(zone);
     if (request.interrupted) return planReplacementJoins(manifest, request.interrupted, userData.node);
-    return planForApproval(request, () => planJoin(manifest, request, userData.node));
+    return planForApproval(request, (client) => planJoin(manifest, request, userData.node, client));
   },
 
   NodeRemove: async (
@@ -197,7 +197,7 @@ export const planners = {
     { userData, sources }: PlannerDependencies,
   ) => {
     const manifest = await sources.manifest(zone);
-    return planForApproval(request, () => planNodeReplace(manifest, request, userData.node));
+    return planForApproval(request, (client) => planNodeReplace(manifest, request, userData.node, client));
   },
 
   MaintainEtcd: async (input: InputOf<'MaintainEtcd'>, { sources }: PlannerDependencies) =>
@@ -214,7 +214,7 @@ export const planners = {
 
   LabelNode: async ({ zone, ...request }: InputOf<'LabelNode'>, { sources }: PlannerDependencies) => {
     const [manifest, zoneState] = [await sources.manifest(zone), await sources.ground(zone)];
-    return planForApproval(request, () => planLabels(manifest, zoneState, request));
+    return planLabels(manifest, zoneState, request);
   },
 
   EtcdRestore: async (
@@ -229,15 +229,10 @@ export const planners = {
       ? undefined
       : withNamedOutages(await sources.controlPlane(manifest), manifest, avoid);
     if (observed && onlyIfLost !== undefined) assertDirectorLost(zone, onlyIfLost, observed);
-    const plan = planForApproval({ approvedPlan }, () =>
-      planRestore(manifest, found, userData.node, observed),
+    const plan = planForApproval({ approvedPlan }, (client) =>
+      planRestore(manifest, found, userData.node, observed && controlPlaneSeenBy(client, observed), client),
     );
-    if (!observed || approvedPlan === undefined || approvedPlan === plan.hash) return { ...plan, seen };
-    const { directors, borders } = observed;
-    const earlier = withReleasedHash(() =>
-      planRestore(manifest, found, userData.node, { directors, borders, bordersFirst: true }),
-    );
-    return { ...(earlier.hash === approvedPlan ? earlier : plan), seen };
+    return { ...plan, seen };
   },
 
   RecoverZone: async (
@@ -251,8 +246,8 @@ export const planners = {
       secrets: [signInSecretName(zone)],
     });
     const image = await sources.imageTags(facts.imageId);
-    return planForApproval({ approvedPlan }, () =>
-      planRecovery(source, { spec, facts, image }, userData.node),
+    return planForApproval({ approvedPlan }, (client) =>
+      planRecovery(source, { spec, facts, image }, userData.node, client),
     );
   },
 
@@ -262,7 +257,9 @@ export const planners = {
   ) => {
     const source = await sources.recoverySource({ zone, backup });
     const [zones, image] = [await sources.zones(), await sources.imageTags(source.manifest.imageId)];
-    return planForApproval(request, () => planDrill({ source, zones, image }, request, userData.node));
+    return planForApproval(request, (client) =>
+      planDrill({ source, zones, image }, request, userData.node, client),
+    );
   },
 
   RollingServiceUpdate: async ({ running, ...request }: RollInput, { sources }: PlannerDependencies) => {

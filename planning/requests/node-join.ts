@@ -99,8 +99,8 @@ export async function assertQuotaForJoins(
 function plansOf(manifest: ZoneManifest, request: JoinRequest, count: number): JoinPlan[] {
   const plans: JoinPlan[] = [];
   while (plans.length < count) {
-    const first = plans.map(({ machine }) => machine.name);
-    plans.push(planJoin(manifest, request, nodeUserData, first));
+    const joiningFirst = plans.map(({ machine }) => machine.name);
+    plans.push(planJoin(manifest, { ...request, joiningFirst }, nodeUserData));
   }
   return plans;
 }

@@ -9,7 +9,6 @@ import { planRestore, etcdRevisionBumpForRestore } from '../../domain/plans/etcd
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { backup, CREATED, SHA256 } from './backup-fixture.ts';
 import { activeZone } from './zone-fixtures.ts';
-import { withReleasedHash } from '../../domain/plans/hash.ts';
 
 const zone = activeZone({}, CREATED);
 /** The `machine.json` that the user data writes. */
@@ -63,7 +62,7 @@ suite('restore plan', () => {
     const stored = zoneManifestSchema.parse(JSON.parse(readFileSync(new URL(file, import.meta.url), 'utf8')));
     const own = backup({}, { domain: stored.domain, zoneCreatedAt: stored.createdAt });
     assert.equal(
-      withReleasedHash(() => planRestore(stored, own, nodeUserData)).hash,
+      planRestore(stored, own, nodeUserData, undefined, '0.3.0').hash,
       'f261c5540906077c6b0e2db846a45a1bb1e7a4ba58ce044c67edd381151671bf',
     );
   });

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { takesTokenIssuer } from '../../domain/machines/aws-roles.ts';
-import { withReleasedHash } from '../../domain/plans/hash.ts';
 import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
 import { planMigration } from '../../domain/plans/zone/migrate.ts';
 import { inheritOutsideAccess, outsideAccessLines } from '../../domain/plans/zone/outside-access.ts';
@@ -76,7 +75,7 @@ test('what an interrupted update left unfinished is deleted and created again', 
 });
 
 test('an update and a migration open the way to webhooks on the host network', () => {
-  const old = withReleasedHash(() => activeZone().manifest!);
+  const old = activeZone({}, {}, '0.3.0').manifest!;
   const migration = planMigration(
     old,
     { imageId, temporal, schedules: [], directorsDown: false },

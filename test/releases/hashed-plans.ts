@@ -5,7 +5,6 @@ import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
-import { withReleasedHash } from '../../domain/plans/hash.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { readRecoverySource } from '../../domain/recovery/source.ts';
 import { observeControlPlane } from '../../domain/zone/state/control-plane.ts';
@@ -17,7 +16,7 @@ const settings = {
   hosts: { cidr: '192.168.10.0/24' },
 };
 const manifestOf = (changes) => ({
-  ...withReleasedHash(() => activeZone(changes)).manifest,
+  ...activeZone(changes, {}, '0.3.0').manifest,
   createdAt: CREATED,
 });
 const host = {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { suite, test } from 'node:test';
-import { withReleasedHash, hashPlan } from '../../domain/plans/hash.ts';
+import { hashPlan } from '../../domain/plans/hash.ts';
 import { withDeprecatedServiceChangeFields } from '../../planning/compat/json-fields.ts';
 import { type PlannerDependencies, planners } from '../../domain/plans/planners.ts';
 import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
@@ -86,8 +86,11 @@ suite('hashes of service plans', () => {
 test('an update that replaces every machine of a zone of 0.2.0 has the hash that 0.2.0 computes', () => {
   const file = new URL('../fixtures/releases/0.2.0/stored/store/zones/zone03/manifest.json', import.meta.url);
   const manifest = JSON.parse(readFileSync(file, 'utf8')) as ZoneManifest;
-  const { hash } = withReleasedHash(() =>
-    planUpdate(manifest, { spec: manifest.spec, imageId: 'ami-0fedcba9876543210' }, nodeUserData),
+  const { hash } = planUpdate(
+    manifest,
+    { spec: manifest.spec, imageId: 'ami-0fedcba9876543210' },
+    nodeUserData,
+    '0.3.0',
   );
   assert.equal(hash, '9699eac4daa07f42999fb90e7c3bca5d65072820714fd9c80e4c98d024a642c2');
 });

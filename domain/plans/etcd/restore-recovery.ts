@@ -20,6 +20,7 @@ import { certificatesStep, type RenderUserData } from '../../zone/steps/machine-
 import { planJoin, type JoinPlan } from '../node/join.ts';
 import { hasResourcesToTakeOver, planSameAddressReplacement } from '../node/replace-in-slot.ts';
 import { isComplete, type SameAddressReplacement } from '../zone/update-core.ts';
+import type { ClientRelease } from '../../compat/older-clients.ts';
 
 export interface RecoveryPlan {
   /** The old directors. All of them are deleted once the restored zone works. */
@@ -61,6 +62,7 @@ export function planRecovery(
   manifest: ZoneManifest,
   { directors, borders, outages = [], bordersFirst }: ControlPlaneState,
   userDataOf: RenderUserData,
+  client: ClientRelease,
 ): { readonly recovery: RecoveryPlan; readonly machine: MachinePlan } {
   const isReachable = (name: string): boolean => !outages.includes(availabilityZoneIndex(name));
   const slots = Array.from({ length: maxDirectors(manifest.spec) }, (_, slot) => `director-${slot}`);
@@ -80,10 +82,17 @@ export function planRecovery(
   const joins = joining
     .filter(isReachable)
     .map((name, at) =>
-      planJoin(restored, { role: 'director', machine: name }, userDataOf, joining.slice(0, at)),
+      planJoin(
+        restored,
+        { role: 'director', machine: name, joiningFirst: joining.slice(0, at) },
+        userDataOf,
+        client,
+      ),
     );
   const dead = borders.filter((border) => !isWorking(manifest, border));
-  const replacements = dead.flatMap((border) => replacementOf(manifest, restored, border, userDataOf));
+  const replacements = dead.flatMap((border) =>
+    replacementOf(manifest, restored, border, userDataOf, client),
+  );
   const first =
     dead.length < borders.length
       ? replacements.filter(() => bordersFirst)
@@ -162,10 +171,17 @@ function replacementOf(
   restored: ZoneManifest,
   { machine, instanceId }: ObservedMachine,
   userDataOf: RenderUserData,
+  client: ClientRelease,
 ): SameAddressReplacement[] {
   const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
   if (!hasResourcesToTakeOver(parts)) return [];
   const request = { machine, instanceId, force: false };
-  const { hash: _, ...replacement } = planSameAddressReplacement(restored, parts, request, userDataOf);
+  const { hash: _, ...replacement } = planSameAddressReplacement(
+    restored,
+    parts,
+    request,
+    userDataOf,
+    client,
+  );
   return [replacement];
 }

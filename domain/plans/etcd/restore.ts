@@ -32,6 +32,7 @@ import { assertSnapshotFits } from './restore-checks.ts';
 import { freeDirectorSlot, needsRecovery, planRecovery, type RecoveryPlan } from './restore-recovery.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
 import { requireExistingResources } from '../../zone/state/used-by.ts';
+import type { ClientRelease } from '../../compat/older-clients.ts';
 
 /** The backup to restore a zone's etcd from, and the director to restore it on. Plain JSON. */
 export interface RestorePlan {
@@ -103,6 +104,7 @@ export function planRestore(
   backup: Backup,
   userDataOf: RenderUserData,
   observed?: ControlPlaneState,
+  client?: ClientRelease,
 ): RestorePlan {
   const about = zoneOverview(manifest);
   assertZoneActive(about);
@@ -111,7 +113,7 @@ export function planRestore(
   const { zone, environment, domain } = about;
   const directors =
     observed !== undefined && needsRecovery(manifest, observed)
-      ? planDirectorsOfRecovery(manifest, observed, userDataOf)
+      ? planDirectorsOfRecovery(manifest, observed, userDataOf, client)
       : planSwap(manifest);
   assertSnapshotFits({ zone, backup: backup.backup }, snapshot.bytes, directors.machine);
   const steps = directorSteps(about, directors, snapshot, userDataOf);
@@ -133,7 +135,7 @@ export function planRestore(
     zoneCreatedAt: about.createdAt,
     snapshot: { key, versionId, sha256, bytes, nonce, lastRevision },
   };
-  return { ...plan, hash: hashPlan({ restore: plan }) };
+  return { ...plan, hash: hashPlan({ restore: plan }, client) };
 }
 
 type Directors = Pick<RestorePlan, 'old' | 'machine' | 'recovery'>;
@@ -157,10 +159,11 @@ function planDirectorsOfRecovery(
   manifest: ZoneManifest,
   observed: ControlPlaneState,
   userDataOf: RenderUserData,
+  client: ClientRelease,
 ): Directors {
   const { machine = '', instanceId = '' } =
     observed.directors.find((one) => one.instanceId !== undefined) ?? {};
-  return { old: { machine, instanceId }, ...planRecovery(manifest, observed, userDataOf) };
+  return { old: { machine, instanceId }, ...planRecovery(manifest, observed, userDataOf, client) };
 }
 
 /** The old directors that must be stopped before the new one starts etcd. */

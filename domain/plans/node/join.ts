@@ -31,6 +31,7 @@ import { withKubernetesNodeStep } from '../../zone/steps/node-step.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
 import { softwareOfJoiningMachine } from '../../zone/state/kubernetes-versions.ts';
 import { requireExistingResources } from '../../zone/state/used-by.ts';
+import type { ClientRelease } from '../../compat/older-clients.ts';
 
 /** The roles of machines that can be added to an existing zone. */
 export const JOINING_ROLES = ['worker', 'director', 'border'] as const satisfies readonly MachineRole[];
@@ -46,6 +47,8 @@ export interface JoinRequest {
   readonly host?: ExternalHost | undefined;
   /** Labels of the worker node that is being replaced. The new node inherits those that users set. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
+  /** Machines that will join earlier, whose names are therefore taken. */
+  readonly joiningFirst?: readonly string[];
 }
 
 /** The resources to create for one joining machine. Plain JSON. */
@@ -128,6 +131,7 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
 export function buildFinalJoinPlan(
   { layout, machine, steps, needs }: JoinSteps,
   parts: readonly ManifestEntry[],
+  client: ClientRelease,
 ): JoinPlan {
   const { zone, domain, spec, facts } = layout;
   const uses = requireExistingResources(steps, needs, parts, `Cannot join ${machine.name} to zone "${zone}"`);
@@ -140,24 +144,20 @@ export function buildFinalJoinPlan(
     steps,
     uses,
   };
-  return { ...plan, hash: hashPlan({ join: plan }) };
+  return { ...plan, hash: hashPlan({ join: plan }, client) };
 }
 
-/**
- * Plans the join of one machine. Pure, so the CLI and the workflow compute the same plan.
- *
- * @param first names of machines that will join earlier and are therefore taken
- */
+/** Plans the join of one machine. */
 export function planJoin(
   manifest: ZoneManifest,
   request: JoinRequest,
   userDataOf: RenderUserData,
-  first: readonly string[] = [],
+  client?: ClientRelease,
 ): JoinPlan {
   if (request.host) mustAcceptHost(manifest, request.role, request.host);
   const about = zoneOverview(manifest);
-  const machines = [...about.machines, ...first];
-  return buildFinalJoinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made);
+  const machines = [...about.machines, ...(request.joiningFirst ?? [])];
+  return buildFinalJoinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made, client);
 }
 
 const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly PlannedStep[]) => [

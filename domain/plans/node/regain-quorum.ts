@@ -6,6 +6,7 @@ import type { ControlPlaneState, ObservedMachine } from '../../zone/state/contro
 import type { ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { planMachineReplacement, type ReplacePlan, type ReplaceRequest } from './replace.ts';
+import type { ClientRelease } from '../../compat/older-clients.ts';
 
 export type FailedDirector = Pick<ReplaceRequest, 'machine' | 'instanceId'>;
 
@@ -44,11 +45,12 @@ export function planNodeReplace(
     ...request
   }: ReplaceRequest & { readonly together?: readonly FailedDirector[] | undefined },
   userDataOf: RenderUserData,
+  client?: ClientRelease,
 ): NodeReplacePlan {
-  const first = planMachineReplacement(manifest, request, userDataOf);
+  const first = planMachineReplacement(manifest, request, userDataOf, client);
   if (together.length === 0) return first;
   const others = together.map((one) =>
-    planMachineReplacement(manifest, { ...one, force: false }, userDataOf),
+    planMachineReplacement(manifest, { ...one, force: false }, userDataOf, client),
   );
   const all = [first, ...others];
   const names = all.flatMap(({ remove, inSlot }) =>

@@ -32,6 +32,7 @@ import { poolSettingsOf } from '../../zone/layout/pool-settings.ts';
 import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';
 import { pickInstanceOptions } from '../../resources/instance-options.ts';
 import type { WorkerPool } from '../../zone/spec/machine-fields.ts';
+import type { ClientRelease } from '../../compat/older-clients.ts';
 
 export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
   /**
@@ -66,6 +67,7 @@ export function planMachineReplacement(
   manifest: ZoneManifest,
   { joining, pool, machine, ...request }: ReplaceRequest,
   userDataOf: RenderUserData,
+  client?: ClientRelease,
 ): ReplacePlan {
   const role = parseMachineName(machine)?.role;
   if (role === undefined || (role === 'worker' && isExternalHostId(request.instanceId))) {
@@ -82,7 +84,7 @@ export function planMachineReplacement(
   if (role === 'worker' && hasResourcesToTakeOver(parts))
     assertDataVolumeReusable(manifest, machine, joining ?? machine, like.pool);
   if (hasResourcesToTakeOver(parts) && (joining ?? machine) === machine)
-    return planSameAddressReplacement(manifest, parts, { machine, ...request }, userDataOf, like);
+    return planSameAddressReplacement(manifest, parts, { machine, ...request }, userDataOf, client, like);
   const about = zoneOverview(manifest);
   const isFull =
     role === 'director' &&
@@ -91,7 +93,7 @@ export function planMachineReplacement(
     ? { ...manifest, made: manifest.made.filter((part) => !parts.includes(part)) }
     : manifest;
   const next = joining ?? (role === 'worker' ? successorName(about, machine, like.pool) : undefined);
-  const join = planJoin(then, { role, machine: next, ...like }, userDataOf);
+  const join = planJoin(then, { role, machine: next, ...like }, userDataOf, client);
   const machines = [...about.machines, join.machine.name];
   const remove = planMachineRemoval({ ...about, machines }, parts, { ...request, machine, last: false });
   const hash = sha256Hex(canonicalJson({ replace: [join.hash, remove.hash] }));

@@ -14,6 +14,7 @@ import type { Tags } from '../../zone/state/releases.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { planRecovery, type RecoveryOutline, type RecoveryPlan } from './recover.ts';
 import { refuseBackup, type RecoverySource } from '../../recovery/source.ts';
+import type { ClientRelease } from '../../compat/older-clients.ts';
 
 export type KnownZone = Pick<ZoneManifest, 'zone' | 'state' | 'spec' | 'facts'>;
 
@@ -43,6 +44,7 @@ export function planDrill(
   { source, zones, image }: DrillState,
   { bucket, into }: DrillRequest,
   userDataOf: RenderUserData,
+  client?: ClientRelease,
 ): RecoveryPlan<DrillOutline> {
   const { manifest } = source;
   const { zone, imageId } = manifest;
@@ -55,7 +57,7 @@ export function planDrill(
   const { resources: _resources, genesis: _genesis, ...inherited } = manifest.facts;
   const facts = { ...inherited, imageId, drill: { of: zone } };
   const { services, leftOut } = drillServices(source.services, manifest.spec);
-  const plan = planRecovery({ ...source, services }, { spec, facts, image }, userDataOf);
+  const plan = planRecovery({ ...source, services }, { spec, facts, image }, userDataOf, client);
   return { ...plan, outline: { ...plan.outline, spec, facts, leftOut } };
 }
 

@@ -34,6 +34,7 @@ import { withGenesisHost } from '../../zone/steps/host-steps.ts';
 import { assertSpecAllowsGenesis } from './genesis.ts';
 import { joinsAfterZoneIsActive, addNodeStepsForLateJoiners } from './waves.ts';
 import { outsideSteps } from '../../zone/steps/outside-steps.ts';
+import { withRulesKnownTo, type ClientRelease } from '../../compat/older-clients.ts';
 
 /** All resources of a new zone, planned before any of them is created. Plain JSON. */
 export interface ZonePlan {
@@ -66,7 +67,12 @@ export interface ZonePlan {
  *
  * @param userDataOf renders a machine's user data: `nodeUserData` of `machine/`
  */
-export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUserData): ZonePlan {
+export function planZone(
+  spec: ZoneSpec,
+  facts: ZoneFacts,
+  userDataOf: RenderUserData,
+  client?: ClientRelease,
+): ZonePlan {
   if (facts.genesis) assertSpecAllowsGenesis(spec, facts.genesis, 'the zone file');
   const layout = initialZoneLayout(spec, facts);
   const plan = {
@@ -81,7 +87,7 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUse
     machines: layout.machines,
     steps: withZoneTags(layout, [
       ...networkSteps(layout),
-      ...securityGroupSteps(layout),
+      ...withRulesKnownTo(client, securityGroupSteps(layout)),
       ...balancerSteps(layout),
       ...iamSteps(layout),
       ...certificateAuthoritySteps(layout),
@@ -95,7 +101,7 @@ export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUse
     ...(facts.resources === undefined ? {} : { resources: facts.resources }),
   };
   validateSteps(plan.steps);
-  return { ...plan, hash: hashPlan(plan) };
+  return { ...plan, hash: hashPlan(plan, client) };
 }
 
 /** Waits until the zone's domain is delegated. No machine boots before that. */

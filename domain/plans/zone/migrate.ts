@@ -18,6 +18,7 @@ import { inferVersionFromManifestEntry } from '../../zone/state/releases.ts';
 import { securityGroupSteps } from '../../zone/steps/security-groups.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
 import { borderReplacements, type SameAddressReplacement } from './update-core.ts';
+import { withRulesKnownTo, type ClientRelease } from '../../compat/older-clients.ts';
 
 export interface MigrateRequest {
   /** The image of the borders, and of every machine that joins later. */
@@ -55,6 +56,7 @@ export function planMigration(
   manifest: ZoneManifest,
   { imageId, temporal, schedules, directorsDown }: MigrateRequest,
   userDataOf: RenderUserData,
+  client?: ClientRelease,
 ): MigratePlan {
   assertZoneActive(manifest);
   const { zone, domain, spec, made } = manifest;
@@ -71,12 +73,15 @@ export function planMigration(
   );
   const rules = planResourceUpdates(
     made,
-    securityGroupSteps(layout).filter(({ kind }) => kind === 'security-group-rules'),
+    withRulesKnownTo(client, securityGroupSteps(layout)).filter(
+      ({ kind }) => kind === 'security-group-rules',
+    ),
   );
   const planned = authorities.map((step) => placeholderEntry(manifest, step));
   const borders = borderReplacements(
     { ...withSettings(manifest, { temporal }), imageId, made: [...made, ...planned] },
     userDataOf,
+    client,
   );
   const replaced = borders.flatMap(({ remove }) => remove.parts.map(({ step }) => step));
   const register = directorsDown
@@ -104,7 +109,7 @@ export function planMigration(
     borders,
     register,
     bootstrap,
-    hash: hashPlan({ migrate }),
+    hash: hashPlan({ migrate }, client),
   };
 }
 

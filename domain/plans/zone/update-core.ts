@@ -23,6 +23,7 @@ import {
   planSameAddressReplacement,
   type SameAddressReplacementPlan,
 } from '../node/replace-in-slot.ts';
+import type { ClientRelease } from '../../compat/older-clients.ts';
 
 /** One step of an update: a join, a removal, or both for a replacement. */
 export interface PlannedMachineChange {
@@ -46,8 +47,13 @@ type Role = 'director' | 'border';
  * @param next the manifest with the new spec
  * @returns the moves, and an approximation of the resulting manifest for planning further moves
  */
-export function planDirectorOrBorderChanges(next: ZoneManifest, role: Role, userDataOf: RenderUserData) {
-  const planner = new MovePlanner(next, role, userDataOf);
+export function planDirectorOrBorderChanges(
+  next: ZoneManifest,
+  role: Role,
+  userDataOf: RenderUserData,
+  client: ClientRelease,
+) {
+  const planner = new MovePlanner(next, role, userDataOf, client);
   const { count } = next.spec[role];
   const existing = planner.machines;
   const lackingKey = next.spec.kubernetes.encryptSecrets ? directorsWithoutSecretsKey(next.made) : [];
@@ -65,8 +71,12 @@ export function planDirectorOrBorderChanges(next: ZoneManifest, role: Role, user
 }
 
 /** Plans replacements for half-created borders, then for outdated ones. The number of borders does not change. */
-export function borderReplacements(next: ZoneManifest, userDataOf: RenderUserData): SameAddressReplacement[] {
-  const planner = new MovePlanner(next, 'border', userDataOf);
+export function borderReplacements(
+  next: ZoneManifest,
+  userDataOf: RenderUserData,
+  client: ClientRelease,
+): SameAddressReplacement[] {
+  const planner = new MovePlanner(next, 'border', userDataOf, client);
   const broken = planner.machines.filter((machine) => !isComplete(next, machine));
   const outdated = planner.machines.filter(
     (machine) => isComplete(next, machine) && !machineMatchesSpec(next, machine),
@@ -91,11 +101,13 @@ class MovePlanner {
   manifest: ZoneManifest;
   readonly #role: Role;
   readonly #userDataOf: RenderUserData;
+  readonly #client: ClientRelease;
 
-  constructor(manifest: ZoneManifest, role: Role, userDataOf: RenderUserData) {
+  constructor(manifest: ZoneManifest, role: Role, userDataOf: RenderUserData, client: ClientRelease) {
     this.manifest = manifest;
     this.#role = role;
     this.#userDataOf = userDataOf;
+    this.#client = client;
   }
 
   get machines(): string[] {
@@ -103,7 +115,7 @@ class MovePlanner {
   }
 
   join(): void {
-    const join = planJoin(this.manifest, { role: this.#role }, this.#userDataOf);
+    const join = planJoin(this.manifest, { role: this.#role }, this.#userDataOf, this.#client);
     this.moves.push({ join });
     this.#has(join);
   }
@@ -135,6 +147,7 @@ class MovePlanner {
       parts,
       this.#request(machine),
       this.#userDataOf,
+      this.#client,
     );
     this.moves.push(move);
     this.#has(move.join);

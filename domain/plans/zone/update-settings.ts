@@ -22,6 +22,7 @@ import { hasControllerRoles } from '../../zone/steps/tagged-steps.ts';
 import { planResourceUpdates, type ResourceUpdate } from '../../zone/state/amend.ts';
 import type { SettingsRequest } from '../../zone/spec/settings-request.ts';
 import type { PlannedMachineChange } from './update-core.ts';
+import { withRulesKnownTo, type ClientRelease } from '../../compat/older-clients.ts';
 
 type Request = SettingsRequest & Pick<ZoneManifest, 'spec' | 'imageId'>;
 
@@ -109,6 +110,7 @@ export function planSettingsUpdate(
   manifest: ZoneManifest,
   request: Request,
   rules: readonly ResourceUpdate[],
+  client: ClientRelease,
 ): SettingsPlan | undefined {
   const { zone, facts: before, settingsUpdate } = manifest;
   assertSettingsCanChange(manifest, request);
@@ -133,7 +135,7 @@ export function planSettingsUpdate(
   );
   const last = planResourceUpdates(made, [
     ...ofKind('role', iamSteps(layout)),
-    ...ofKind('security-group-rules', securityGroupSteps(layout)),
+    ...ofKind('security-group-rules', withRulesKnownTo(client, securityGroupSteps(layout))),
   ]);
   const dropsCertificates = spec.https === undefined && (manifest.spec.https ?? settingsUpdate) !== undefined;
   const purge = [

@@ -70,6 +70,7 @@ import {
   poolSecurityGroupUpdates,
 } from './outside-access.ts';
 import { poolAllowsSlot } from '../../zone/layout/pool-slots.ts';
+import { withRulesKnownTo, type ClientRelease } from '../../compat/older-clients.ts';
 
 /**
  * Plans the changes to worker nodes. Joins come first, and plain removals last.
@@ -79,14 +80,15 @@ import { poolAllowsSlot } from '../../zone/layout/pool-slots.ts';
 export function planWorkerNodeChanges(
   next: ZoneManifest,
   userDataOf: RenderUserData,
+  client?: ClientRelease,
 ): PlannedMachineChange[] {
   const { leaving, lacking, pools } = compareWorkerNodesWithPools(next);
   const withData = leaving.filter((machine) =>
     hasResourcesToTakeOver(selectManifestEntries(next, selectorForMachineResources(machine))),
   );
-  const inSlots = withData.map((machine) => inSlot(next, machine, lacking, userDataOf));
+  const inSlots = withData.map((machine) => inSlot(next, machine, lacking, userDataOf, client));
   const others = leaving.filter((machine) => !withData.includes(machine));
-  return [...inSlots, ...surge(next, others, lacking, new Map(pools), userDataOf)];
+  return [...inSlots, ...surge(next, others, lacking, new Map(pools), userDataOf, client)];
 }
 
 /**
@@ -100,6 +102,7 @@ function inSlot(
   machine: string,
   lacking: number[],
   userDataOf: RenderUserData,
+  client: ClientRelease,
 ): PlannedMachineChange {
   const { zone, made } = next;
   const pools = lacking.filter(
@@ -123,6 +126,7 @@ function inSlot(
     selectManifestEntries(next, selectorForMachineResources(machine)),
     request,
     userDataOf,
+    client,
     like,
   );
   return move;
@@ -134,6 +138,7 @@ function surge(
   lacking: readonly number[],
   members: Map<string, number>,
   userDataOf: RenderUserData,
+  client: ClientRelease,
 ): PlannedMachineChange[] {
   const both = Math.min(leaving.length, lacking.length);
   const pairs: readonly Pair[] = [
@@ -161,7 +166,7 @@ function surge(
     return {
       ...remove,
       ...(old !== undefined && { pool }),
-      join: planJoin(then, { role: 'worker', machine, pool, labels }, userDataOf),
+      join: planJoin(then, { role: 'worker', machine, pool, labels }, userDataOf, client),
     };
   });
 }
@@ -337,6 +342,7 @@ export function planUpdate(
   manifest: ZoneManifest,
   { spec: given, imageId, missing, window, ...request }: UpdateRequest,
   userDataOf: RenderUserData,
+  client?: ClientRelease,
 ): UpdatePlan {
   assertZoneActive(manifest);
   if (window !== undefined) parseWindow(window);
@@ -352,7 +358,7 @@ export function planUpdate(
   if (issues.length > 0) throw new InvalidInput(`the zone file of zone "${zone}"`, issues);
   assertUpdateLeavesGenesisHost(manifest, { spec, imageId });
   const next = manifestWithRequest(manifest, { ...request, spec, imageId });
-  const groups = securityGroupStepsDuringUpdate(next);
+  const groups = withRulesKnownTo(client, securityGroupStepsDuringUpdate(next));
   const rules = [
     ...planResourceUpdates(
       made,
@@ -361,7 +367,7 @@ export function planUpdate(
     ...balancerPortUpdates(made, spec),
     ...poolSecurityGroupUpdates(made, spec),
   ];
-  const settings = planSettingsUpdate(manifest, { ...request, spec, imageId }, rules);
+  const settings = planSettingsUpdate(manifest, { ...request, spec, imageId }, rules, client);
   const { labels, then } = planRelabelling(manifest, spec);
   const changes = diffTags(manifest.spec.tags, spec.tags);
   const tags = Object.keys(changes).length === 0 ? undefined : changes;
@@ -371,9 +377,13 @@ export function planUpdate(
   const withKey = [...then.made, ...createdFirst.map((step) => placeholderEntry(manifest, step))];
   // Without `kubernetesUpgrade`, worker nodes get the new image: by their turn, every director has it.
   const upgraded = { ...next, made: withKey, kubernetesUpgrade: undefined };
-  const directors = planDirectorOrBorderChanges(upgraded, 'director', userDataOf);
-  const borders = planDirectorOrBorderChanges(directors.then, 'border', userDataOf);
-  const moves = [...directors.moves, ...borders.moves, ...planWorkerNodeChanges(borders.then, userDataOf)];
+  const directors = planDirectorOrBorderChanges(upgraded, 'director', userDataOf, client);
+  const borders = planDirectorOrBorderChanges(directors.then, 'border', userDataOf, client);
+  const moves = [
+    ...directors.moves,
+    ...borders.moves,
+    ...planWorkerNodeChanges(borders.then, userDataOf, client),
+  ];
   assertBordersReconnectFirst(next, moves, labels.length > 0);
   const update = moves.map(({ join, remove }) => [join?.hash ?? '', remove?.hash ?? '']);
   const isWatchUnchanged =
@@ -381,7 +391,7 @@ export function planUpdate(
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
   const backups = diffBackups(manifest.spec.backups, spec.backups, missing);
   const inPlace = { rules, outside, labels, tags, settings };
-  const hash = hashPlan({ update, ...inPlace, spec: given, imageId, encryption, missing, window });
+  const hash = hashPlan({ update, ...inPlace, spec: given, imageId, encryption, missing, window }, client);
   const { encryptSecrets } = spec.kubernetes;
   const kubernetes = planKubernetesUpgrade(manifest, spec, moves);
   const waves = planReplacementWaves(zone, spec, moves);

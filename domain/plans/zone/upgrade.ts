@@ -13,6 +13,7 @@ import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import { minorVersionOf } from '../../zone/spec/versions.ts';
 import { dataVolumeStep } from '../../zone/steps/slot-steps.ts';
 import { applicationOf } from '../../services/spec/deployment.ts';
+import type { ClientRelease } from '../../compat/older-clients.ts';
 
 export interface UpgradeRequest {
   /** The spec of the new zone. */
@@ -65,10 +66,11 @@ export function planUpgrade(
   { manifest, ground: zoneState, sets }: UpgradeState,
   { spec, facts, names, soakMs, carryObjects }: UpgradeRequest,
   userDataOf: RenderUserData,
+  client?: ClientRelease,
 ): UpgradePlan {
   assertZoneActive(manifest);
   const { zone } = manifest;
-  const next = planZone(spec, facts, userDataOf);
+  const next = planZone(spec, facts, userDataOf, client);
   if (next.zone === zone)
     throw new ZonewrightError(
       'Conflict',
@@ -92,7 +94,7 @@ export function planUpgrade(
       : {}),
     ...(Object.values(services).some(applicationOf) && { hasDeployments: true as const }),
   };
-  return { ...plan, hash: hashPlan({ upgrade: plan }) };
+  return { ...plan, hash: hashPlan({ upgrade: plan }, client) };
 }
 
 /** @throws {ZonewrightError} `Conflict` if the zone has data volumes or hosts, which the new zone would not get */

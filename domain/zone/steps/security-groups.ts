@@ -27,7 +27,6 @@ import {
   type PlannedSecurityGroupRule,
   type SecurityGroupRuleSet,
 } from './rules.ts';
-import { isPlanningForReleasedClient } from '../../plans/hash.ts';
 import { portRangeOf, protocolOf, type EgressRule } from '../spec/outside-networks.ts';
 
 const ETCD_CLIENT = 2379;
@@ -138,7 +137,7 @@ function openIdProviderEgress({ spec: { signIn } }: ZoneLayout): PlannedSecurity
 }
 
 /** A pod on the host network listens on its node's address. `COMMON` already allows port 443. */
-const HOST_NETWORK_WEBHOOKS: PlannedSecurityGroupRule = {
+export const HOST_NETWORK_WEBHOOKS: PlannedSecurityGroupRule = {
   ...tcpRule(1024, securityGroupPeer('worker'), 'webhooks on the host network'),
   toPort: 65_535,
 };
@@ -174,7 +173,7 @@ function directorRules(layout: ZoneLayout): SecurityGroupRuleSet {
       ...logs(layout, securityGroupPeer('border')),
       tcpRule(KUBELET, securityGroupPeer('worker'), 'kubelet: exec and logs'),
       allTrafficRule(pods(layout), 'pods: webhooks and aggregated APIs'),
-      ...(isPlanningForReleasedClient() ? [] : [HOST_NETWORK_WEBHOOKS]),
+      HOST_NETWORK_WEBHOOKS,
     ],
   };
 }

@@ -10,9 +10,13 @@ import { World, type HandlerArguments, type Ref } from './world.ts';
 const AT = '2026-01-01T00:00:00.000Z';
 
 /** An active zone in which every planned resource exists. */
-export function activeZone(changes: Partial<ZoneSpecInput> = {}, known: Partial<ZoneFacts> = {}): World {
+export function activeZone(
+  changes: Partial<ZoneSpecInput> = {},
+  known: Partial<ZoneFacts> = {},
+  client?,
+): World {
   const [spec, facts] = [zoneSpec(changes), zoneFacts(known)];
-  const plan = planZone(spec, facts, nodeUserData);
+  const plan = planZone(spec, facts, nodeUserData, client);
   const world = new World();
   const refs = new Map<string, Ref>();
   let manifest = newManifest(plan, spec, AT, facts);
