@@ -141,7 +141,7 @@ export interface OperationInputs {
     readonly namespace?: string | undefined;
     /** The contents of a services file. */
     readonly services?: InlineDocument | undefined;
-    /** The name of the application that manifests describe (default: the one that has their Deployments). */
+    /** The name of the application for Kubernetes manifests (default: the application that already has their Deployments). */
     readonly application?: string | undefined;
     /** Change only these services. */
     readonly only?: readonly string[] | undefined;
@@ -312,9 +312,9 @@ export interface ZoneFile {
     readonly podCidr: string;
     /** Private CIDR block for Kubernetes Services, /12 to /24. */
     readonly serviceCidr: string;
-    /** Extra fields of the KubeletConfiguration, e.g. "maxPods: 60". Those that zonewright depends on are refused. Changing it replaces the worker nodes. Default: none. */
+    /** Extra fields of the KubeletConfiguration, e.g. "maxPods: 60". Fields that zonewright depends on are refused. Changing it replaces the worker nodes. Default: none. */
     readonly kubelet?: Readonly<Record<string, unknown>> | null | false | undefined;
-    /** Extra flags of kube-apiserver without their leading dashes, e.g. "event-ttl: 2h". Lists add to zonewright’s own, and flags that it depends on are refused. Changing it replaces the directors. Default: none. */
+    /** Extra flags of kube-apiserver without their leading dashes, e.g. "event-ttl: 2h". Lists are added to zonewright’s values, and flags that zonewright depends on are refused. Changing it replaces the directors. Default: none. */
     readonly apiServer?: Readonly<Record<string, unknown>> | null | false | undefined;
     /** Encrypt Secrets in etcd, and so in backups. It cannot be turned off again. Default: true for a new zone if its image supports it, unchanged for an existing zone. */
     readonly encryptSecrets?: boolean | ('true' | 'false') | undefined;
@@ -384,7 +384,7 @@ export interface ZoneFile {
               readonly cidr: string;
               /** Id of a transit gateway, to which the zone attaches its VPC. */
               readonly transitGateway?: string | undefined;
-              /** Id of a VPC in the same account and region, with which the zone peers its own. */
+              /** Id of a VPC in the same account and region, to peer with the VPC of the zone. */
               readonly peerVpc?: string | undefined;
               /** Up to 4 route tables of "peerVpc" that get a route back to the zone. Required with "peerVpc". */
               readonly peerRouteTables?: readonly string[] | undefined;
@@ -580,7 +580,7 @@ export interface ZoneFile {
       | undefined;
     /** Number of worker nodes in the pool. */
     readonly count: number | `${number}`;
-    /** Those of the zone's "availabilityZones" that the pool uses. Default: all three. */
+    /** The subset of the zone's "availabilityZones" that the pool uses. Default: all three. */
     readonly availabilityZones?: readonly (string | number | boolean)[] | undefined;
     /** Up to 4 more security groups for the nodes, from "network.securityGroups". Changing the list replaces the nodes. Default: none. */
     readonly securityGroups?: readonly (string | boolean)[] | null | undefined;

@@ -30,7 +30,7 @@ export const servicesOperations = {
       ...short.servicesDocument,
       application: short
         .text(
-          'The name of the application that manifests describe (default: the one that has their Deployments).',
+          'The name of the application for Kubernetes manifests (default: the application that already has their Deployments).',
         )
         .optional(),
       only: z.array(z.string().min(1)).min(1).optional().describe('Change only these services.'),

@@ -85,7 +85,7 @@ export function addEtcdCommands(program: CliCommand): void {
       .addOption(
         new Option(
           '--avoid <availability-zone>',
-          'restore without this availability zone (default: one in which no machine runs any more)',
+          'restore without this availability zone (default: any availability zone that appears to be down)',
         ).conflicts(['namespace', 'allNamespaces', 'fromZone']),
       )
       .description("restore a zone's etcd from a proven backup, or only its Kubernetes objects")

@@ -10,10 +10,7 @@ export function addDownloadCommand(etcd: CliCommand): void {
     .argument('<name>', 'name of a zone, or of a cluster that is or was attached')
     .argument('<backup>', 'backup name, a unique part of it, or "latest"')
     .argument('<file>', 'file to create')
-    .option(
-      '--key-file <file>',
-      'key of an encrypted backup (default: the one that the cluster is attached with)',
-    )
+    .option('--key-file <file>', 'key of an encrypted backup (default: the key file given to "etcd attach")')
     .description('download a backup as a plain snapshot for "etcdutl snapshot restore"')
     .example('etcd download prod latest snapshot.db', 'Download the latest proven backup')
     .example(

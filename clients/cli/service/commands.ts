@@ -43,13 +43,13 @@ const withApplyOptions = (command: CliCommand): CliCommand =>
     .option(...NAMESPACE_OPTION)
     .option(
       '--application <name>',
-      'name of the application that the manifests describe (default: the one that has their Deployments)',
+      'name of the application for Kubernetes manifests (default: the application that already has their Deployments)',
     )
     .option('--zone <zone>', 'zone name (default: the only active zone)')
     .option('--only <service...>', 'change only these services')
     .option(
       '--prune',
-      'also remove services that are not in the file; with manifests, only those of their application',
+      'also remove services that are not in the file; with Kubernetes manifests, only services of the same application',
     );
 
 const requireImageOrFile: InputAdapter = ({ service, image, file }) => {

@@ -263,7 +263,7 @@ export const kubeletSettingsSchema = z
   .optional()
   .meta({
     description:
-      'Extra fields of the KubeletConfiguration, e.g. "maxPods: 60". Those that zonewright depends on are refused. Changing it replaces the worker nodes. Default: none.',
+      'Extra fields of the KubeletConfiguration, e.g. "maxPods: 60". Fields that zonewright depends on are refused. Changing it replaces the worker nodes. Default: none.',
   });
 
 export const apiServerSettingsSchema = z
@@ -272,5 +272,5 @@ export const apiServerSettingsSchema = z
   .optional()
   .meta({
     description:
-      'Extra flags of kube-apiserver without their leading dashes, e.g. "event-ttl: 2h". Lists add to zonewright’s own, and flags that it depends on are refused. Changing it replaces the directors. Default: none.',
+      'Extra flags of kube-apiserver without their leading dashes, e.g. "event-ttl: 2h". Lists are added to zonewright’s values, and flags that zonewright depends on are refused. Changing it replaces the directors. Default: none.',
   });

@@ -61,7 +61,7 @@ const route = z
       .optional()
       .meta({ description: 'Id of a transit gateway, to which the zone attaches its VPC.' }),
     peerVpc: awsId('vpc', 'VPC').optional().meta({
-      description: 'Id of a VPC in the same account and region, with which the zone peers its own.',
+      description: 'Id of a VPC in the same account and region, to peer with the VPC of the zone.',
     }),
     peerRouteTables: z.array(awsId('rtb', 'route table')).min(1).max(4).optional().meta({
       description:

@@ -73,7 +73,9 @@ export const poolAvailabilityZonesSchema = z
   .min(1, { error: 'at least one availability zone, or omit the key for all three' })
   .refine(areDistinct, { error: 'each availability zone only once' })
   .optional()
-  .meta({ description: `Those of the zone's "availabilityZones" that the pool uses. Default: all three.` });
+  .meta({
+    description: `The subset of the zone's "availabilityZones" that the pool uses. Default: all three.`,
+  });
 
 const securityGroupName = patternSchema(
   /^[a-z][a-z0-9-]{0,30}$/,
