@@ -84,14 +84,14 @@ type CallArgs = [summary: string, zone?: string];
  * The handle through which an operation's workflow calls activities, created by `runOperation`. For example:
  * `operation.read['service.look']({ service }, summary, zone)`. Steps that have an undo go through `applyPlan` instead.
  */
-export class Operation extends RunControl {
+export class Operation<Checkpoint = unknown> extends RunControl {
   /** The operation id that resources are tagged with. It includes the first run id, because workflow ids are reused. */
   readonly id: string;
   readonly #lockOf: () => ZoneLock;
   readonly #failureCallbacks: FailureCallback[] = [];
   #endsZone = false;
   /** The state that the previous run passed on when it continued as new, if there was one. */
-  carriedState: unknown;
+  carriedState: Checkpoint | undefined;
   /** Tells the user how to reverse what a rollback leaves in place. It ends the message of a failure or an abort. */
   wayBack: string | undefined;
   /** Says what no rollback undoes. It ends the message of every failure or abort. */

@@ -22,32 +22,72 @@ import {
 import { parse } from '../../domain/input/parse.ts';
 import { OperationStatus } from './status.ts';
 import { createZoneLockClient } from './admission.ts';
-import { approveBeforeLocking, approveInputIfSecondPersonNeeded, showStartersPlan } from './approval.ts';
+import {
+  approveBeforeLocking,
+  approveInputIfSecondPersonNeeded,
+  showStartersPlan,
+  obtainPlanApproval,
+} from './approval.ts';
 import { ABORTED_OPERATION_STATUS_LINE, installOperationHandlers } from './controls.ts';
 import { finishFailedOperation, finishSucceededOperation } from './ending.ts';
 import { readHandWrittenInput } from './hand-written-input.ts';
 import { Operation, type RollbackOutcome } from './operation.ts';
 import { restoreStateAfterContinueAsNew } from './continue-as-new.ts';
 
+/** The result of a workflow's `plan` part. */
+export interface Proposal<Plan> {
+  readonly plan: Plan;
+  /** The hash that the user approves. */
+  readonly hash: string;
+  /** Completes the question "Approve plan 1a2b to …?". */
+  readonly action: string;
+}
+
+/** The workflow of an operation that needs an approval. */
+export interface WorkflowParts<Input, Plan, Result, Checkpoint> {
+  /**
+   * Reads, checks and plans. If the operation has to ask for its approval, it plans without the zone lock, so that it
+   * blocks no other operation while the user decides. Under the lock it then plans again, and the hash must be the same.
+   */
+  readonly plan: (operation: Operation, input: Input) => Promise<Proposal<Plan>>;
+  /** Carries out the approved plan. It runs once, under the zone lock. */
+  readonly apply: (operation: Operation<Checkpoint>, input: Input, plan: Plan) => Promise<Result>;
+  /** Runs instead of `plan` and `apply` after `continueAsNewIfHistoryIsLong`. */
+  readonly resume?: (
+    operation: Operation<Checkpoint>,
+    input: Input,
+    checkpoint: Checkpoint,
+  ) => Promise<Result>;
+  /** Like `operation.afterFailure`, but also runs if a continued run is aborted before `resume` starts. */
+  readonly afterFailure?: (
+    operation: Operation<Checkpoint>,
+    input: Input,
+    end: RollbackOutcome,
+  ) => Promise<void>;
+}
+
+/** An operation without an approval, such as a backup, has only an `apply` part. */
+type Workflow<Input, Plan, Result, Checkpoint> =
+  | WorkflowParts<Input, Plan, Result, Checkpoint>
+  | ((operation: Operation<Checkpoint>, input: Input) => Promise<Result>);
+
 /**
- * Runs an operation: validates its input, installs the queries and controls, takes the zone lock and runs `body`. After a
+ * Runs an operation: validates its input, installs the queries and controls, takes the zone lock and runs `workflow`. After a
  * failure or an abort it runs the registered undos and sweeps for leftovers. It always writes the operation's record.
- *
- * @param afterFailure like `operation.afterFailure`, but also if a continued run is aborted before it reaches `body`
  */
-export async function runOperation<S extends InputSchema, R>(
+export async function runOperation<S extends InputSchema, R, Plan, Checkpoint>(
   row: OperationDefinition<S>,
   raw: unknown,
-  body: (operation: Operation, input: z.output<S>) => Promise<R>,
-  afterFailure?: (operation: Operation, input: z.output<S>, end: RollbackOutcome) => Promise<void>,
+  workflow: Workflow<z.output<S>, Plan, R, Checkpoint>,
 ): Promise<R> {
   const handWritten = readHandWrittenInput(raw, (full) => parseInput(row, full));
   // A hand-written input is incomplete until `handWritten.plan` has returned.
   const input = (handWritten?.input as z.output<S> | undefined) ?? parseInput(row, raw);
   const status = new OperationStatus(input);
   const root = new CancellationScope();
-  const operation: Operation = new Operation(row, input, status, () => admission);
+  const operation: Operation<Checkpoint> = new Operation(row, input, status, () => admission);
   const admission = createZoneLockClient(operation, () => root.cancel());
+  const { afterFailure } = typeof workflow === 'function' ? {} : workflow;
   if (afterFailure) operation.afterFailure((end) => afterFailure(operation, input, end));
   installOperationHandlers(status, () => root.cancel(), operation.authorization.authorizeControl);
   root.cancelRequested.catch(() => {
@@ -67,10 +107,10 @@ export async function runOperation<S extends InputSchema, R>(
           await approveInputIfSecondPersonNeeded(operation);
           if (handWritten?.already !== undefined) return handWritten.already as R;
           if (handWritten) await handWritten.approveAndUpload(operation);
-          else await approveBeforeLocking(operation, () => body(operation, input));
+          else await approveBeforeLocking(operation, () => runWorkflow(operation, input, workflow));
           await admission.admit();
         }
-        return body(operation, input);
+        return runWorkflow(operation, input, workflow);
       }),
     );
     // An abort can arrive together with the last activity result. It was accepted, so roll back if anything can be undone.
@@ -97,6 +137,19 @@ export async function runOperation<S extends InputSchema, R>(
       throw error;
     }
   });
+}
+
+async function runWorkflow<Input, Plan, Result, Checkpoint>(
+  operation: Operation<Checkpoint>,
+  input: Input,
+  workflow: Workflow<Input, Plan, Result, Checkpoint>,
+): Promise<Result> {
+  if (typeof workflow === 'function') return workflow(operation, input);
+  if (workflow.resume && operation.carriedState !== undefined)
+    return workflow.resume(operation, input, operation.carriedState);
+  const { plan, hash, action } = await workflow.plan(operation, input);
+  await obtainPlanApproval(operation, hash, action);
+  return workflow.apply(operation, input, plan);
 }
 
 /** Turns errors from `domain/`, such as an impossible plan, into failures. Temporal would retry them as bugs. */

@@ -21,7 +21,6 @@ import { operations, type InputOf } from '../../domain/operations.ts';
 import { withEncryptSecrets } from '../../domain/plans/zone/encrypt-secrets.ts';
 import type { ZoneUpdatePlanSummary } from '../../domain/plans/zone/update.ts';
 import { WORKER_NODE_BATCH_SIZE } from '../../domain/plans/zone/waves.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
 import { storePlanAndReturnSummary, readPlanItem } from '../runtime/plan.ts';
@@ -75,14 +74,15 @@ interface Checkpoint {
   readonly wave?: WaveProgress & { readonly baseline: WorkloadBaseline };
 }
 
+type Update = Operation<Checkpoint>;
+
 /** Set once this run has tainted or untainted nodes. Each workflow has its own copy of this module. */
 let taintedInThisRun: boolean | undefined;
 
-const carriedBy = ({ carriedState }: Operation) => carriedState as Checkpoint | undefined;
-const isTainted = (operation: Operation): boolean =>
-  taintedInThisRun ?? carriedBy(operation)?.isTainted ?? false;
+const isTainted = (operation: Update): boolean =>
+  taintedInThisRun ?? operation.carriedState?.isTainted ?? false;
 
-const checkpoint = (operation: Operation, state: Checkpoint, events?: number): Promise<void> =>
+const checkpoint = (operation: Update, state: Checkpoint, events?: number): Promise<void> =>
   continueAsNewIfHistoryIsLong(
     operation,
     { ...state, ...(isTainted(operation) && { isTainted: true }) },
@@ -90,10 +90,21 @@ const checkpoint = (operation: Operation, state: Checkpoint, events?: number): P
   );
 
 export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
-  runOperation(operations.UpdateZone, raw, update, cleanUp);
+  runOperation(operations.UpdateZone, raw, {
+    async plan(operation, input) {
+      const plan = await storePlanAndReturnSummary(operation, 'UpdateZone', input);
+      return { plan, hash: plan.hash, action: `update ${plan.domain} to match its zone file` };
+    },
+    apply: async (operation, input, plan) => update(operation, input, await begin(operation, input, plan)),
+    resume: update,
+    afterFailure: cleanUp,
+  });
 
-async function update(operation: Operation, input: Input): Promise<UpdateZoneResult> {
-  const { outline: first, done, labelled, wave } = carriedBy(operation) ?? (await begin(operation, input));
+async function update(
+  operation: Update,
+  input: Input,
+  { outline: first, done, labelled, wave }: Checkpoint,
+): Promise<UpdateZoneResult> {
   if (first.kubernetes !== undefined) setWayBackAfterUpgrade(operation, input.zone, first.kubernetes);
   if (first.changesOutside && labelled !== undefined && operation.carriedState === undefined)
     await checkpoint(operation, { outline: first, done, labelled });
@@ -115,7 +126,7 @@ async function update(operation: Operation, input: Input): Promise<UpdateZoneRes
 
 /** Returns the summary of the plan that has run. */
 async function changeMachines(
-  operation: Operation,
+  operation: Update,
   input: Input,
   { outline, done, wave }: Checkpoint,
 ): Promise<ZoneUpdatePlanSummary> {
@@ -146,8 +157,8 @@ async function changeMachines(
   return outline;
 }
 
-async function cleanUp(operation: Operation, input: Input, end: RollbackOutcome): Promise<void> {
-  const wave = carriedBy(operation)?.wave;
+async function cleanUp(operation: Update, input: Input, end: RollbackOutcome): Promise<void> {
+  const wave = operation.carriedState?.wave;
   if (wave) await forgetUndoneMachines(operation, input, wave, end);
   if (isTainted(operation)) await untaintNodes(operation, input.zone);
 }
@@ -157,7 +168,7 @@ const isInWave = ({ waves = [] }: ZoneUpdatePlanSummary, at: number): boolean =>
 
 /** Runs the wave that starts after `done` machine changes, checks the workloads, and returns the new `done`. */
 async function replaceWorkerNodes(
-  operation: Operation,
+  operation: Update,
   input: Input,
   { outline, done, wave }: Checkpoint,
 ): Promise<number> {
@@ -193,16 +204,14 @@ async function replaceWorkerNodes(
 const RECORDS_WAVES = 'update-records-waves';
 
 /** Notes which workloads are healthy. Before the first wave, those that stopped an earlier update must have recovered. */
-async function baselineOfWave(operation: Operation, input: Input, { outline, done }: Checkpoint) {
+async function baselineOfWave(operation: Update, input: Input, { outline, done }: Checkpoint) {
   const baseline = await readWorkloadBaseline(operation, input.zone);
   if (!baseline || !outline.checksEarlierWave || done !== outline.waves?.[0]?.from) return baseline;
   await checkEarlierWave(operation, input);
   return readWorkloadBaseline(operation, input.zone);
 }
 
-async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
-  const approved = await storePlanAndReturnSummary(operation, 'UpdateZone', input);
-  await obtainPlanApproval(operation, approved.hash, `update ${approved.domain} to match its zone file`);
+async function begin(operation: Update, input: Input, approved: ZoneUpdatePlanSummary): Promise<Checkpoint> {
   const revised =
     input.window === undefined ? undefined : await beginInWindow(operation, input, input.window);
   const outline = revised ?? approved;
@@ -217,7 +226,7 @@ async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
 
 /** If the window has closed, waits for the next one. Returns the plan's summary, which may have other machine changes. */
 async function continueInWindow(
-  operation: Operation,
+  operation: Update,
   input: Input,
   { outline, done }: Checkpoint,
 ): Promise<ZoneUpdatePlanSummary> {
@@ -237,7 +246,7 @@ async function continueInWindow(
 }
 
 /** Takes and proves a backup, and returns its name. */
-async function backUpEtcd(operation: Operation, { zone, bucket }: Input): Promise<string> {
+async function backUpEtcd(operation: Update, { zone, bucket }: Input): Promise<string> {
   const result = await runChildOperation(operation, {
     type: 'EtcdBackupRestore',
     id: `backup-${zone}-before-update`,
@@ -252,7 +261,7 @@ async function backUpEtcd(operation: Operation, { zone, bucket }: Input): Promis
  * recorded, because they are planned from the difference to the old spec: after a failure, the next update finishes them.
  */
 async function changeInPlace(
-  operation: Operation,
+  operation: Update,
   input: Input,
   outline: ZoneUpdatePlanSummary,
   labelled: number,
@@ -302,7 +311,7 @@ const addedAt = ({ adds }: ZoneUpdatePlanSummary, at: number): number =>
   adds !== undefined && at >= adds.from && at < adds.to ? Math.min(WORKER_NODE_BATCH_SIZE, adds.to - at) : 1;
 
 async function addWorkerNodes(
-  operation: Operation,
+  operation: Update,
   input: Input,
   { hash }: ZoneUpdatePlanSummary,
   from: number,
@@ -318,7 +327,7 @@ async function addWorkerNodes(
 }
 
 /** Joins, removes or replaces one machine. A replacement joins first, unless it reuses the old machine's address. */
-async function runMove(operation: Operation, input: Input, at: number): Promise<void> {
+async function runMove(operation: Update, input: Input, at: number): Promise<void> {
   const { join, remove, inSlot } = await readPlanItem(operation, 'UpdateZone', 'moves', at);
   if (join && remove && inSlot) {
     await replaceMachineInPlace(
