@@ -6,7 +6,6 @@
  */
 import { operations } from '../../domain/operations.ts';
 import { labelsText, nodeLabelChangeStep, type LabelPlan } from '../../domain/plans/node/label.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
@@ -20,18 +19,20 @@ export interface LabelNodeResult {
 }
 
 export const labelNode = (raw: unknown): Promise<LabelNodeResult> =>
-  runOperation(operations.LabelNode, raw, async (operation, input) => {
-    const plan = await makePlan(operation, 'LabelNode', input);
-    const { zone, machine, labels } = plan;
-    await obtainPlanApproval(
-      operation,
-      plan.hash,
-      `label ${machine} of ${plan.domain}: ${labelsText(labels)}`.slice(0, 300),
-    );
-    const manifest = createManifestEditor(operation, input);
-    await manifest.hold();
-    await relabelNode(operation, manifest, plan);
-    return { zone, machine, labels };
+  runOperation(operations.LabelNode, raw, {
+    async plan(operation, input) {
+      const plan = await makePlan(operation, 'LabelNode', input);
+      const action = `label ${plan.machine} of ${plan.domain}: ${labelsText(plan.labels)}`;
+      return { plan, hash: plan.hash, action: action.slice(0, 300) };
+    },
+
+    async apply(operation, input, plan) {
+      const { zone, machine, labels } = plan;
+      const manifest = createManifestEditor(operation, input);
+      await manifest.hold();
+      await relabelNode(operation, manifest, plan);
+      return { zone, machine, labels };
+    },
   });
 
 /** Applies an approved label change to one node. */
