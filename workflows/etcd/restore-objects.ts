@@ -17,7 +17,6 @@ import { objectListText, type ObjectList, type RestoreObjectsResult } from '../.
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { exemptBackupFromRollback } from './etcd-backup-restore.ts';
 import { requireBackupSource } from './proof.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation, OperationWaitOptions } from '../runtime/operation.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { checkSource, withBackupOnBorder } from './object-source.ts';
@@ -26,36 +25,41 @@ import { pinForRestore, pinSafetyBackup, takeProvenSafetyBackup } from './restor
 type Input = InputOf<'RestoreObjects'>;
 
 export const restoreObjects = (raw: unknown): Promise<RestoreObjectsResult> =>
-  runOperation(operations.RestoreObjects, raw, async (operation, input) => {
-    const { zone, sourceZone = zone, backup, namespace } = input;
-    const source = await checkSource(input);
-    const plan = await makePlanOnBorder(operation, input, source);
-    const what = `create ${plan.created.count} and overwrite ${plan.overwritten.count} objects in ${zone}, from ${backup}`;
-    await obtainPlanApproval(operation, plan.hash, what);
-    // A new zone's source is pinned by the parent operation, or has just been taken.
-    if (!input.isNewZone)
-      await pinForRestore(
-        operation,
-        { bucket: input.bucket, zone: sourceZone, backup },
-        'objects were restored from it',
-      );
-    const safety =
-      plan.overwritten.count === 0 || input.isNewZone
-        ? undefined
-        : await takeSafetyBackup(operation, input, source);
-    const wayBack = safety === undefined ? '' : ` (backup ${safety} has their previous state)`;
-    operation.commit(`some objects may have been restored${wayBack}`);
-    const outcome = await writeUntilAccepted(operation, input, source, plan);
-    return {
-      zone,
-      sourceZone,
-      backup,
-      ...(namespace === undefined ? {} : { namespace }),
-      ...outcome,
-      unchanged: plan.unchanged.count,
-      skipped: skippedCount(plan),
-      ...(safety === undefined ? {} : { safety }),
-    };
+  runOperation(operations.RestoreObjects, raw, {
+    async plan(operation, input) {
+      const source = await checkSource(input);
+      const plan = await makePlanOnBorder(operation, input, source);
+      const action = `create ${plan.created.count} and overwrite ${plan.overwritten.count} objects in ${input.zone}, from ${input.backup}`;
+      return { plan: { plan, source }, hash: plan.hash, action };
+    },
+
+    async apply(operation, input, { plan, source }) {
+      const { zone, sourceZone = zone, backup, namespace } = input;
+      // A new zone's source is pinned by the parent operation, or has just been taken.
+      if (!input.isNewZone)
+        await pinForRestore(
+          operation,
+          { bucket: input.bucket, zone: sourceZone, backup },
+          'objects were restored from it',
+        );
+      const safety =
+        plan.overwritten.count === 0 || input.isNewZone
+          ? undefined
+          : await takeSafetyBackup(operation, input, source);
+      const wayBack = safety === undefined ? '' : ` (backup ${safety} has their previous state)`;
+      operation.commit(`some objects may have been restored${wayBack}`);
+      const outcome = await writeUntilAccepted(operation, input, source, plan);
+      return {
+        zone,
+        sourceZone,
+        backup,
+        ...(namespace === undefined ? {} : { namespace }),
+        ...outcome,
+        unchanged: plan.unchanged.count,
+        skipped: skippedCount(plan),
+        ...(safety === undefined ? {} : { safety }),
+      };
+    },
   });
 
 const onBorder = ({ zone, limitMs }: Input, what: string): OperationWaitOptions => ({
