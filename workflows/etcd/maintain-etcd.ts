@@ -10,15 +10,8 @@
  */
 import { ZonewrightError } from '../../domain/errors.ts';
 import { ETCD_CLUSTERS, type EtcdCluster } from '../../domain/etcd/clusters.ts';
-import {
-  corruptionRemedy,
-  hasAlarm,
-  whyStillFull,
-  type EtcdAlarm,
-  type EtcdUsage,
-} from '../../domain/etcd/upkeep.ts';
+import { corruptionRemedy, hasAlarm, whyStillFull, type EtcdAlarm, type EtcdUsage } from '../../domain/etcd/upkeep.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -30,30 +23,37 @@ export interface MaintainEtcdResult {
   readonly cleared: readonly (EtcdAlarm & { readonly cluster: EtcdCluster })[];
 }
 
+const VERBS = { defrag: 'defragment', disarm: 'clear the alarms of' } as const;
+
 export const maintainEtcd = (raw: unknown): Promise<MaintainEtcdResult> =>
-  runOperation(operations.MaintainEtcd, raw, async (operation, input) => {
-    const { zone, task, force, corrupt, limitMs } = input;
-    const { hash, domain } = await makePlan(operation, 'MaintainEtcd', input);
-    const what = task === 'defrag' ? 'defragment' : 'clear the alarms of';
-    await obtainPlanApproval(operation, hash, `${what} the etcd of ${domain}`);
-    const deadline = Date.now() + limitMs;
-    const clusters = input.cluster === undefined ? ETCD_CLUSTERS : [input.cluster];
-    const usages = await Promise.all(clusters.map((cluster) => readUsage(operation, zone, cluster)));
-    const corrupted = usages.find((usage) => hasAlarm(usage, 'CORRUPT'));
-    if (corrupted !== undefined && !corrupt)
-      throw new ZonewrightError(
-        'Conflict',
-        `Cannot ${what} the ${corrupted.cluster} etcd: it has a CORRUPT alarm; ${corruptionRemedy(zone, corrupted)}`,
+  runOperation(operations.MaintainEtcd, raw, {
+    async plan(operation, input) {
+      const plan = await makePlan(operation, 'MaintainEtcd', input);
+      return { plan, hash: plan.hash, action: `${VERBS[input.task]} the etcd of ${plan.domain}` };
+    },
+
+    async apply(operation, input, { zone, task, force, corrupt }) {
+      const deadline = Date.now() + input.limitMs;
+      const clusters = input.cluster === undefined ? ETCD_CLUSTERS : [input.cluster];
+      const usages = await Promise.all(clusters.map((cluster) => readUsage(operation, zone, cluster)));
+      const corrupted = usages.find((usage) => hasAlarm(usage, 'CORRUPT'));
+      if (corrupted !== undefined && !corrupt)
+        throw new ZonewrightError(
+          'Conflict',
+          `Cannot ${VERBS[task]} the ${corrupted.cluster} etcd: it has a CORRUPT alarm; ${corruptionRemedy(zone, corrupted)}`,
+        );
+      const defragmented: DefragmentedMember[] = [];
+      for (const usage of usages) {
+        const members = await (task === 'defrag'
+          ? defragmentEtcd(operation, zone, usage.cluster, { force, deadline })
+          : disarm(operation, input, usage, deadline));
+        defragmented.push(...members);
+      }
+      const alarms = usages.flatMap(({ cluster, alarms: own }) =>
+        own.map((alarm) => ({ cluster, ...alarm })),
       );
-    const defragmented: DefragmentedMember[] = [];
-    for (const usage of usages) {
-      const members = await (task === 'defrag'
-        ? defragmentEtcd(operation, zone, usage.cluster, { force, deadline })
-        : disarm(operation, input, usage, deadline));
-      defragmented.push(...members);
-    }
-    const alarms = usages.flatMap(({ cluster, alarms: own }) => own.map((alarm) => ({ cluster, ...alarm })));
-    return { zone, defragmented, cleared: task === 'disarm' ? alarms : [] };
+      return { zone, defragmented, cleared: task === 'disarm' ? alarms : [] };
+    },
   });
 
 async function disarm(
