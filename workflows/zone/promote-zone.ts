@@ -18,7 +18,6 @@ import {
   type PromotePlan,
 } from '../../domain/plans/zone/promote.ts';
 import { healthCheckSteps, type Route53HealthCheck } from '../../domain/zone/dns/weights.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -36,41 +35,46 @@ export interface PromoteZoneResult {
 }
 
 export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
-  runOperation(operations.PromoteZone, raw, async (operation, input) => {
-    const plan = await makePlan(operation, 'PromoteZone', input);
-    const { zone, from, to, share, checks = [], environment } = plan;
-    await obtainPlanApproval(operation, plan.hash, promotionText(plan).replace('routing', 'route'));
-    const noteOf = (where: Pick<EnvironmentRecord, 'promoted' | 'shares' | 'promotion'>) => ({
-      bucket: input.bucket,
-      operation: operation.id,
-      updatedAt: new Date().toISOString(),
-      ...where,
-    });
-    const before = zonesBehindWildcardRecord(environment, plan.before);
-    const begun = noteOf({ ...before, promotion: { zone, operation: operation.id } });
-    // Not cancellable, so that the undo below is registered exactly when this write has happened.
-    await operation.mutateNonCancellable['environment.note'](begun, 'recording the start of the promotion');
-    operation.afterFailure(async ({ kept, stuck }) => {
-      // If the DNS records were not restored, leave the promotion recorded, so that neither zone can be destroyed.
-      if (kept || stuck.length > 0) return;
-      const summary = 'recording the rollback of the promotion';
-      await operation.mutateNonCancellable['environment.note'](noteOf(before), summary);
-    });
-    const refs = checks.length === 0 ? new Map() : await createHealthChecks(operation, input, checks);
-    if (from !== undefined && to !== undefined && from !== to)
-      operation.guardRollback(() =>
-        whyUnhealthy(from).then((why) => why && `The rollback would point DNS at ${from}, but ${why}`),
-      );
-    await applyPlan(operation, [promotionStep(plan)], { refs });
-    await waitForDnsPropagation(operation, plan);
-    const after = noteOf(zonesBehindWildcardRecord(environment, plan.records));
-    await operation.mutate['environment.note'](after, 'recording the new DNS target');
-    return {
-      zone,
-      ...(from === undefined ? {} : { from }),
-      ...(to === undefined ? {} : { to }),
-      ...(share === undefined ? {} : { share }),
-    };
+  runOperation(operations.PromoteZone, raw, {
+    async plan(operation, input) {
+      const plan = await makePlan(operation, 'PromoteZone', input);
+      return { plan, hash: plan.hash, action: promotionText(plan).replace('routing', 'route') };
+    },
+
+    async apply(operation, input, plan) {
+      const { zone, from, to, share, checks = [], environment } = plan;
+      const noteOf = (where: Pick<EnvironmentRecord, 'promoted' | 'shares' | 'promotion'>) => ({
+        bucket: input.bucket,
+        operation: operation.id,
+        updatedAt: new Date().toISOString(),
+        ...where,
+      });
+      const before = zonesBehindWildcardRecord(environment, plan.before);
+      const begun = noteOf({ ...before, promotion: { zone, operation: operation.id } });
+      // Not cancellable, so that the undo below is registered exactly when this write has happened.
+      await operation.mutateNonCancellable['environment.note'](begun, 'recording the start of the promotion');
+      operation.afterFailure(async ({ kept, stuck }) => {
+        // If the DNS records were not restored, leave the promotion recorded, so that neither zone can be destroyed.
+        if (kept || stuck.length > 0) return;
+        const summary = 'recording the rollback of the promotion';
+        await operation.mutateNonCancellable['environment.note'](noteOf(before), summary);
+      });
+      const refs = checks.length === 0 ? new Map() : await createHealthChecks(operation, input, checks);
+      if (from !== undefined && to !== undefined && from !== to)
+        operation.guardRollback(() =>
+          whyUnhealthy(from).then((why) => why && `The rollback would point DNS at ${from}, but ${why}`),
+        );
+      await applyPlan(operation, [promotionStep(plan)], { refs });
+      await waitForDnsPropagation(operation, plan);
+      const after = noteOf(zonesBehindWildcardRecord(environment, plan.records));
+      await operation.mutate['environment.note'](after, 'recording the new DNS target');
+      return {
+        zone,
+        ...(from === undefined ? {} : { from }),
+        ...(to === undefined ? {} : { to }),
+        ...(share === undefined ? {} : { share }),
+      };
+    },
   });
 
 /** Creates Route 53 health checks for the old and new zones. They belong to the promoted zone and are destroyed with it. */
