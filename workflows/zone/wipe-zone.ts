@@ -8,7 +8,6 @@
 import { patched } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { sweepForLeftoverResources } from '../runtime/undo.ts';
@@ -22,25 +21,31 @@ export interface WipeZoneResult {
 const DELETES_SCHEDULES = 'wipe-deletes-schedules';
 
 export const wipeZone = (raw: unknown): Promise<WipeZoneResult> =>
-  runOperation(operations.WipeZone, raw, async (operation, { zone, environment }) => {
-    const lost = { zone, environment };
-    const found = await operation.read['zone.lost'](lost, `listing the resources tagged for ${zone}`);
-    await obtainPlanApproval(operation, found.hash, `delete ${found.count} resources tagged for ${zone}`);
-    operation.commit(`the remaining resources of ${zone} are being deleted`);
-    if (patched(DELETES_SCHEDULES))
-      await operation.mutate['schedules.remove']({ zone }, `deleting the schedules of ${zone}`);
-    await operation.waitFor['zone.wiped'](lost, {
-      what: `all resources tagged for ${zone} to be deleted`,
-      summary: `removing ${zone}`,
-      giveUpMs: HOUR,
-      progressMs: 15 * MINUTE,
-    });
-    const left = await sweepForLeftoverResources(
-      { zone, environment },
-      { kept: new Set(), undos: [] },
-      operation,
-    );
-    if (left.length > 0) throw incompleteRollbackFailure(operation, [], left);
-    operation.markZoneEnded();
-    return { zone, removed: found.count };
+  runOperation(operations.WipeZone, raw, {
+    async plan(operation, { zone, environment }) {
+      const summary = `listing the resources tagged for ${zone}`;
+      const plan = await operation.read['zone.lost']({ zone, environment }, summary);
+      return { plan, hash: plan.hash, action: `delete ${plan.count} resources tagged for ${zone}` };
+    },
+
+    async apply(operation, { zone, environment }, found) {
+      const lost = { zone, environment };
+      operation.commit(`the remaining resources of ${zone} are being deleted`);
+      if (patched(DELETES_SCHEDULES))
+        await operation.mutate['schedules.remove']({ zone }, `deleting the schedules of ${zone}`);
+      await operation.waitFor['zone.wiped'](lost, {
+        what: `all resources tagged for ${zone} to be deleted`,
+        summary: `removing ${zone}`,
+        giveUpMs: HOUR,
+        progressMs: 15 * MINUTE,
+      });
+      const left = await sweepForLeftoverResources(
+        { zone, environment },
+        { kept: new Set(), undos: [] },
+        operation,
+      );
+      if (left.length > 0) throw incompleteRollbackFailure(operation, [], left);
+      operation.markZoneEnded();
+      return { zone, removed: found.count };
+    },
   });
