@@ -9,7 +9,6 @@
  * 5. Install cluster DNS through a new border.
  */
 import { operations } from '../../domain/operations.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
@@ -28,42 +27,47 @@ export interface MigrateZoneResult {
 }
 
 export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
-  runOperation(operations.MigrateZone, raw, async (operation, input) => {
-    const { zone, imageId, temporal, schedules } = input;
-    const plan = await makePlan(operation, 'MigrateZone', input);
-    await obtainPlanApproval(operation, plan.hash, `migrate ${plan.domain}`);
-    const manifest = createManifestEditor(operation, input, plan.authorities);
-    await manifest.hold();
-    await applyPlan(operation, plan.authorities, { ledger: manifest });
-    await operation.passCommitPoint(
-      "the zone's settings are migrated to the new zonewright version",
-      async () => {
-        await manifest.written();
-        for (const id of schedules)
-          await operation.mutate['schedule.migrate']({ id }, `rewriting schedule ${id}`);
-        await manifest.migrate({ imageId, temporal });
-        for (const rules of plan.rules)
-          await updateResource(operation, manifest, rules, `updating security group ${rules.owner.role}`);
-        for (const entry of plan.register) await registerBorder(operation, manifest, input, entry);
-      },
-    );
-    for (const border of plan.borders)
-      await replaceMachineInPlace(
-        operation,
-        input,
-        border,
-        await describeMachine(operation, input, border.remove),
+  runOperation(operations.MigrateZone, raw, {
+    async plan(operation, input) {
+      const plan = await makePlan(operation, 'MigrateZone', input);
+      return { plan, hash: plan.hash, action: `migrate ${plan.domain}` };
+    },
+
+    async apply(operation, input, plan) {
+      const { zone, imageId, temporal, schedules } = input;
+      const manifest = createManifestEditor(operation, input, plan.authorities);
+      await manifest.hold();
+      await applyPlan(operation, plan.authorities, { ledger: manifest });
+      await operation.passCommitPoint(
+        "the zone's settings are migrated to the new zonewright version",
+        async () => {
+          await manifest.written();
+          for (const id of schedules)
+            await operation.mutate['schedule.migrate']({ id }, `rewriting schedule ${id}`);
+          await manifest.migrate({ imageId, temporal });
+          for (const rules of plan.rules)
+            await updateResource(operation, manifest, rules, `updating security group ${rules.owner.role}`);
+          for (const entry of plan.register) await registerBorder(operation, manifest, input, entry);
+        },
       );
-    const { bootstrap } = plan;
-    if (bootstrap !== undefined)
-      await operation.passCommitPoint('cluster DNS is installed', async () => {
-        await operation.mutate['cluster.bootstrap'](bootstrap, 'installing cluster DNS', zone);
-        await manifest.migrate({ imageId, temporal, bootstrapped: true });
-      });
-    return {
-      zone,
-      authorities: plan.authorities.map(({ step }) => step),
-      schedules,
-      borders: plan.borders.map(({ remove }) => remove.machine),
-    };
+      for (const border of plan.borders)
+        await replaceMachineInPlace(
+          operation,
+          input,
+          border,
+          await describeMachine(operation, input, border.remove),
+        );
+      const { bootstrap } = plan;
+      if (bootstrap !== undefined)
+        await operation.passCommitPoint('cluster DNS is installed', async () => {
+          await operation.mutate['cluster.bootstrap'](bootstrap, 'installing cluster DNS', zone);
+          await manifest.migrate({ imageId, temporal, bootstrapped: true });
+        });
+      return {
+        zone,
+        authorities: plan.authorities.map(({ step }) => step),
+        schedules,
+        borders: plan.borders.map(({ remove }) => remove.machine),
+      };
+    },
   });
