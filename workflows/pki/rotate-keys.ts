@@ -22,7 +22,6 @@ import type { RotationPlan } from '../../domain/plans/pki/rotate-keys.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { finishEncryptingSecrets } from '../shared/encrypt-secrets.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -46,22 +45,27 @@ interface Run {
 }
 
 export const rotateKeys = (raw: unknown): Promise<RotateKeysResult> =>
-  runOperation(operations.RotateKeys, raw, async (operation, input: InputOf<'RotateKeys'>) => {
-    const plan = await makePlan(operation, 'RotateKeys', input);
-    const { zone, domain, targets, phases, left } = plan;
-    await obtainPlanApproval(operation, plan.hash, `rotate ${targets.join(', ')} of ${domain}`);
-    await createManifestEditor(operation, input).hold();
-    let rotation: Omit<Rotation, 'phase'> = plan.resumes ?? {
-      id: operation.id,
-      targets: [...targets],
-      startedAt: new Date().toISOString(),
-      finished: {},
-    };
-    for (const phase of phases)
-      rotation = await runPhase({ operation, plan, bucket: input.bucket }, { ...rotation, phase });
-    const isUsed = phases.some((phase) => phase !== 'trust');
-    const backup = isUsed && patched('rotation-backs-up') ? await backUp(operation, input) : undefined;
-    return { zone, targets, phases, left, ...(backup && { backup }) };
+  runOperation(operations.RotateKeys, raw, {
+    async plan(operation, input) {
+      const plan = await makePlan(operation, 'RotateKeys', input);
+      return { plan, hash: plan.hash, action: `rotate ${plan.targets.join(', ')} of ${plan.domain}` };
+    },
+
+    async apply(operation, input, plan) {
+      const { zone, targets, phases, left } = plan;
+      await createManifestEditor(operation, input).hold();
+      let rotation: Omit<Rotation, 'phase'> = plan.resumes ?? {
+        id: operation.id,
+        targets: [...targets],
+        startedAt: new Date().toISOString(),
+        finished: {},
+      };
+      for (const phase of phases)
+        rotation = await runPhase({ operation, plan, bucket: input.bucket }, { ...rotation, phase });
+      const isUsed = phases.some((phase) => phase !== 'trust');
+      const backup = isUsed && patched('rotation-backs-up') ? await backUp(operation, input) : undefined;
+      return { zone, targets, phases, left, ...(backup && { backup }) };
+    },
   });
 
 /** A backup that fails is notified like any other, and does not fail the rotation. */
