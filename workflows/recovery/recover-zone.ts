@@ -11,7 +11,6 @@
 import { operations, type ChildOperation, type InputOf } from '../../domain/operations.ts';
 import type { RecoveryOutline } from '../../domain/plans/recovery/recover.ts';
 import type { RecoveryReport } from '../../domain/recovery/report.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import { registerChildUndo, runChildOperation } from '../runtime/child-operations.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { storePlanAndReturnSummary } from '../runtime/plan.ts';
@@ -20,20 +19,25 @@ import { applyBackupsChange } from '../shared/backup-settings.ts';
 import { assertKeysOpen, rebuildZone, withBackupPinned } from './rebuild.ts';
 
 export const recoverZone = (raw: unknown): Promise<RecoveryReport> =>
-  runOperation(operations.RecoverZone, raw, async (operation, input) => {
-    const { zone, bucket, spec } = input;
-    const plan = await storePlanAndReturnSummary(operation, 'RecoverZone', input);
-    await assertKeysOpen(operation, plan);
-    await obtainPlanApproval(operation, plan.hash, `create ${plan.domain} from ${plan.backup}`);
-    const report = await withBackupPinned(operation, plan, bucket, () =>
-      rebuildZone(operation, plan, { bucket, create: () => createEmptyZone(operation, plan, input) }),
-    );
-    // Not earlier: if the zone has the lost one's name, a backup of it while empty would become the newest proven one.
-    if (spec.backups !== undefined)
-      await operation.passCommitPoint(`${zone} is recovered`, () =>
-        applyBackupsChange(operation, { zone, bucket }, { after: spec.backups }),
+  runOperation(operations.RecoverZone, raw, {
+    async plan(operation, input) {
+      const plan = await storePlanAndReturnSummary(operation, 'RecoverZone', input);
+      await assertKeysOpen(operation, plan);
+      return { plan, hash: plan.hash, action: `create ${plan.domain} from ${plan.backup}` };
+    },
+
+    async apply(operation, input, plan) {
+      const { zone, bucket, spec } = input;
+      const report = await withBackupPinned(operation, plan, bucket, () =>
+        rebuildZone(operation, plan, { bucket, create: () => createEmptyZone(operation, plan, input) }),
       );
-    return report;
+      // Not earlier: if the zone has the lost one's name, a backup of it while empty would become the newest proven one.
+      if (spec.backups !== undefined)
+        await operation.passCommitPoint(`${zone} is recovered`, () =>
+          applyBackupsChange(operation, { zone, bucket }, { after: spec.backups }),
+        );
+      return report;
+    },
   });
 
 async function createEmptyZone(
