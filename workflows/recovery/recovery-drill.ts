@@ -23,7 +23,7 @@ import { isStartedBySchedule } from '../../domain/operations/definition.ts';
 import type { DrillOutline } from '../../domain/plans/recovery/drill.ts';
 import type { RecoveryReport } from '../../domain/recovery/report.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
-import { markOperationApproved, obtainPlanApproval } from '../runtime/approval.ts';
+import { markOperationApproved } from '../runtime/approval.ts';
 import { runChildOperation, runChildOperationNonCancellable } from '../runtime/child-operations.ts';
 import { NO_ROLLBACK_FAILURE_TYPE } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -36,25 +36,30 @@ import { InstanceHistory, pollUntilHealthyFor, STRICT_SOAK } from '../shared/ins
 type Input = InputOf<'RecoveryDrill'>;
 
 export const recoveryDrill = (raw: unknown): Promise<RecoveryReport> =>
-  runOperation(operations.RecoveryDrill, raw, async (operation, input) => {
-    const plan = await storePlanAndReturnSummary(operation, 'RecoveryDrill', input);
-    await assertKeysOpen(operation, plan);
-    if (isStartedBySchedule(input.actor)) markOperationApproved(operation);
-    await obtainPlanApproval(operation, plan.hash, `rehearse the recovery of ${input.zone} in ${plan.zone}`);
-    return operation.withFailurePolicy('roll-back', async () => {
-      let report: RecoveryReport;
-      try {
-        report = await withBackupPinned(operation, plan, input.bucket, () =>
-          withTimeout(input, () => rebuild(operation, plan, input)),
-        );
-      } catch (error) {
-        if (error instanceof TemporalFailure && !isKept(error))
-          await destroyTemporaryZone(operation, plan.zone, input, error);
-        throw error;
-      }
-      await destroyTemporaryZone(operation, plan.zone, input);
-      return report;
-    });
+  runOperation(operations.RecoveryDrill, raw, {
+    async plan(operation, input) {
+      const plan = await storePlanAndReturnSummary(operation, 'RecoveryDrill', input);
+      await assertKeysOpen(operation, plan);
+      if (isStartedBySchedule(input.actor)) markOperationApproved(operation);
+      return { plan, hash: plan.hash, action: `rehearse the recovery of ${input.zone} in ${plan.zone}` };
+    },
+
+    async apply(operation, input, plan) {
+      return operation.withFailurePolicy('roll-back', async () => {
+        let report: RecoveryReport;
+        try {
+          report = await withBackupPinned(operation, plan, input.bucket, () =>
+            withTimeout(input, () => rebuild(operation, plan, input)),
+          );
+        } catch (error) {
+          if (error instanceof TemporalFailure && !isKept(error))
+            await destroyTemporaryZone(operation, plan.zone, input, error);
+          throw error;
+        }
+        await destroyTemporaryZone(operation, plan.zone, input);
+        return report;
+      });
+    },
   });
 
 /** True if the user passed `--on-failure keep`, to inspect the temporary zone. */
