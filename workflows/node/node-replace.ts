@@ -12,10 +12,9 @@ import { operations, type InputOf } from '../../domain/operations.ts';
 import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import { isConfirmedDown, findDownMachines } from '../../domain/zone/state/witnesses.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
-import { runOperation } from '../runtime/run-operation.ts';
+import { runOperation, type Proposal } from '../runtime/run-operation.ts';
 import {
   describeInheritedResources,
   checkQuorumIfDirector,
@@ -29,8 +28,9 @@ import {
   type StateOfMachineToRemove,
   type NodeRemoveResult,
 } from './remove-machine.ts';
-import { regainQuorum } from './regain-quorum.ts';
+import { regainQuorum, checkFailedDirectors } from './regain-quorum.ts';
 import { isSpotPoolInstance } from '../../domain/plans/node/spot-nodes.ts';
+import type { NodeReplacePlan } from '../../domain/plans/node/regain-quorum.ts';
 
 export interface NodeReplaceResult {
   readonly zone: string;
@@ -38,34 +38,48 @@ export interface NodeReplaceResult {
   readonly removed: NodeRemoveResult;
 }
 
+interface Replacement {
+  readonly plan: NodeReplacePlan;
+  /** The old machine. Absent if several directors are replaced together. */
+  readonly old?: StateOfMachineToRemove;
+  readonly isUnresponsive?: boolean;
+}
+
 export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
-  runOperation(operations.NodeReplace, raw, async (operation, input) => {
-    const plan = await makePlan(operation, 'NodeReplace', input);
-    if (plan.together) return regainQuorum(operation, input, plan);
-    const { join, remove, hash } = plan;
-    let before = await describeMachine(operation, input, remove);
-    const isUnresponsive =
-      before.alive && input.orSilent === true && (await isStillUnresponsive(operation, input));
-    if (!isUnresponsive) refuseIfRunning(input, before);
-    if (plan.inSlot || isUnresponsive) await checkQuorumIfDirector(operation, remove, before);
-    await obtainPlanApproval(operation, hash, replacementText(plan, before));
-    if (isUnresponsive) {
-      await (before.parts.some(isSpotPoolInstance) ? terminateMachine : stopMachine)(operation, remove);
-      before = { ...before, alive: false };
-    }
-    if (plan.inSlot) return replaceMachineInPlace(operation, input, plan, before);
-    if (plan.goesFirst)
-      return operation.stops.replaceWithoutStop(`${join.machine.name} has joined`, async () => {
-        const removed = await removeMachine(operation, input, remove, before);
-        return { zone: input.zone, joined: await joinMachine(operation, input, join), removed };
-      });
-    const joined = await joinMachine(operation, input, join);
-    operation.commit(`${join.machine.name} has joined`);
-    // The old machine's pods may have changed during the join.
-    const found = await describeMachine(operation, input, remove);
-    refuseIfRunning(input, found);
-    const removed = await removeMachine(operation, input, remove, found);
-    return { zone: input.zone, joined, removed };
+  runOperation(operations.NodeReplace, raw, {
+    async plan(operation, input): Promise<Proposal<Replacement>> {
+      const plan = await makePlan(operation, 'NodeReplace', input);
+      const { remove, hash } = plan;
+      if (plan.together)
+        return { plan: { plan }, hash, action: await checkFailedDirectors(operation, input, plan) };
+      const old = await describeMachine(operation, input, remove);
+      const isUnresponsive =
+        old.alive && input.orSilent === true && (await isStillUnresponsive(operation, input));
+      if (!isUnresponsive) refuseIfRunning(input, old);
+      if (plan.inSlot || isUnresponsive) await checkQuorumIfDirector(operation, remove, old);
+      return { plan: { plan, old, isUnresponsive }, hash, action: replacementText(plan, old) };
+    },
+
+    async apply(operation, input, { plan, old, isUnresponsive }) {
+      if (old === undefined) return regainQuorum(operation, input, plan);
+      const { join, remove } = plan;
+      if (isUnresponsive)
+        await (old.parts.some(isSpotPoolInstance) ? terminateMachine : stopMachine)(operation, remove);
+      const before = isUnresponsive ? { ...old, alive: false } : old;
+      if (plan.inSlot) return replaceMachineInPlace(operation, input, plan, before);
+      if (plan.goesFirst)
+        return operation.stops.replaceWithoutStop(`${join.machine.name} has joined`, async () => {
+          const removed = await removeMachine(operation, input, remove, before);
+          return { zone: input.zone, joined: await joinMachine(operation, input, join), removed };
+        });
+      const joined = await joinMachine(operation, input, join);
+      operation.commit(`${join.machine.name} has joined`);
+      // The old machine's pods may have changed during the join.
+      const found = await describeMachine(operation, input, remove);
+      refuseIfRunning(input, found);
+      const removed = await removeMachine(operation, input, remove, found);
+      return { zone: input.zone, joined, removed };
+    },
   });
 
 function replacementText(

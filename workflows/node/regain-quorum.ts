@@ -9,38 +9,45 @@
 import type { InputOf } from '../../domain/operations.ts';
 import type { NodeReplacePlan } from '../../domain/plans/node/regain-quorum.ts';
 import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { checkDirectorHealth } from './director.ts';
-import { describeMachine } from './remove-machine.ts';
+import { describeMachine, type StateOfMachineToRemove } from './remove-machine.ts';
 import { replaceWithoutHealthCheck } from './replace-in-slot.ts';
 
-export async function regainQuorum(
+type Input = InputOf<'NodeReplace'>;
+
+/** Checks that all directors of the plan are still down, and describes their replacement for the approval. */
+export async function checkFailedDirectors(
   operation: Operation,
-  input: InputOf<'NodeReplace'>,
+  input: Input,
   plan: NodeReplacePlan,
-) {
-  const others = plan.together ?? [];
-  const all = [plan, ...others];
-  const describeFailed = async ({ remove }: ReplacePlan) => {
-    const found = await describeMachine(operation, input, remove);
-    if (!found.alive) return found;
-    throw createDeclinedFailure(
-      `${remove.machine} is running again, so it is not replaced; plan the replacement again`,
-    );
-  };
-  const replace = async (one: ReplacePlan) =>
-    replaceWithoutHealthCheck(operation, input, one, await describeFailed(one));
-  for (const one of all) await describeFailed(one);
+): Promise<string> {
+  const all = [plan, ...(plan.together ?? [])];
+  for (const director of all) await describeFailed(operation, input, director);
   const names = all.map(({ remove }) => remove.machine).join(', ');
-  await obtainPlanApproval(
-    operation,
-    plan.hash,
-    `replace the machines of ${names}, which keep their addresses and data`,
-  );
+  return `replace the machines of ${names}, which keep their addresses and data`;
+}
+
+export async function regainQuorum(operation: Operation, input: Input, plan: NodeReplacePlan) {
+  const others = plan.together ?? [];
+  const replace = async (director: ReplacePlan) =>
+    replaceWithoutHealthCheck(operation, input, director, await describeFailed(operation, input, director));
   const result = await replace(plan);
-  for (const one of others) await replace(one);
-  for (const { join, inSlot } of all) await checkDirectorHealth(operation, join, inSlot?.directors);
+  for (const director of others) await replace(director);
+  for (const { join, inSlot } of [plan, ...others])
+    await checkDirectorHealth(operation, join, inSlot?.directors);
   return result;
+}
+
+async function describeFailed(
+  operation: Operation,
+  input: Input,
+  { remove }: ReplacePlan,
+): Promise<StateOfMachineToRemove> {
+  const found = await describeMachine(operation, input, remove);
+  if (!found.alive) return found;
+  throw createDeclinedFailure(
+    `${remove.machine} is running again, so it is not replaced; plan the replacement again`,
+  );
 }
