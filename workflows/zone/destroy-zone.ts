@@ -8,12 +8,11 @@
  */
 import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
-import { operations } from '../../domain/operations.ts';
+import { operations, type InputOf } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { storePrefixesWrittenByMachines, type DestroyStep } from '../../domain/plans/zone/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { MutationInput, ReadActivityResult } from '../runtime/activities.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { undoEntryForManifestResource } from '../shared/resources.ts';
@@ -36,60 +35,80 @@ const BATCH = 20;
 /** Patch id. Older runs leave the zone's schedules in place. */
 const DELETES_SCHEDULES = 'destroy-deletes-schedules';
 
-type Found = ReadActivityResult<'manifest.summary'> & { readonly left?: string };
+type Input = InputOf<'DestroyZone'>;
+
+/** The zone as it was approved. `left` names the resources that its cluster did not delete. */
+type Checkpoint = ReadActivityResult<'manifest.summary'> & { readonly left?: string };
 
 export const destroyZone = (raw: unknown): Promise<DestroyZoneResult> =>
-  runOperation(operations.DestroyZone, raw, async (operation, { zone, bucket }) => {
-    const name = { bucket, key: manifestKey(zone) };
-    const change = () => ({ ...name, operation: operation.id, at: new Date().toISOString() });
-    const found = (operation.carriedState as Found | undefined) ?? (await begin(operation, change));
-    for (let isFirst = operation.carriedState === undefined; ; isFirst = false) {
-      const wanted = { ...name, limit: BATCH };
-      const next = await operation.read['manifest.nextToGo'](wanted, 'reading the next resources to delete');
-      // As late as possible, because an abort before the first deletion must leave the zone as it was.
-      if (isFirst && patched(DELETES_SCHEDULES)) await deleteSchedules(operation, found);
-      if (next.length === 0) break;
-      await deleteResources(operation, found, next);
-      const prefixes = storePrefixesWrittenByMachines(zone, next);
-      if (prefixes.length > 0)
-        await operation.mutate['store.purge'](
-          { zone, prefixes },
-          "deleting the machines' files from the zone store",
-        );
-      const steps = next.map(({ step }) => step);
-      const summary = `writing the manifest (${steps.length} removed)`;
-      await operation.mutate['manifest.forget']({ ...change(), steps }, summary);
-      collapseFinishedSteps(operation, `the destruction of ${found.domain} has begun`);
-      await continueAsNewIfHistoryIsLong(operation, found);
-    }
-    const left = await sweepForLeftoverResources(
-      { zone, environment: found.environment },
-      { kept: new Set(found.kept), undos: [] },
-      operation,
-    );
-    if (left.length > 0) throw incompleteRollbackFailure(operation, [], left);
-    const closed = { ...change(), steps: [], state: 'destroyed' } as const;
-    await operation.mutate['manifest.forget'](closed, 'closing the manifest');
-    operation.markZoneEnded();
-    return { zone, removed: found.parts, ...(found.left === undefined ? {} : { left: found.left }) };
+  runOperation(operations.DestroyZone, raw, {
+    async plan(operation, { zone, bucket }) {
+      const name = { bucket, key: manifestKey(zone) };
+      const plan = await operation.read['manifest.summary'](name, 'reading the manifest');
+      return { plan, hash: plan.destroyHash, action: `destroy zone ${plan.domain}` };
+    },
+    apply: async (operation, input, plan) =>
+      deleteZone(operation, input, await begin(operation, input, plan)),
+    resume: deleteZone,
   });
 
-/** Gets the approval, marks the zone as destroying, and deletes the resources that the cluster created. */
-async function begin(
-  operation: Operation,
-  change: () => Omit<MutationInput<'manifest.hold'>, 'state'>,
-): Promise<Found> {
-  const { bucket, key } = change();
-  const found = await operation.read['manifest.summary']({ bucket, key }, 'reading the manifest');
-  await obtainPlanApproval(operation, found.destroyHash, `destroy zone ${found.domain}`);
+const manifestChange = (
+  { id }: Operation,
+  { bucket, zone }: Input,
+): Omit<MutationInput<'manifest.hold'>, 'state'> => ({
+  bucket,
+  key: manifestKey(zone),
+  operation: id,
+  at: new Date().toISOString(),
+});
+
+async function deleteZone(
+  operation: Operation<Checkpoint>,
+  input: Input,
+  found: Checkpoint,
+): Promise<DestroyZoneResult> {
+  const { zone, bucket } = input;
+  for (let isFirst = operation.carriedState === undefined; ; isFirst = false) {
+    const wanted = { bucket, key: manifestKey(zone), limit: BATCH };
+    const next = await operation.read['manifest.nextToGo'](wanted, 'reading the next resources to delete');
+    // As late as possible, because an abort before the first deletion must leave the zone as it was.
+    if (isFirst && patched(DELETES_SCHEDULES)) await deleteSchedules(operation, found);
+    if (next.length === 0) break;
+    await deleteResources(operation, found, next);
+    const prefixes = storePrefixesWrittenByMachines(zone, next);
+    if (prefixes.length > 0)
+      await operation.mutate['store.purge'](
+        { zone, prefixes },
+        "deleting the machines' files from the zone store",
+      );
+    const steps = next.map(({ step }) => step);
+    const summary = `writing the manifest (${steps.length} removed)`;
+    await operation.mutate['manifest.forget']({ ...manifestChange(operation, input), steps }, summary);
+    collapseFinishedSteps(operation, `the destruction of ${found.domain} has begun`);
+    await continueAsNewIfHistoryIsLong(operation, found);
+  }
+  const left = await sweepForLeftoverResources(
+    { zone, environment: found.environment },
+    { kept: new Set(found.kept), undos: [] },
+    operation,
+  );
+  if (left.length > 0) throw incompleteRollbackFailure(operation, [], left);
+  const closed = { ...manifestChange(operation, input), steps: [], state: 'destroyed' } as const;
+  await operation.mutate['manifest.forget'](closed, 'closing the manifest');
+  operation.markZoneEnded();
+  return { zone, removed: found.parts, ...(found.left === undefined ? {} : { left: found.left }) };
+}
+
+/** Marks the zone as destroying, and deletes the resources that the cluster created. */
+async function begin(operation: Operation, input: Input, found: Checkpoint): Promise<Checkpoint> {
   // Not cancellable, so that the undo below is registered exactly when this write has happened.
   await operation.mutateNonCancellable['manifest.hold'](
-    { ...change(), state: 'destroying' },
+    { ...manifestChange(operation, input), state: 'destroying' },
     'marking the zone as destroying',
   );
   operation.afterFailure(async () => {
     if (operation.hasCommitted) return;
-    const before = { ...change(), made: [], state: found.state };
+    const before = { ...manifestChange(operation, input), made: [], state: found.state };
     await operation.mutateNonCancellable['manifest.note'](before, `marking the zone as ${found.state} again`);
   });
   const left = await deleteClusterResources(operation, found);
@@ -103,7 +122,7 @@ async function begin(
  */
 async function deleteClusterResources(
   operation: Operation,
-  { zone, domain }: Found,
+  { zone, domain }: Checkpoint,
 ): Promise<string | undefined> {
   // A cluster that does not respond does not block the destruction.
   const { volumes = 0, loadBalancers = 0, kept } = (await readAwsResourcesCreatedByCluster(zone)) ?? {};
@@ -141,7 +160,7 @@ const commitDestruction = (operation: Operation, domain: string): void => {
   if (!operation.hasCommitted) operation.commit(`the destruction of ${domain} has begun`);
 };
 
-async function deleteSchedules(operation: Operation, { zone, domain }: Found): Promise<void> {
+async function deleteSchedules(operation: Operation, { zone, domain }: Checkpoint): Promise<void> {
   await operation.waitIfPaused();
   commitDestruction(operation, domain);
   await operation.mutate['schedules.remove']({ zone }, `deleting the schedules of ${zone}`);
@@ -149,7 +168,7 @@ async function deleteSchedules(operation: Operation, { zone, domain }: Found): P
 
 async function deleteResources(
   operation: Operation,
-  { zone, domain }: Found,
+  { zone, domain }: Checkpoint,
   steps: readonly DestroyStep[],
 ): Promise<void> {
   const entries = steps.map((part) => undoEntryForManifestResource(part, 0, zone));
