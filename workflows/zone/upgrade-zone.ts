@@ -20,7 +20,7 @@ import { assertVolumesRecreatable } from '../../domain/zone/kubernetes/cluster-r
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
-import { obtainPlanApproval, hashPlanAndRunForQuestionId } from '../runtime/approval.ts';
+import { hashPlanAndRunForQuestionId } from '../runtime/approval.ts';
 import { readAwsResourcesCreatedByCluster } from '../runtime/cluster-resources.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { runChildOperation, registerChildUndo } from '../runtime/child-operations.ts';
@@ -53,24 +53,23 @@ interface Checkpoint {
 }
 
 export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
-  runOperation(operations.UpgradeZone, raw, async (operation, input) => {
-    operation.guardRollbackOfChildren(() => whyUnhealthy(input.zone));
-    const checkpoint = (operation.carriedState as Checkpoint | undefined) ?? (await begin(operation, input));
-    const { plan, soakUntil } = checkpoint;
-    const { zone, to, names } = plan;
-    const next = { zone: to, facts: input.facts };
-    const soak = patched(STRICT_SOAK) ? { services: plan.services, soakMs: plan.soakMs } : {};
-    await checkHealthUntil(operation, { ...next, ...soak }, soakUntil, (until) =>
-      continueAsNewIfHistoryIsLong(operation, { plan, soakUntil: until }),
-    );
-    const destroyed = await confirmDestruction(operation, input, plan);
-    // Check again, because the user may have taken days to answer.
-    if (destroyed && patched(RECHECKS)) await checkHealthUntil(operation, next, 0);
-    if (destroyed)
-      await operation.passCommitPoint(`the destruction of ${zone} has begun`, () =>
-        runChildOperation(operation, destroy(input, zone)),
-      );
-    return { zone, to, names, destroyed };
+  runOperation(operations.UpgradeZone, raw, {
+    async plan(operation, input) {
+      const plan = await makePlan(operation, 'UpgradeZone', input);
+      if (!input.loseVolumes)
+        assertVolumesRecreatable(input.zone, await readAwsResourcesCreatedByCluster(input.zone));
+      return { plan, hash: plan.hash, action: `replace ${input.zone} by ${plan.domain}` };
+    },
+
+    async apply(operation: Operation<Checkpoint>, input, plan) {
+      operation.guardRollbackOfChildren(() => whyUnhealthy(input.zone));
+      return soakAndDestroyOldZone(operation, input, await startNewZone(operation, input, plan));
+    },
+
+    resume(operation, input, checkpoint) {
+      operation.guardRollbackOfChildren(() => whyUnhealthy(input.zone));
+      return soakAndDestroyOldZone(operation, input, checkpoint);
+    },
   });
 
 /** Patch id. Older runs do not recheck the services before the promotion, or the health before the destruction. */
@@ -80,12 +79,9 @@ const RECHECKS = 'upgrade-looks-again';
 const CARRIES_OVER = 'upgrade-carries-schedules';
 
 /** Runs the steps up to and including the promotion. */
-async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
+async function startNewZone(operation: Operation, input: Input, plan: UpgradePlan): Promise<Checkpoint> {
   const { zone, bucket, spec, facts, soakMs } = input;
-  const plan = await makePlan(operation, 'UpgradeZone', input);
   const { to, creation } = plan;
-  if (!input.loseVolumes) assertVolumesRecreatable(zone, await readAwsResourcesCreatedByCluster(zone));
-  await obtainPlanApproval(operation, plan.hash, `replace ${zone} by ${plan.domain}`);
   const create: ChildOperation = {
     type: 'CreateZone',
     id: `create-${to}`,
@@ -110,6 +106,27 @@ async function begin(operation: Operation, input: Input): Promise<Checkpoint> {
     await runChildOperation(operation, promote(input, to, zone));
   }
   return { plan, soakUntil: Date.now() + soakMs };
+}
+
+async function soakAndDestroyOldZone(
+  operation: Operation<Checkpoint>,
+  input: Input,
+  { plan, soakUntil }: Checkpoint,
+): Promise<UpgradeZoneResult> {
+  const { zone, to, names } = plan;
+  const next = { zone: to, facts: input.facts };
+  const soak = patched(STRICT_SOAK) ? { services: plan.services, soakMs: plan.soakMs } : {};
+  await checkHealthUntil(operation, { ...next, ...soak }, soakUntil, (until) =>
+    continueAsNewIfHistoryIsLong(operation, { plan, soakUntil: until }),
+  );
+  const destroyed = await confirmDestruction(operation, input, plan);
+  // Check again, because the user may have taken days to answer.
+  if (destroyed && patched(RECHECKS)) await checkHealthUntil(operation, next, 0);
+  if (destroyed)
+    await operation.passCommitPoint(`the destruction of ${zone} has begun`, () =>
+      runChildOperation(operation, destroy(input, zone)),
+    );
+  return { zone, to, names, destroyed };
 }
 
 const destroy = ({ bucket }: Input, zone: string): ChildOperation => ({
