@@ -28,7 +28,6 @@ import { registerDeferredBorders } from '../node/border.ts';
 import { joinMachine } from '../node/node-join.ts';
 import { describeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import { continueAsNewIfHistoryIsLong, isHistoryLong } from '../runtime/continue-as-new.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
@@ -75,39 +74,58 @@ interface Checkpoint {
 }
 
 export const etcdRestore = (raw: unknown): Promise<EtcdRestoreResult> =>
-  runOperation(operations.EtcdRestore, raw, async (operation, input) => {
-    operation.keepsLock = true;
-    const checkpoint = operation.carriedState as Checkpoint | undefined;
-    if (checkpoint?.restored && checkpoint.recordsServices)
-      recordServicesAfterFailure(operation, {
-        bucket: input.bucket,
-        zone: input.zone,
-        backup: checkpoint.restored.backup,
-      });
-    const plan = await makePlan(operation, 'EtcdRestore', input);
-    if (checkpoint === undefined) await assertRestorePossible(operation, plan, input.bucket);
-    await obtainPlanApproval(operation, plan.hash, `restore etcd of ${plan.domain} from ${plan.backup}`);
-    const source = { bucket: input.bucket, zone: plan.zone, backup: plan.backup };
-    if (checkpoint === undefined) await pinForRestore(operation, source, 'a restore used it');
-    await replaceDeadBorders(operation, input, plan, checkpoint?.borders ?? 0);
-    const restored = checkpoint?.restored ?? (await restoreOnNewDirector(operation, input, plan));
-    if (checkpoint?.recordsServices) {
-      const record = (): Promise<string[]> => recordRestoredServices(operation, source);
-      await endInterruptedRolls(
-        operation,
-        source,
-        await operation.passCommitPoint('the services are restored', record),
-      );
-    }
-    operation.keepsLock = false;
-    const result = await joinOtherDirectors(operation, input, plan, restored);
-    if (plan.encryptsSecrets) await finishEncryptingSecrets(operation, input);
-    return settleRemains(operation, plan, input.bucket, result);
+  runOperation(operations.EtcdRestore, raw, {
+    async plan(operation, input) {
+      operation.keepsLock = true;
+      const plan = await makePlan(operation, 'EtcdRestore', input);
+      await assertRestorePossible(operation, plan, input.bucket);
+      return { plan, hash: plan.hash, action: `restore etcd of ${plan.domain} from ${plan.backup}` };
+    },
+
+    async apply(operation: Operation<Checkpoint>, input, plan) {
+      await pinForRestore(operation, sourceOf(input, plan), 'a restore used it');
+      return restore(operation, input, plan, { borders: 0 });
+    },
+
+    async resume(operation, input, checkpoint) {
+      operation.keepsLock = true;
+      if (checkpoint.restored && checkpoint.recordsServices)
+        recordServicesAfterFailure(operation, sourceOf(input, checkpoint.restored));
+      return restore(operation, input, await makePlan(operation, 'EtcdRestore', input), checkpoint);
+    },
   });
+
+const sourceOf = (
+  { bucket, zone }: Input,
+  { backup }: Pick<Plan, 'backup'>,
+): Record<'bucket' | 'zone' | 'backup', string> => ({ bucket, zone, backup });
+
+async function restore(
+  operation: Operation<Checkpoint>,
+  input: Input,
+  plan: Plan,
+  checkpoint: Checkpoint,
+): Promise<EtcdRestoreResult> {
+  const source = sourceOf(input, plan);
+  await replaceDeadBorders(operation, input, plan, checkpoint.borders);
+  const restored = checkpoint.restored ?? (await restoreOnNewDirector(operation, input, plan));
+  if (checkpoint.recordsServices) {
+    const record = (): Promise<string[]> => recordRestoredServices(operation, source);
+    await endInterruptedRolls(
+      operation,
+      source,
+      await operation.passCommitPoint('the services are restored', record),
+    );
+  }
+  operation.keepsLock = false;
+  const result = await joinOtherDirectors(operation, input, plan, restored);
+  if (plan.encryptsSecrets) await finishEncryptingSecrets(operation, input);
+  return settleRemains(operation, plan, input.bucket, result);
+}
 
 /** Service discovery runs on the directors, so the new borders are registered in it later. */
 async function replaceDeadBorders(
-  operation: Operation,
+  operation: Operation<Checkpoint>,
   input: Input,
   { recovery }: Plan,
   done: number,
@@ -118,13 +136,12 @@ async function replaceDeadBorders(
     if (at < done) continue;
     const found = await describeMachine(operation, place, border.remove);
     await replaceMachineInPlace(operation, place, border, found);
-    const checkpoint: Checkpoint = { borders: at + 1 };
-    await continueAsNewIfHistoryIsLong(operation, checkpoint, MAX_HISTORY_EVENTS_BEFORE_JOIN);
+    await continueAsNewIfHistoryIsLong(operation, { borders: at + 1 }, MAX_HISTORY_EVENTS_BEFORE_JOIN);
   }
 }
 
 async function restoreOnNewDirector(
-  operation: Operation,
+  operation: Operation<Checkpoint>,
   input: Input,
   plan: Plan,
 ): Promise<EtcdRestoreResult> {
@@ -156,7 +173,7 @@ async function restoreOnNewDirector(
       const id = requireOutput(refs, instanceStep(machine.name));
       const restored = { instanceId: id, mark: marker?.mark, seed: discovery.seed, isEtcdUp };
       const health = await verifyRestoredZone(operation, input, plan, restored);
-      await routeToCommittedVersions(operation, { bucket: input.bucket, zone, backup: plan.backup });
+      await routeToCommittedVersions(operation, sourceOf(input, plan));
       await discovery.resumeRouting();
       return { ...health, instanceId: id };
     },
@@ -165,7 +182,7 @@ async function restoreOnNewDirector(
   if (isEtcdUp) await pinSafetyBackup(operation, input);
   await deleteSnapshotCopy(operation);
   if (plan.encryptsSecrets) await manifest.recordSecretsEncryption('started');
-  const source = { bucket: input.bucket, zone, backup: plan.backup };
+  const source = sourceOf(input, plan);
   const isDeferred = isHistoryLong() && patched(RECORDS_FOLLOW);
   const takeOver = async (): Promise<string[]> => {
     const services = await deleteOldDirectors(operation, input, plan, manifest, () =>
@@ -197,7 +214,7 @@ async function restoreOnNewDirector(
 
 /** Joins the directors one at a time, because etcd accepts only one learner. */
 async function joinOtherDirectors(
-  operation: Operation,
+  operation: Operation<Checkpoint>,
   input: Input,
   { recovery }: Plan,
   result: EtcdRestoreResult,
@@ -205,7 +222,7 @@ async function joinOtherDirectors(
   const { joins = [], borders = [] } = recovery ?? {};
   let restored = result;
   for (const join of joins.slice(result.joined?.length ?? 0)) {
-    await continueAsNewIfHistoryIsLong(operation, { borders: borders.length, restored } satisfies Checkpoint);
+    await continueAsNewIfHistoryIsLong(operation, { borders: borders.length, restored });
     await joinMachine(operation, input, join);
     operation.commit(`${join.machine.name} has joined`);
     restored = { ...restored, joined: [...(restored.joined ?? []), join.machine.name] };
