@@ -18,11 +18,10 @@ import { changedServices, type ApplyOutline, type ServiceRemoval } from '../../d
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import { type Generation, generationsOf, runningServiceOf } from '../../domain/services/state/record.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { storePlanAndReturnSummary, readPlanItem } from '../runtime/plan.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
-import { runOperation } from '../runtime/run-operation.ts';
+import { runOperation, type Proposal } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
 import { readServicesInBatches, readRecordedServices } from '../shared/services.ts';
 import { updateServiceInPlace } from './adjust.ts';
@@ -63,31 +62,56 @@ interface Checkpoint {
 }
 
 export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
-  runOperation(operations.ApplyServices, raw, async (operation, input) => {
-    await storeInlineServices(operation, input, raw);
-    let checkpoint =
-      (operation.carriedState as Checkpoint | undefined) ?? (await planAndApprove(operation, input));
-    const { outline, done } = checkpoint;
-    const items = itemsOf(outline, input);
-    for (const [list, at] of items.slice(done)) {
-      if (list === 'releases') checkpoint = await releaseItem(operation, input, checkpoint, at);
-      else {
-        const rolled = await applyItem(operation, input, outline, list, at);
-        checkpoint = { ...checkpoint, done: checkpoint.done + 1, rolled: [...checkpoint.rolled, ...rolled] };
-      }
-      if (checkpoint.done < items.length) await continueAsNewIfHistoryIsLong(operation, checkpoint);
-    }
-    const [{ adjustments, unchanged, gone, left = [] }, { released }] = [outline, checkpoint];
-    return {
-      zone: input.zone,
-      adjusted: [...adjustments, ...(released?.adjusted ?? [])],
-      unchanged: [...unchanged, ...(released?.unchanged ?? [])],
-      rolled: checkpoint.rolled.map(({ instances }) => instances),
-      stopped: checkpoint.rolled.flatMap(({ stopped }) => (stopped === '' ? [] : [stopped])),
-      removed: input.prune ? [...gone, ...(released?.removed ?? [])] : [],
-      left: input.prune ? [] : [...gone, ...left],
-    };
+  runOperation(operations.ApplyServices, raw, {
+    async plan(operation, input) {
+      await storeInlineServices(operation, input, raw);
+      return planChanges(operation, input);
+    },
+
+    async apply(operation, input, plan) {
+      const { outline } = plan;
+      checkLockScope(outline, input);
+      for (const [list, at] of itemsOf(outline, input))
+        if (
+          (list === 'rolls' || list === 'adjustments') &&
+          outline.fromManifests?.includes(outline[list][at] ?? '')
+        )
+          await deliverAndValidateManifests(
+            operation,
+            await readPlanItem(operation, 'ApplyServices', list, at),
+          );
+      return changeServices(operation, input, plan);
+    },
+
+    resume: changeServices,
   });
+
+async function changeServices(
+  operation: Operation<Checkpoint>,
+  input: Input,
+  checkpoint: Checkpoint,
+): Promise<ApplyServicesResult> {
+  const { outline, done } = checkpoint;
+  const items = itemsOf(outline, input);
+  for (const [list, at] of items.slice(done)) {
+    if (list === 'releases') checkpoint = await releaseItem(operation, input, checkpoint, at);
+    else {
+      const rolled = await applyItem(operation, input, outline, list, at);
+      checkpoint = { ...checkpoint, done: checkpoint.done + 1, rolled: [...checkpoint.rolled, ...rolled] };
+    }
+    if (checkpoint.done < items.length) await continueAsNewIfHistoryIsLong(operation, checkpoint);
+  }
+  const [{ adjustments, unchanged, gone, left = [] }, { released }] = [outline, checkpoint];
+  return {
+    zone: input.zone,
+    adjusted: [...adjustments, ...(released?.adjusted ?? [])],
+    unchanged: [...unchanged, ...(released?.unchanged ?? [])],
+    rolled: checkpoint.rolled.map(({ instances }) => instances),
+    stopped: checkpoint.rolled.flatMap(({ stopped }) => (stopped === '' ? [] : [stopped])),
+    removed: input.prune ? [...gone, ...(released?.removed ?? [])] : [],
+    left: input.prune ? [] : [...gone, ...left],
+  };
+}
 
 /** Saves services given inline to the zone store, where the planner reads them. This needs no approval: no zone changes. */
 async function storeInlineServices(operation: Operation, { bucket }: Input, raw: unknown): Promise<void> {
@@ -109,8 +133,8 @@ const itemsOf = (
   ...(prune ? gone : []).map((_, at): [List, number] => ['gone', at]),
 ];
 
-/** Describes the running services, makes the plan and gets it approved. */
-async function planAndApprove(operation: Operation, input: Input): Promise<Checkpoint> {
+/** Describes the running services and makes the plan, in the form of a checkpoint at which nothing is done yet. */
+async function planChanges(operation: Operation, input: Input): Promise<Proposal<Checkpoint>> {
   const { zone, bucket, services, only, changes, applications } = input;
   const all = await operation.read['services.names']({ bucket, zone, services }, 'listing the services');
   const names = only === undefined ? all : all.filter((name) => only.includes(name));
@@ -138,15 +162,8 @@ async function planAndApprove(operation: Operation, input: Input): Promise<Check
     lives.push(
       await compareWithCluster(operation, await readPlanItem(operation, 'ApplyServices', 'releases', at)),
     );
-  await obtainPlanApproval(operation, hashWithLivePlans(outline.hash, lives), `change services of ${zone}`);
-  checkLockScope(outline, input);
-  for (const [list, at] of itemsOf(outline, input))
-    if (
-      (list === 'rolls' || list === 'adjustments') &&
-      outline.fromManifests?.includes(outline[list][at] ?? '')
-    )
-      await deliverAndValidateManifests(operation, await readPlanItem(operation, 'ApplyServices', list, at));
-  return { outline, done: 0, rolled: [], ...(lives.length > 0 && { lives }) };
+  const plan = { outline, done: 0, rolled: [], ...(lives.length > 0 && { lives }) };
+  return { plan, hash: hashWithLivePlans(outline.hash, lives), action: `change services of ${zone}` };
 }
 
 async function releaseItem(
