@@ -7,22 +7,76 @@
  * 4. Commit point: take the machine out of DNS and etcd, terminate it, delete its resources and update the manifest.
  */
 import { operations } from '../../domain/operations.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { checkQuorumAfterRemoval } from './director.ts';
+import { checkQuorumAfterRemoval, removeEtcdMembers } from './director.ts';
 import {
   describeMachine,
   describeMachineRemoval,
-  removeMachine,
   type NodeRemoveResult,
+  emptyMachine,
+  recoveryProblem,
+  type RemoveMachineInput,
+  type StateOfMachineToRemove,
 } from './remove-machine.ts';
+import type { Kind } from '../../domain/resources/index.ts';
+import { IRREVERSIBLE_REMOVAL_REASON, type RemovePlan } from '../../domain/plans/node/remove.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { createManifestEditor } from '../shared/zone-manifest.ts';
+import { deleteMachineFilesFromStore } from '../shared/resources.ts';
+import { removeBorderFromTraffic } from './border.ts';
+import { deleteMachineResources } from './delete-machine.ts';
 
 export const nodeRemove = (raw: unknown): Promise<NodeRemoveResult> =>
-  runOperation(operations.NodeRemove, raw, async (operation, input) => {
-    const plan = await makePlan(operation, 'NodeRemove', input);
-    const found = await describeMachine(operation, input, plan);
-    await checkQuorumAfterRemoval(operation, plan);
-    await obtainPlanApproval(operation, plan.hash, describeMachineRemoval(plan, found.seen));
-    return removeMachine(operation, input, plan, found);
+  runOperation(operations.NodeRemove, raw, {
+    async plan(operation, input) {
+      const plan = await makePlan(operation, 'NodeRemove', input);
+      const state = await describeMachine(operation, input, plan);
+      await checkQuorumAfterRemoval(operation, plan);
+      return { plan: { plan, state }, hash: plan.hash, action: describeMachineRemoval(plan, state.seen) };
+    },
+    apply: (operation, input, { plan, state }) => removeMachine(operation, input, plan, state),
   });
+
+const ETCD_KINDS: readonly Kind[] = ['etcd-member', 'etcd-voter'];
+
+/** Drains and deletes one machine according to an approved plan, and removes it from the zone manifest. */
+export async function removeMachine(
+  operation: Operation,
+  input: RemoveMachineInput,
+  plan: RemovePlan,
+  state: StateOfMachineToRemove,
+): Promise<NodeRemoveResult> {
+  const { parts, alive, seen } = state;
+  const manifest = createManifestEditor(operation, input);
+  await manifest.hold();
+  const missingCapacity = await emptyMachine(operation, input, plan, state);
+  const isMember = await checkQuorumAfterRemoval(operation, plan);
+  const notBack = await operation.passCommitPoint(IRREVERSIBLE_REMOVAL_REASON, async () => {
+    if (plan.role === 'border')
+      await removeBorderFromTraffic(operation, manifest, { ...input, ...plan }, alive);
+    if (isMember) await removeEtcdMembers(operation, plan);
+    // Memberships cannot be removed from an etcd that is not responding.
+    const resources = isMember ? parts : parts.filter(({ kind }) => !ETCD_KINDS.includes(kind));
+    await operation.askOnFailure(`removing ${plan.machine}`, () =>
+      deleteMachineResources(operation, plan, resources),
+    );
+    await manifest.forget(parts.map(({ step }) => step));
+    if (plan.role === 'worker')
+      await operation.mutate['services.moved'](
+        { bucket: input.bucket, zone: input.zone, at: new Date().toISOString() },
+        `recording where the services of ${plan.machine} now run`,
+      );
+    await deleteMachineFilesFromStore(operation, input.zone, parts);
+    return missingCapacity && recoveryProblem(operation, plan, missingCapacity);
+  });
+  const { zone, machine, instanceId } = plan;
+  return {
+    zone,
+    machine,
+    instanceId,
+    removed: parts.length,
+    evicted: seen?.evict.length ?? 0,
+    ...(notBack === undefined ? {} : { notBack }),
+  };
+}

@@ -24,13 +24,13 @@ import { joinMachine, type NodeJoinResult } from './node-join.ts';
 import {
   describeMachine,
   describeMachineRemoval,
-  removeMachine,
   type StateOfMachineToRemove,
   type NodeRemoveResult,
 } from './remove-machine.ts';
 import { regainQuorum, checkFailedDirectors } from './regain-quorum.ts';
 import { isSpotPoolInstance } from '../../domain/plans/node/spot-nodes.ts';
 import type { NodeReplacePlan } from '../../domain/plans/node/regain-quorum.ts';
+import { removeMachine } from './node-remove.ts';
 
 export interface NodeReplaceResult {
   readonly zone: string;

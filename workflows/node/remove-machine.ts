@@ -1,28 +1,23 @@
-/** Drains and deletes one machine. Shared by NodeRemove, NodeReplace and UpdateZone. */
+/** Describes a machine that is to be removed, and moves its pods elsewhere. Shared by NodeRemove, NodeReplace and UpdateZone. */
 import { patched, TemporalFailure } from '@temporalio/workflow';
 import type { NodeDescription } from '../../activities/node/node-queries.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { InputOf } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import type { Kind, RefOf } from '../../domain/resources/index.ts';
+import type { RefOf } from '../../domain/resources/index.ts';
 import { blockedPodsText } from '../../domain/zone/kubernetes/drain.ts';
 import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
-import { drainSteps, IRREVERSIBLE_REMOVAL_REASON, type RemovePlan } from '../../domain/plans/node/remove.ts';
+import { drainSteps, type RemovePlan } from '../../domain/plans/node/remove.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { convertScheduleToCloseTimeout } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { createManifestEditor } from '../shared/zone-manifest.ts';
-import { deleteMachineFilesFromStore } from '../shared/resources.ts';
-import { removeBorderFromTraffic } from './border.ts';
-import { removeEtcdMembers, checkQuorumAfterRemoval } from './director.ts';
 import { drainNode, drainBeforeTermination, handOverServices, unlessFailing } from './drain.ts';
 import { isMachineRunning, releasePodsOfStoppedMachine } from './machine.ts';
 import { waitOrAskToTerminateMachine } from './terminate-fallback.ts';
-import { deleteMachineResources } from './delete-machine.ts';
 import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { withPlannedStandIns } from '../../domain/services/kubernetes/stand-ins.ts';
 
@@ -38,8 +33,6 @@ export interface NodeRemoveResult {
   /** Which services have not recovered their instance count, and why. Absent if all have. */
   readonly notBack?: string;
 }
-
-const ETCD_KINDS: readonly Kind[] = ['etcd-member', 'etcd-voter'];
 
 export interface RemoveMachineInput extends Pick<
   InputOf<'NodeRemove'>,
@@ -97,47 +90,6 @@ export async function emptyMachine(
 ): Promise<ServiceInstanceCounts | undefined> {
   if (seen?.uid === undefined) return undefined;
   return emptyNode(operation, plan, { ...seen, uid: seen.uid }, alive, input);
-}
-
-/** Drains and deletes one machine according to an approved plan, and removes it from the zone manifest. */
-export async function removeMachine(
-  operation: Operation,
-  input: RemoveMachineInput,
-  plan: RemovePlan,
-  state: StateOfMachineToRemove,
-): Promise<NodeRemoveResult> {
-  const { parts, alive, seen } = state;
-  const manifest = createManifestEditor(operation, input);
-  await manifest.hold();
-  const missingCapacity = await emptyMachine(operation, input, plan, state);
-  const isMember = await checkQuorumAfterRemoval(operation, plan);
-  const short = await operation.passCommitPoint(IRREVERSIBLE_REMOVAL_REASON, async () => {
-    if (plan.role === 'border')
-      await removeBorderFromTraffic(operation, manifest, { ...input, ...plan }, alive);
-    if (isMember) await removeEtcdMembers(operation, plan);
-    // Memberships cannot be removed from an etcd that is not responding.
-    const own = isMember ? parts : parts.filter(({ kind }) => !ETCD_KINDS.includes(kind));
-    await operation.askOnFailure(`removing ${plan.machine}`, () =>
-      deleteMachineResources(operation, plan, own),
-    );
-    await manifest.forget(parts.map(({ step }) => step));
-    if (plan.role === 'worker')
-      await operation.mutate['services.moved'](
-        { bucket: input.bucket, zone: input.zone, at: new Date().toISOString() },
-        `recording where the services of ${plan.machine} now run`,
-      );
-    await deleteMachineFilesFromStore(operation, input.zone, parts);
-    return missingCapacity && recoveryProblem(operation, plan, missingCapacity);
-  });
-  const { zone, machine, instanceId } = plan;
-  return {
-    zone,
-    machine,
-    instanceId,
-    removed: parts.length,
-    evicted: seen?.evict.length ?? 0,
-    ...(short === undefined ? {} : { notBack: short }),
-  };
 }
 
 /** Describes the node and its pods. Returns `undefined` if the zone does not respond and the user continues anyway. */
@@ -322,7 +274,7 @@ async function waitForRecovery(
 }
 
 /** Waits briefly for services to recover after the machine is deleted. Returns the reason if some have not. */
-async function recoveryProblem(
+export async function recoveryProblem(
   operation: Operation,
   place: Place,
   counts: ServiceInstanceCounts,

@@ -16,8 +16,9 @@ import {
 } from './border.ts';
 import { checkDirectorHealth, checkQuorumDuringOutage } from './director.ts';
 import { joinMachine } from './node-join.ts';
-import { removeMachine, type StateOfMachineToRemove, type RemoveMachineInput } from './remove-machine.ts';
+import type { StateOfMachineToRemove, RemoveMachineInput } from './remove-machine.ts';
 import { deleteMachineResources } from './delete-machine.ts';
+import { removeMachine } from './node-remove.ts';
 
 /** Describes for the user what a replacement machine inherits from the old one: addresses, or address and data. */
 export const describeInheritedResources = ({ role }: RemovePlan): string =>

@@ -35,7 +35,7 @@ import { updateResource, createManifestEditor } from '../shared/zone-manifest.ts
 import { finishSettingsUpdate, startSettingsUpdate } from './update-settings.ts';
 import { relabelNode } from '../node/label-node.ts';
 import { joinMachine } from '../node/node-join.ts';
-import { describeMachine, removeMachine } from '../node/remove-machine.ts';
+import { describeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 import { finishEncryptingSecrets, startEncryptingSecrets } from '../shared/encrypt-secrets.ts';
 import { setWayBackAfterUpgrade, upgradeFirstDirector } from './upgrade-kubernetes.ts';
@@ -53,6 +53,7 @@ import { closedUntil } from '../runtime/maintenance-window.ts';
 import { checkEarlierWave, recordUncheckedWave } from './unchecked-wave.ts';
 import { beginInWindow, resumeInWindow } from './update-window.ts';
 import { hasSpotPool } from '../../domain/zone/automation/spot.ts';
+import { removeMachine } from '../node/node-remove.ts';
 
 export interface UpdateZoneResult {
   readonly zone: string;
