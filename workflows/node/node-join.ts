@@ -11,13 +11,17 @@ import { operations } from '../../domain/operations.ts';
 import { requireOutput } from '../../domain/plan.ts';
 import type { JoinPlan } from '../../domain/plans/node/join.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import { addBorderToTraffic, checkRouterHealth } from './border.ts';
 import { checkDirectorHealth, checkEtcdAcceptsMember, whyDirectorIsNeeded } from './director.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { joinMachinesWithHealthCheck, checkWorkerNodeHealth, waitForApiServer } from '../shared/joins.ts';
+import {
+  checkWorkerNodeHealth,
+  waitForApiServer,
+  launchMachines,
+  makeNodesSchedulable,
+} from '../shared/joins.ts';
 
 export interface NodeJoinResult {
   readonly zone: string;
@@ -29,12 +33,16 @@ export interface NodeJoinResult {
 }
 
 export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
-  runOperation(operations.NodeJoin, raw, async (operation, input) => {
-    const plan = await makePlan(operation, 'NodeJoin', input);
-    const joins = [plan, ...(plan.others ?? [])];
-    const names = joins.map(({ machine }) => machine.name).join(', ');
-    await obtainPlanApproval(operation, plan.hash, `join ${names} to ${plan.domain}`);
-    return joins.length > 1 ? joinTogether(operation, input, joins) : joinMachine(operation, input, plan);
+  runOperation(operations.NodeJoin, raw, {
+    async plan(operation, input) {
+      const plan = await makePlan(operation, 'NodeJoin', input);
+      const names = [plan, ...(plan.others ?? [])].map(({ machine }) => machine.name).join(', ');
+      return { plan, hash: plan.hash, action: `join ${names} to ${plan.domain}` };
+    },
+    apply: (operation, input, plan) =>
+      plan.others?.length
+        ? joinTogether(operation, input, [plan, ...plan.others])
+        : joinMachine(operation, input, plan),
   });
 
 /** Joins one machine to the zone according to an approved plan. Used by NodeJoin and for replacement machines. */
@@ -48,30 +56,19 @@ export async function joinMachine(
   await checkEtcdAcceptsMember(operation, plan);
   const { name: machine, role, privateIp } = plan.machine;
   if (role === 'director') operation.guardRollback(() => whyDirectorIsNeeded(operation, plan));
-  return joinMachinesWithHealthCheck(
-    operation,
-    place,
-    { steps: plan.steps, refs },
-    async (created, manifest) => {
-      const instanceId = requireOutput(created, instanceStep(machine));
-      const answered = await checkWorkerNodeHealth(operation, plan, created);
-      if (role === 'director') await checkDirectorHealth(operation, plan);
-      if (role === 'border') {
-        const border = { ...place, domain: plan.domain, machine };
-        await checkRouterHealth(operation, border, instanceId);
-        await operation.passCommitPoint(`${machine} receives traffic`, () =>
-          addBorderToTraffic(operation, manifest, border),
-        );
-      }
-      return {
-        zone: place.zone,
-        machine,
-        instanceId,
-        privateIp,
-        ...(answered === undefined ? {} : { answered }),
-      };
-    },
-  );
+  const launched = await launchMachines(operation, place, plan.steps, refs);
+  const instanceId = requireOutput(launched.refs, instanceStep(machine));
+  const answered = await checkWorkerNodeHealth(operation, plan, launched.refs);
+  if (role === 'director') await checkDirectorHealth(operation, plan);
+  if (role === 'border') {
+    const border = { ...place, domain: plan.domain, machine };
+    await checkRouterHealth(operation, border, instanceId);
+    await operation.passCommitPoint(`${machine} receives traffic`, () =>
+      addBorderToTraffic(operation, launched.ledger, border),
+    );
+  }
+  await makeNodesSchedulable(operation, plan.steps, launched);
+  return { zone: place.zone, machine, instanceId, privateIp, ...(answered && { answered }) };
 }
 
 /** Joins several worker nodes, or none if one fails. The result describes the first. */
@@ -83,16 +80,12 @@ async function joinTogether(
   const steps = joins.flatMap((join) => join.steps);
   const refs = new Map(joins.flatMap(({ uses }) => Object.entries(uses)));
   await waitForApiServer(operation, place.zone);
-  return joinMachinesWithHealthCheck(operation, place, { steps, refs }, async (created) => {
-    await operation.runConcurrently(
-      ...joins.map((join) => () => checkWorkerNodeHealth(operation, join, created)),
-    );
-    const { name: machine, privateIp } = joins[0]!.machine;
-    return {
-      zone: place.zone,
-      machine,
-      privateIp,
-      instanceId: requireOutput(created, instanceStep(machine)),
-    };
-  });
+  const launched = await launchMachines(operation, place, steps, refs);
+  await operation.runConcurrently(
+    ...joins.map((join) => () => checkWorkerNodeHealth(operation, join, launched.refs)),
+  );
+  await makeNodesSchedulable(operation, steps, launched);
+  const { name: machine, privateIp } = joins[0]!.machine;
+  const instanceId = requireOutput(launched.refs, instanceStep(machine));
+  return { zone: place.zone, machine, privateIp, instanceId };
 }

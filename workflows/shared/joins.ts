@@ -1,7 +1,7 @@
 /** Joins machines to an active zone. Shared by all operations that add machines. */
 import { MINUTE } from '../../domain/durations.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
-import { requireOutput, type StepOutputs } from '../../domain/plan.ts';
+import { requireOutput, type StepOutputs, type PlannedStep } from '../../domain/plan.ts';
 import type { JoinPlan } from '../../domain/plans/node/join.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { WorkerNodeBatch } from '../../domain/plans/zone/waves.ts';
@@ -25,31 +25,40 @@ export async function joinWorkerNodeBatch(
   refs: StepOutputs,
 ): Promise<void> {
   await waitForApiServer(operation, place.zone);
-  await joinMachinesWithHealthCheck(operation, place, { steps, refs }, (created) =>
-    operation.runConcurrently(
-      ...machines.map((machine) => () => checkWorkerNodeHealth(operation, { machine, hash }, created)),
-    ),
+  const launched = await launchMachines(operation, place, steps, refs);
+  await operation.runConcurrently(
+    ...machines.map((machine) => () => checkWorkerNodeHealth(operation, { machine, hash }, launched.refs)),
   );
+  await makeNodesSchedulable(operation, steps, launched);
   operation.commit(`${machines.map(({ name }) => name).join(', ')} have joined`);
 }
 
-/** Joins machines in three phases: creates their resources, runs the health check, then makes the nodes schedulable. */
-export async function joinMachinesWithHealthCheck<T>(
+interface LaunchedMachines {
+  readonly refs: StepOutputs;
+  /** Records further steps in the zone manifest. */
+  readonly ledger: StepRecorder;
+}
+
+const admitsNode = ({ kind }: PlannedStep): boolean => kind === 'node-admission';
+
+/** Creates machines and their resources. Their nodes stay tainted until `makeNodesSchedulable`. */
+export async function launchMachines(
   operation: Operation,
   place: { readonly zone: string; readonly bucket: string },
-  { steps, refs }: Pick<WorkerNodeBatch, 'steps'> & { readonly refs: StepOutputs },
-  healthCheck: (created: StepOutputs, ledger: StepRecorder) => Promise<T>,
-): Promise<T> {
+  steps: readonly PlannedStep[],
+  refs: StepOutputs,
+): Promise<LaunchedMachines> {
   const ledger = createManifestEditor(operation, place, steps);
   await ledger.hold();
-  const { last = [], first = [] } = Object.groupBy(steps, ({ kind }) =>
-    kind === 'node-admission' ? 'last' : 'first',
-  );
-  const created = await applyPlan(operation, first, { ledger, refs });
-  const passed = await healthCheck(created, ledger);
-  await applyPlan(operation, last, { ledger, refs: created });
-  return passed;
+  const creating = steps.filter((step) => !admitsNode(step));
+  return { ledger, refs: await applyPlan(operation, creating, { ledger, refs }) };
 }
+
+export const makeNodesSchedulable = (
+  operation: Operation,
+  steps: readonly PlannedStep[],
+  launched: LaunchedMachines,
+): Promise<StepOutputs> => applyPlan(operation, steps.filter(admitsNode), launched);
 
 /** Waits until the API server is ready. Called before launching a machine, whose join cannot be confirmed without it. */
 export const waitForApiServer = (operation: Operation, zone: string) =>
