@@ -21,7 +21,7 @@ import type { Operation } from './operation.ts';
 import { withTaskQueue, taskQueueForKind } from './queues.ts';
 import { describeWaitWithDeadline, waitUntilResourceReady } from './readiness.ts';
 import { RESOURCE_HANDLER_ACTIVITY_OPTIONS, UNDO_ACTIVITY_OPTIONS } from './retries.ts';
-import { continueAsNewIfHistoryIsLong, isHistoryLong } from './continue-as-new.ts';
+import { isHistoryLong } from './continue-as-new.ts';
 import type { UndoEntry } from './undo.ts';
 import { scheduleWithNeededRights } from './admin-certificates.ts';
 
@@ -56,15 +56,11 @@ export interface ApplyPlanOptions {
   /** Where to record the steps, for resources that outlive the operation. */
   readonly ledger?: StepRecorder;
   /**
-   * For plans that grow with the zone: continue as new when the history gets long. The new run starts the operation's
-   * body from the top, and skips the steps that are finished.
+   * For plans that grow with the zone. Once the history is long, no further step starts, and this is called with the
+   * outputs so far. The next run passes those outputs as `refs`, which skips their steps.
    */
-  readonly inRuns?: boolean;
+  readonly continueAsNew?: (finished: StepOutputs) => Promise<void>;
 }
-
-/** Returns the outputs of the plan steps that finished before the workflow continued as new, keyed by step id. */
-export const stepOutputsFromEarlierRuns = ({ carriedState: left }: Operation): StepOutputs =>
-  new Map((left as { readonly made: readonly [string, Ref][] } | undefined)?.made);
 
 /** Thrown by a plan step that is postponed until after continue-as-new. */
 class LeftToNextRun extends Error {}
@@ -90,7 +86,6 @@ async function applySteps(
 ): Promise<StepOutputs> {
   assertPlanApproved(operation);
   const refs = new Map<string, Ref>(options.refs ?? []);
-  if (options.inRuns) for (const [step, ref] of stepOutputsFromEarlierRuns(operation)) refs.set(step, ref);
   const steps = all.filter(({ step }) => !refs.has(step));
   let begun = 0;
   const running = new Map<string, Promise<void>>();
@@ -106,7 +101,7 @@ async function applySteps(
       const needs = local.find((one) => one.step === step)?.needs ?? [];
       const task = Promise.all(needs.map((name) => running.get(name))).then(async () => {
         // Every run starts at least one step, so that the plan always makes progress.
-        if (options.inRuns && begun > 0 && isHistoryLong()) throw new LeftToNextRun();
+        if (options.continueAsNew && begun > 0 && isHistoryLong()) throw new LeftToNextRun();
         begun += 1;
         refs.set(
           step.step,
@@ -122,7 +117,7 @@ async function applySteps(
   const reasons = rejected.filter((reason) => !(reason instanceof LeftToNextRun));
   if (reasons.length === 0) {
     await options.ledger?.written();
-    if (rejected.length > 0) await continueAsNewIfHistoryIsLong(operation, { made: [...refs] });
+    if (rejected.length > 0) await options.continueAsNew?.(refs);
     return refs;
   }
   // Throw a programming error first, because it must not cause a rollback; otherwise the failure that ended the operation.

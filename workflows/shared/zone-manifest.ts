@@ -13,12 +13,7 @@ import type { NewKubernetesVersion } from '../../domain/zone/state/kubernetes-ve
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { RollbackOutcome, Operation } from '../runtime/operation.ts';
 import { waitUntilResourceReady } from '../runtime/readiness.ts';
-import {
-  stepOutputsFromEarlierRuns,
-  type StartedStep,
-  type StepRecorder,
-  type FinishedStep,
-} from '../runtime/steps.ts';
+import type { StartedStep, StepRecorder, FinishedStep } from '../runtime/steps.ts';
 
 export interface ManifestWriter extends StepRecorder {
   /** Creates the zone manifest. Must be called before any resource is created. */
@@ -47,13 +42,16 @@ export interface ManifestEditor extends StepRecorder {
  * Writes `zones/<zone>/manifest.json` for a new zone. Each step is recorded before its first request, and its result with
  * the next write, so the manifest lists every resource that may exist however the operation ends. After a full rollback
  * the zone is marked destroyed. If resources were kept or could not be undone, they stay listed for `zone destroy`.
+ *
+ * @param finished the steps that the operation has finished before it continued as new
  */
 export function createManifestWriter(
   operation: Operation,
   { zone, spec, facts }: InputOf<'CreateZone'>,
+  finished: readonly string[],
 ): ManifestWriter {
   const name = { bucket: facts.bucket, key: manifestKey(zone) };
-  const { change, forget, flush, noted, ...ledger } = openLedger(operation, name);
+  const { change, forget, flush, noted, ...ledger } = openLedger(operation, name, [], finished);
   let isActive = false;
   const recordFailure = async ({ kept, undone, stuck }: RollbackOutcome) => {
     await flush();
@@ -62,12 +60,10 @@ export function createManifestWriter(
     if (stuck.length === 0) operation.markZoneEnded();
     await forget(noted(stuck), stuck.length === 0 ? 'destroyed' : 'destroying');
   };
-  const isOpen = stepOutputsFromEarlierRuns(operation).size > 0;
-  if (isOpen) operation.afterFailure(recordFailure);
+  if (finished.length > 0) operation.afterFailure(recordFailure);
   return {
     ...ledger,
     open: async () => {
-      if (isOpen) return;
       await operation.mutate['manifest.open']({ ...change(), spec, facts }, 'creating the manifest');
       operation.afterFailure(recordFailure);
     },
@@ -140,11 +136,12 @@ function openLedger(
   operation: Operation,
   object: { readonly bucket: string; readonly key: string },
   steps: readonly PlannedStep[] = [],
+  finished: readonly string[] = [],
 ) {
   const name = { ...object, operation: operation.id };
   const change = () => ({ ...name, at: new Date().toISOString() });
   const needs = new Map(steps.map((step) => [step.step, dependenciesOf(step)]));
-  const noted = new Set(stepOutputsFromEarlierRuns(operation).keys());
+  const noted = new Set(finished);
   let pending: ManifestEntry[] = [];
   let writing: Promise<void> = Promise.resolve();
   /** The queued manifest write, shared by all steps that start now. Separate writes would make them wait for later steps. */

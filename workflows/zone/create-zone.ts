@@ -2,7 +2,7 @@
  * CreateZone: creates a zone from its plan. Nothing changes before the plan is approved.
  *
  * 1. Check the AWS account and write access to the zone store.
- * 2. Create the manifest, which then records every step. Undo: mark the zone destroyed.
+ * 2. Create the zone manifest, which then records every step. Undo: mark the zone destroyed.
  * 3. Create everything that needs no machine: network, roles, CAs, DNS. Undo: delete them in reverse order.
  * 4. Wait until the zone's domain is delegated.
  * 5. Launch the machines and create what depends on them. Undo: delete them in reverse order.
@@ -24,14 +24,13 @@ import {
   WORKER_NODE_BATCH_SIZE,
   type RemainingWorkerNodeBatches,
 } from '../../domain/plans/zone/waves.ts';
-import { obtainPlanApproval } from '../runtime/approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { storePlanAndReturnSummary, readPlanItem, makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
-import { applyPlan } from '../runtime/steps.ts';
+import { applyPlan, type ApplyPlanOptions } from '../runtime/steps.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../shared/joins.ts';
-import { createManifestWriter } from '../shared/zone-manifest.ts';
+import { createManifestWriter, type ManifestWriter } from '../shared/zone-manifest.ts';
 import { applyResources } from './apply-resources.ts';
 import { applyBackupsChange } from '../shared/backup-settings.ts';
 import { hasSpotPool } from '../../domain/zone/automation/spot.ts';
@@ -47,55 +46,76 @@ export interface CreateZoneResult {
 }
 
 type Input = InputOf<'CreateZone'>;
+type Plan = ZonePlan & { readonly later?: RemainingWorkerNodeBatches };
 
-/** State carried across continue-as-new once the zone is active and the remaining workers are joining. */
-interface Checkpoint {
+/** A large zone takes several runs. A run hands over either the outputs of its finished steps, or the active zone. */
+type Checkpoint = { readonly made: readonly [string, ResourceRef][] } | { readonly active: ActiveZone };
+
+interface ActiveZone {
   readonly result: CreateZoneResult;
   readonly hash: string;
+  /** The number of batches in which the remaining worker nodes join. */
   readonly waves: number;
+  /** The number of batches that have joined. */
   readonly done: number;
+  /** The resources that those worker nodes need, by step. */
   readonly uses: Readonly<Record<string, ResourceRef>>;
 }
 
 export const createZone = (raw: unknown): Promise<CreateZoneResult> =>
-  runOperation(operations.CreateZone, raw, async (operation, input) => {
-    const left = operation.carriedState as { readonly active?: Checkpoint } | undefined;
-    const active = left?.active ?? (await createActiveZone(operation, input));
-    const { result, hash, waves, done, uses } = active;
-    const place = { zone: result.zone, bucket: input.facts.bucket };
-    for (let at = done; at < waves; at++) {
-      const workers = `${MAX_INITIAL_WORKER_NODES + at * WORKER_NODE_BATCH_SIZE} workers ("zonewright zone update" adds the others)`;
-      const stays = `${place.zone} is active with ${workers}`;
-      if (at === 0) operation.commit(stays);
-      collapseFinishedSteps(operation, stays);
-      await continueAsNewIfHistoryIsLong(
-        operation,
-        { active: { ...active, done: at } },
-        MAX_HISTORY_EVENTS_BEFORE_JOIN,
-      );
-      const wave = await readPlanItem(operation, 'CreateZone', 'waves', at);
-      await joinWorkerNodeBatch(operation, place, { ...wave, hash }, new Map(Object.entries(uses)));
-    }
-    return result;
+  runOperation(operations.CreateZone, raw, {
+    async plan(operation, input) {
+      const plan = await planAndCheckAccount(operation, input);
+      return { plan, hash: plan.hash, action: `create zone ${plan.domain}` };
+    },
+
+    async apply(operation: Operation<Checkpoint>, input, plan) {
+      const manifest = createManifestWriter(operation, input, []);
+      await manifest.open();
+      return buildZone(operation, input, plan, manifest, new Map());
+    },
+
+    async resume(operation, input, checkpoint) {
+      if ('active' in checkpoint) return joinRemainingWorkerNodes(operation, input, checkpoint.active);
+      const finished = new Map(checkpoint.made);
+      const manifest = createManifestWriter(operation, input, [...finished.keys()]);
+      return buildZone(operation, input, await planAndCheckAccount(operation, input), manifest, finished);
+    },
   });
 
-async function createActiveZone(operation: Operation, input: Input): Promise<Checkpoint> {
-  const manifest = createManifestWriter(operation, input);
-  const plan: ZonePlan & { readonly later?: RemainingWorkerNodeBatches } = needsWorkerNodeBatches(input.spec)
+/** The checks come before the approval, so that the user is not asked about a plan that cannot run. */
+async function planAndCheckAccount(operation: Operation, input: Input): Promise<Plan> {
+  const plan = needsWorkerNodeBatches(input.spec)
     ? await storePlanAndReturnSummary(operation, 'CreateZone', input)
     : await makePlan(operation, 'CreateZone', input);
-  const { zone, domain, hash, later = { waves: 0, needs: [] } } = plan;
-  // Check first, so that the user is not asked to approve a plan that cannot run.
   await refuseOtherAccount(operation, plan);
   if (patched(CHECKS_WRITE_ACCESS)) await mustBeWritable(operation, plan);
-  await obtainPlanApproval(operation, hash, `create zone ${domain}`);
-  await manifest.open();
-  const { ground, machines } = splitStepsAtFirstInstance(plan.steps);
-  const baseRefs = await applyPlan(operation, ground, { ledger: manifest, inRuns: true });
+  return plan;
+}
+
+async function buildZone(
+  operation: Operation<Checkpoint>,
+  input: Input,
+  plan: Plan,
+  manifest: ManifestWriter,
+  finished: StepOutputs,
+): Promise<CreateZoneResult> {
+  const { infrastructure, machines } = splitStepsAtFirstInstance(plan.steps);
+  const options: ApplyPlanOptions = {
+    ledger: manifest,
+    continueAsNew: (outputs) => continueAsNewIfHistoryIsLong(operation, { made: [...outputs] }),
+  };
+  const baseRefs = await applyPlan(operation, infrastructure, { ...options, refs: finished });
   await waitForDelegation(operation, plan, baseRefs);
-  const refs = await applyPlan(operation, machines, { refs: baseRefs, ledger: manifest, inRuns: true });
+  const refs = await applyPlan(operation, machines, { ...options, refs: baseRefs });
   const answered = await checkZoneHealth(operation, plan, refs);
   await manifest.close('active');
+  await startWatchesAndBackups(operation, input, plan);
+  return joinRemainingWorkerNodes(operation, input, activeZoneOf(plan, refs, answered));
+}
+
+async function startWatchesAndBackups(operation: Operation, input: Input, plan: Plan): Promise<void> {
+  const { zone } = plan;
   const { selfReplace, backups } = input.spec;
   if (selfReplace !== undefined) {
     const watched = { zone, selfReplace, approvedBy: input.actor };
@@ -114,6 +134,30 @@ async function createActiveZone(operation: Operation, input: Input): Promise<Che
     await operation.passCommitPoint(`${zone} is active`, () =>
       applyBackupsChange(operation, plan, { after: backups }),
     );
+}
+
+async function joinRemainingWorkerNodes(
+  operation: Operation<Checkpoint>,
+  input: Input,
+  active: ActiveZone,
+): Promise<CreateZoneResult> {
+  const place = { zone: active.result.zone, bucket: input.facts.bucket };
+  const refs = new Map(Object.entries(active.uses));
+  for (let done = active.done; done < active.waves; done++) {
+    const joined = MAX_INITIAL_WORKER_NODES + done * WORKER_NODE_BATCH_SIZE;
+    const progress = `${place.zone} is active with ${joined} workers ("zonewright zone update" adds the others)`;
+    if (done === 0) operation.commit(progress);
+    collapseFinishedSteps(operation, progress);
+    const checkpoint = { active: { ...active, done } };
+    await continueAsNewIfHistoryIsLong(operation, checkpoint, MAX_HISTORY_EVENTS_BEFORE_JOIN);
+    const batch = await readPlanItem(operation, 'CreateZone', 'waves', done);
+    await joinWorkerNodeBatch(operation, place, { ...batch, hash: active.hash }, refs);
+  }
+  return active.result;
+}
+
+function activeZoneOf(plan: Plan, refs: StepOutputs, answered: CreateZoneResult['answered']): ActiveZone {
+  const { zone, domain, hash, later = { waves: 0, needs: [] } } = plan;
   const borders = publicAddresses(plan, refs);
   const result = { zone, domain, manifestKey: manifestKey(zone), borders, answered };
   const uses = Object.fromEntries([...refs].filter(([step]) => later.needs.includes(step)));
@@ -152,8 +196,8 @@ async function refuseOtherAccount(operation: Operation, plan: ZonePlan): Promise
  * Splits the plan in two. The zone's domain must resolve before any machine boots, so instances and all steps that
  * depend on them come second.
  */
-export function splitStepsAtFirstInstance(steps: readonly PlannedStep[]): {
-  ground: PlannedStep[];
+function splitStepsAtFirstInstance(steps: readonly PlannedStep[]): {
+  infrastructure: PlannedStep[];
   machines: PlannedStep[];
 } {
   const late = new Set<string>(steps.filter(({ kind }) => kind === 'instance').map(({ step }) => step));
@@ -163,7 +207,7 @@ export function splitStepsAtFirstInstance(steps: readonly PlannedStep[]): {
       if (dependenciesOf(step).some((needed) => late.has(needed))) late.add(step.step);
   }
   return {
-    ground: steps.filter((step) => !late.has(step.step)),
+    infrastructure: steps.filter((step) => !late.has(step.step)),
     machines: steps.filter((step) => late.has(step.step)),
   };
 }
