@@ -22,18 +22,21 @@ import {
 import { metricGateText, waitForMetricGate } from '../service/metric-gate.ts';
 import { soakByPolling } from '../service/soak.ts';
 import { InstanceHistory, STRICT_SOAK } from '../shared/instance-history.ts';
+import { commitRoll, withRollPolicy, type RollResult } from '../service/roll.ts';
 
-/** Does everything up to the commit. Returns the routers whose connections were still open at the drain timeout. */
 export async function rollWithoutSplit(
   operation: Operation,
   plan: RollPlan,
   found: ServiceDescription,
   recorder: ServicesRecorder,
-): Promise<readonly string[]> {
-  const routers = await replace(operation, plan, found, recorder);
-  await soak(operation, plan);
-  await checkMetricGate(operation, plan);
-  return routers;
+): Promise<RollResult> {
+  const cut = await withRollPolicy(operation, plan, async () => {
+    const routers = await replace(operation, plan, found, recorder);
+    await soak(operation, plan);
+    await checkMetricGate(operation, plan);
+    return routers;
+  });
+  return commitRoll(operation, plan, recorder, { standby: [], cut });
 }
 
 /** Starts all new instances, then stops the old ones. If there is no room for both, alternates starting and stopping. */

@@ -27,12 +27,13 @@ import { readServicesInBatches, readRecordedServices } from '../shared/services.
 import { updateServiceInPlace } from './adjust.ts';
 import { createServicesRecorder, type ServicesRecorder } from './record.ts';
 import { waitUntilServiceInstancesStopped } from './instances.ts';
-import { rollService, type RollResult } from './roll.ts';
-import { syncRecordWithRunningServices, assertNoAutoscalers } from './rolling-service-update.ts';
+import type { RollResult } from './roll.ts';
+import { syncRecordWithRunningServices, assertNoAutoscalers } from './plan-change.ts';
 import { waitUntilInstancesDrained, waitUntilRoutesUnfrozen, type ServiceWaitParams } from './waits.ts';
 import { deliverAndValidateManifests } from '../compat/stateful-set-manifests.ts';
 import { compareWithCluster, releaseApplication, type ServiceResult } from './application/release.ts';
 import { hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
+import { rollService } from './rolling-service-update.ts';
 
 export interface ApplyServicesResult {
   readonly zone: string;

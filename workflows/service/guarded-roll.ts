@@ -1,4 +1,4 @@
-/** A roll during which the release is watched, and the old instances stand by until the commit. */
+/** The steps that `rolling-service-update.ts` runs. The new version is watched during each, and a failure returns the traffic. */
 import { ActivityCancellationType, CancellationScope, sleep, TemporalFailure } from '@temporalio/workflow';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import type { ReleaseWatch } from '../../activities/service/soak.ts';
@@ -9,7 +9,6 @@ import { formatServiceInstanceRange } from '../../domain/services/state/instance
 import type { Generation } from '../../domain/services/state/record.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { inParallel } from '../runtime/parallel.ts';
 import { pollingOptions } from '../runtime/retries.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { askAboutCanary, canaryDeclined } from './canary.ts';
@@ -21,7 +20,6 @@ import {
   type Found,
 } from './instances.ts';
 import { metricGateText, waitForMetricGate } from './metric-gate.ts';
-import type { ServicesRecorder } from './record.ts';
 import { soakOnBorder } from './soak.ts';
 import { addInstancesStep, deregistrationSteps, stepsForNewServiceGeneration } from './steps.ts';
 import { RollTraffic } from './traffic.ts';
@@ -35,12 +33,14 @@ const QUICK_MS = 1_000;
 export class GuardedRoll {
   /** The old instances that keep running until the commit. */
   readonly standby: readonly Generation[];
+  /** The starts and stops that come before the traffic moves. */
+  readonly stages: readonly SurgeStep[];
+  /** The routers whose connections were still open at the drain timeout. */
+  readonly cut: string[] = [];
   readonly #operation: Operation;
   readonly #plan: RollPlan;
   readonly #traffic: RollTraffic;
-  readonly #moves: readonly SurgeStep[];
   readonly #hasKubernetesService: boolean;
-  readonly #cut: string[] = [];
   #generations: Found;
   /** How many new instances have become healthy. */
   #started = 0;
@@ -52,7 +52,7 @@ export class GuardedRoll {
     const moves = plan.moves ?? [{ start: next.count }, ...(old.length === 0 ? [] : [{ stop: old }])];
     const last = moves.at(-1);
     this.standby = last && 'stop' in last && spec.strategy?.keep_old_instances !== false ? last.stop : [];
-    this.#moves = this.standby.length === 0 ? moves : moves.slice(0, -1);
+    this.stages = this.standby.length === 0 ? moves : moves.slice(0, -1);
     this.#operation = operation;
     this.#plan = plan;
     this.#traffic = new RollTraffic(operation, plan);
@@ -62,29 +62,18 @@ export class GuardedRoll {
       found.hasKubernetesService === true || involvesManifests(plan) || definition.workerPort !== undefined;
   }
 
-  /** Does everything up to the commit. Returns the routers whose connections were still open at the drain timeout. */
-  async run(recorder: ServicesRecorder): Promise<readonly string[]> {
+  /** Runs `steps`, and returns the traffic to the old instances if they fail or are aborted. */
+  async returningTrafficOnFailure<T>(steps: () => Promise<T>): Promise<T> {
     try {
-      for (const [at, one] of this.#moves.entries()) {
-        const move = this.#plan.moves && at + 1;
-        const moved = 'start' in one ? this.#start(one.start, move) : this.#stop(one.stop, move);
-        await (at === 0 ? inParallel(moved, recorder.beginRoll(this.#plan)) : moved);
-      }
-      await this.#takeOver();
-      const { soakSeconds } = this.#plan;
-      if (soakSeconds > 0)
-        await this.#operation.asStep(`watch ${this.#text()}`, () => this.#soak(soakSeconds));
-      await this.#checkMetricGate();
-      await this.#drainStandby();
-      if (this.#operation.status.paused) await this.#watching('pause', () => this.#operation.waitIfPaused());
-      return this.#cut;
+      return await steps();
     } catch (error) {
       if (error instanceof TemporalFailure) await this.#traffic.goBack();
       throw error;
     }
   }
 
-  async #start(to: number, move: number | undefined): Promise<void> {
+  /** Starts instances in batches until `to` of them are healthy, and pauses at each step of the canary. */
+  async startNewInstances(to: number, move: number | undefined): Promise<void> {
     const [operation, plan, from] = [this.#operation, this.#plan, this.#started];
     const { service, next, canary } = plan;
     const more = { ...next, first: next.first + from, count: to - from };
@@ -117,11 +106,14 @@ export class GuardedRoll {
 
   async #grow(count: number): Promise<void> {
     const { service, next, shape } = this.#plan;
-    const what = `${this.#text(count)} to run and be healthy`;
+    const what = `${this.#newInstances(count)} to run and be healthy`;
     const batch = { service, generation: next.generation, first: next.first, count, health: shape.health };
-    const options = { ...serviceWaitOptions(this.#plan, what), summary: `starting ${this.#text(count)}` };
+    const options = {
+      ...serviceWaitOptions(this.#plan, what),
+      summary: `starting ${this.#newInstances(count)}`,
+    };
     const input = { ...batch, ...(this.#plan.options.rollback && { despiteDeadNodes: true }) };
-    const grown = await this.#watching(
+    const grown = await this.#whileWatching(
       what,
       () => this.#operation.waitOrThrow['service.grow'](input, options),
       0,
@@ -131,9 +123,9 @@ export class GuardedRoll {
   }
 
   /** Stops old instances before the commit, to make room or because they must not linger. */
-  async #stop(going: readonly Generation[], move: number | undefined): Promise<void> {
+  async stopOldInstances(going: readonly Generation[], move: number | undefined): Promise<void> {
     const [plan, found] = [this.#plan, this.#generations];
-    if (this.#started > 0 && !plan.options.rollback) await this.#soak(0);
+    if (this.#started > 0 && !plan.options.rollback) await this.#watchFor(0);
     // From here on, the old instances could not serve the share that the canary has left them.
     if (plan.canary?.steps && this.#traffic.areOldComplete) await this.#shift(undefined);
     if (this.#started > 0 && this.#serviceSteps.length > 0)
@@ -144,16 +136,16 @@ export class GuardedRoll {
     const reliable = plan.options.rollback ? this.#started - this.#traffic.absent : Infinity;
     const keep = Math.min(plan.least, registeredCount(this.#generations), reliable);
     const retirement = { going, keep, drainSeconds: plan.drainSeconds, found, move };
-    this.#cut.push(...(await drainAndStopServiceInstances(this.#operation, plan, retirement)));
+    this.cut.push(...(await drainAndStopServiceInstances(this.#operation, plan, retirement)));
   }
 
   #tryCanary(trial: CanaryStep): Promise<void> {
     const [operation, plan] = [this.#operation, this.#plan];
-    const step = `try ${this.#text()}${trial.percent === undefined ? '' : ` with ${trial.percent}% of the traffic`}`;
+    const step = `try ${this.#newInstances()}${trial.percent === undefined ? '' : ` with ${trial.percent}% of the traffic`}`;
     const pause = async (): Promise<boolean> => {
       const seconds = plan.canary?.pauseSeconds;
       if (seconds === undefined)
-        return this.#alongside(
+        return this.#untilWatchFails(
           () => askAboutCanary(operation, plan, trial),
           () => this.#watchWithoutEnd(trial.count),
         );
@@ -164,18 +156,20 @@ export class GuardedRoll {
         if (operation.status.decisions.length === length) await soak;
         return continues;
       };
-      return this.#alongside(ask, () => soakOnBorder(operation, plan, this.#watchOf(trial.count), seconds));
+      return this.#untilWatchFails(ask, () =>
+        soakOnBorder(operation, plan, this.#watchOf(trial.count), seconds),
+      );
     };
     return operation.asStep(step, async () => {
       await this.#shift(trial.percent);
-      if (!(await this.#orGoBack(step, pause))) throw canaryDeclined(plan, trial.count);
-      await this.#checkMetricGate();
+      if (!(await this.#askOnFailure(step, pause))) throw canaryDeclined(plan, trial.count);
+      await this.checkMetricGate();
     });
   }
 
-  async #takeOver(): Promise<void> {
+  async moveAllTraffic(): Promise<void> {
     if (this.standby.length === 0) return;
-    await this.#operation.asStep(`announce ${this.#text()}`, async () => {
+    await this.#operation.asStep(`announce ${this.#newInstances()}`, async () => {
       await this.#shift(100);
       if (!this.#hasKubernetesService) return;
       const after = this.#serviceSteps.map(({ step }) => step);
@@ -185,24 +179,37 @@ export class GuardedRoll {
   }
 
   #shift(percent: number | undefined): Promise<void> {
-    return this.#watching(`move traffic to ${this.#text()}`, () =>
+    return this.#whileWatching(`move traffic to ${this.#newInstances()}`, () =>
       this.#traffic.shift(percent, this.#started),
     );
   }
 
-  #soak(seconds: number): Promise<void> {
-    return this.#orGoBack(`watch ${this.#text()}`, () =>
+  async soak(): Promise<void> {
+    const { soakSeconds } = this.#plan;
+    if (soakSeconds > 0)
+      await this.#operation.asStep(`watch ${this.#newInstances()}`, () => this.#watchFor(soakSeconds));
+  }
+
+  async waitIfPaused(): Promise<void> {
+    if (this.#operation.status.paused)
+      await this.#whileWatching('pause', () => this.#operation.waitIfPaused());
+  }
+
+  #watchFor(seconds: number): Promise<void> {
+    return this.#askOnFailure(`watch ${this.#newInstances()}`, () =>
       soakOnBorder(this.#operation, this.#plan, this.#watchOf(this.#started), seconds),
     );
   }
 
-  async #checkMetricGate(): Promise<void> {
+  async checkMetricGate(): Promise<void> {
     const { gate } = this.#plan;
     if (gate)
-      await this.#watching(metricGateText(gate), () => waitForMetricGate(this.#operation, this.#plan, gate));
+      await this.#whileWatching(metricGateText(gate), () =>
+        waitForMetricGate(this.#operation, this.#plan, gate),
+      );
   }
 
-  async #drainStandby(): Promise<void> {
+  async drainOldInstances(): Promise<void> {
     if (this.standby.length === 0) return;
     const [operation, plan] = [this.#operation, this.#plan];
     const step = `withdraw and drain ${this.standby.map((one) => formatServiceInstanceRange(plan.service, one)).join(', ')}`;
@@ -213,29 +220,29 @@ export class GuardedRoll {
       );
       return waitUntilInstancesDrained(operation, plan, this.standby, seconds, operation.waitOrThrow);
     };
-    this.#cut.push(...(await operation.asStep(step, () => this.#watching(step, drain))));
+    this.cut.push(...(await operation.asStep(step, () => this.#whileWatching(step, drain))));
   }
 
   /** Runs `body`. If it fails, the traffic returns to the old instances before the user is asked. */
-  #orGoBack<T>(step: string, body: () => Promise<T>): Promise<T> {
-    return this.#operation.askOnFailure(step, async () => {
-      try {
+  #askOnFailure<T>(step: string, body: () => Promise<T>): Promise<T> {
+    return this.#operation.askOnFailure(step, () =>
+      this.returningTrafficOnFailure(async () => {
         await this.#traffic.resume(this.#started);
-        return await body();
-      } catch (error) {
-        if (error instanceof TemporalFailure) await this.#traffic.goBack();
-        throw error;
-      }
-    });
+        return body();
+      }),
+    );
   }
 
-  /** Like `#orGoBack`, and also fails if the requests or the first `count` new instances show the release to be bad. */
-  #watching<T>(step: string, body: () => Promise<T>, count = this.#started): Promise<T> {
-    return this.#orGoBack(step, () => this.#alongside(body, () => this.#watchWithoutEnd(count)));
+  /** Like `#askOnFailure`, and also fails if the requests or the first `count` new instances show the release to be bad. */
+  #whileWatching<T>(step: string, body: () => Promise<T>, count = this.#started): Promise<T> {
+    return this.#askOnFailure(step, () => this.#untilWatchFails(body, () => this.#watchWithoutEnd(count)));
   }
 
   /** Runs `body`, unless `watch` fails first. Neither runs afterwards. */
-  async #alongside<T>(body: (watched: Promise<void>) => Promise<T>, watch: () => Promise<void>): Promise<T> {
+  async #untilWatchFails<T>(
+    body: (watched: Promise<void>) => Promise<T>,
+    watch: () => Promise<void>,
+  ): Promise<T> {
     const scope = new CancellationScope();
     const watched = scope.run(watch);
     const result = scope.run(() => body(watched));
@@ -275,7 +282,7 @@ export class GuardedRoll {
     return { zone, service, generation, first, count, health, ...this.#traffic.guard };
   }
 
-  #text(count = this.#started): string {
+  #newInstances(count = this.#started): string {
     return formatServiceInstanceRange(this.#plan.service, { ...this.#plan.next, count });
   }
 }

@@ -1,4 +1,4 @@
-/** Rolls a service and commits the result. `rolling-service-update.ts` lists the steps. */
+/** The beginning and the end of a roll. `rolling-service-update.ts` has the steps in between. */
 import { TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
@@ -12,9 +12,6 @@ import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { registeredCount } from './instances.ts';
 import type { ServicesRecorder } from './record.ts';
 import { serviceWaitOptions, stepDeadlineMs } from './waits.ts';
-import { GuardedRoll } from './guarded-roll.ts';
-import { rollWithoutSplit } from '../compat/roll-without-split.ts';
-import { splitsTraffic } from './soak.ts';
 import {
   applyServiceObjects,
   involvesManifests,
@@ -33,38 +30,28 @@ export interface RollResult {
   readonly cut: readonly string[];
 }
 
-/** Replaces the instances of a service. Traffic only ever moves to instances that are registered, and none stops while a router can reach it. */
-export async function rollService(
+/** Sets the roll's deadlines and the guard of its rollback. Returns the plan, with the count that an autoscaler has set. */
+export async function prepareRoll(
   operation: Operation,
   planned: RollPlan,
   described: ServiceDescription,
-  recorder: ServicesRecorder,
-): Promise<RollResult> {
+): Promise<{ readonly plan: RollPlan; readonly found: ServiceDescription }> {
   operation.stepGiveUpMs = stepDeadlineMs(planned);
   const found = involvesManifests(planned) ? await applyServiceObjects(operation, planned) : described;
   const plan = autoscalerOf(planned.former) ? resizeRoll(planned, found.generations) : planned;
-  const { service, next, old } = plan;
   // If an old instance works at the start, the undo itself waits for one before it stops the new ones.
-  if (old.length > 0 && registeredCount(found.generations) === 0)
+  if (plan.old.length > 0 && registeredCount(found.generations) === 0)
     operation.guardRollback(() => whyNewInstancesAreNeeded(plan));
-  const guarded = splitsTraffic(found) ? new GuardedRoll(operation, plan, found) : undefined;
-  const replace = (): Promise<readonly string[]> =>
-    operation.withFailurePolicy(
-      plan.onFailure,
-      () => guarded?.run(recorder) ?? rollWithoutSplit(operation, plan, found, recorder),
-    );
+  return { plan, found };
+}
+
+/** Runs `steps` under the service's `on_failure`. A pause waits if it could leave the service without instances. */
+export function withRollPolicy<T>(operation: Operation, plan: RollPlan, steps: () => Promise<T>): Promise<T> {
+  const run = (): Promise<T> => operation.withFailurePolicy(plan.onFailure, steps);
   const stopsAllFirst = plan.least <= 0 && plan.moves?.[0] !== undefined && 'stop' in plan.moves[0];
-  const cut = await (stopsAllFirst
-    ? operation.stops.withoutPause(`all instances of ${service} stop before the new ones start`, replace)
-    : replace());
-  await commit(operation, plan, recorder, guarded?.standby ?? []);
-  return {
-    service,
-    version: next.version,
-    cut,
-    instances: formatServiceInstanceRange(service, next),
-    stopped: old.map((one) => formatServiceInstanceRange(service, one)).join(', '),
-  };
+  return stopsAllFirst
+    ? operation.stops.withoutPause(`all instances of ${plan.service} stop before the new ones start`, run)
+    : run();
 }
 
 /** A roll that repairs a broken service has nothing to return to. */
@@ -88,12 +75,12 @@ async function whyNewInstancesAreNeeded({ zone, service, next }: RollPlan): Prom
 }
 
 /** Commits a roll: stops the instances on standby, deletes the old generations and records the new one. */
-async function commit(
+export async function commitRoll(
   operation: Operation,
   plan: RollPlan,
   recorder: ServicesRecorder,
-  standby: readonly Generation[],
-): Promise<void> {
+  { standby, cut }: { readonly standby: readonly Generation[]; readonly cut: readonly string[] },
+): Promise<RollResult> {
   const { zone, service, next, old, budget, moves } = plan;
   await operation.passCommitPoint(
     `${formatServiceInstanceRange(service, next)} have taken over`,
@@ -123,4 +110,11 @@ async function commit(
       if (involvesManifests(plan)) await settleServiceObjects(operation, plan, next.generation);
     },
   );
+  return {
+    service,
+    version: next.version,
+    cut,
+    instances: formatServiceInstanceRange(service, next),
+    stopped: old.map((one) => formatServiceInstanceRange(service, one)).join(', '),
+  };
 }
