@@ -2,7 +2,6 @@
 import { scheduleActivity, condition, defineSignal, setHandler } from '@temporalio/workflow';
 import { z } from 'zod';
 import { operationInput } from '../../domain/operations/definition.ts';
-import { obtainPlanApproval } from '../../workflows/runtime/approval.ts';
 import { runOperation } from '../../workflows/runtime/run-operation.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../../workflows/runtime/retries.ts';
 import { toyDefinitionOf } from './toys-row.ts';
@@ -14,12 +13,13 @@ const row = { ...toyDefinitionOf(input), conflicts: 'services' as const };
 
 /** Like `ToyHolder`, but waits for approval first. */
 export const ToyAsker = (raw: unknown): Promise<number> =>
-  runOperation({ ...row, approval: true }, raw, async (operation) => {
-    await obtainPlanApproval(operation, 'a plan', 'act');
-    return scheduleActivity<number>('toy.act', [{ lease: operation.lease }], {
-      ...SHORT_ACTIVITY_OPTIONS,
-      summary: 'acting',
-    });
+  runOperation({ ...row, approval: true }, raw, {
+    plan: async () => ({ plan: undefined, hash: 'a plan', action: 'act' }),
+    apply: (operation) =>
+      scheduleActivity<number>('toy.act', [{ lease: operation.lease }], {
+        ...SHORT_ACTIVITY_OPTIONS,
+        summary: 'acting',
+      }),
   });
 
 /** Runs one mutation under its lease, and returns the fence number. */

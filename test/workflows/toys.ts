@@ -241,7 +241,7 @@ export function ToyBorder(raw: unknown): Promise<void> {
 /** Creates two resources in sequence, with a commit point after each. */
 export function ToySeries(raw: unknown): Promise<void> {
   return runOperation(toyDefinition, raw, async (operation) => {
-    const names = (operation.carriedState ?? ['first', 'second']) as readonly string[];
+    const names = (operation.checkpoint ?? ['first', 'second']) as readonly string[];
     for (const [at, name] of names.entries()) {
       const plan = { cidr: '10.0.0.0/24' };
       await applyPlan(operation, [{ ...toy, step: name, kind: 'vpc', plan, summary: `creating ${name}` }]);

@@ -1,6 +1,5 @@
 import type { FailureType } from '../../domain/errors.ts';
 import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
-import { requireZoneLock } from '../runtime/early-approval.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
@@ -11,7 +10,7 @@ export function askWhetherToTerminate(
   machine: string,
   because: string,
 ): Promise<string> {
-  requireZoneLock(operation);
+  operation.requireZoneLock();
   return operation.ask({
     id: operation.status.nextQuestionId(),
     text: `${truncateMiddle(because, 400)}. Wait again, terminate ${machine} anyway, or abort?`,

@@ -4,15 +4,13 @@ import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import { operationInput, STARTERS_PLAN_MEMO } from '../../domain/operations/definition.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import type { RunControl } from './run-control.ts';
-import {
-  planHashApprovedBeforeLock,
-  stopBodyIfZoneLockNotHeld,
-  runUntilApprovalWithoutLock,
-} from './early-approval.ts';
 import { createDeclinedFailure } from './questions.ts';
 
 /** Operations whose plan has been approved. */
 const approved = new WeakSet<RunControl>();
+
+/** The hash of the plan that the user approved before the operation took the zone lock. */
+const hashesApprovedBeforeLock = new WeakMap<RunControl, string>();
 
 /** Patch id. Older runs hold the zone lock while they wait for the approval. */
 const ASKS_BEFORE_LOCK = 'asks-before-admission';
@@ -38,15 +36,24 @@ export async function approveInputIfSecondPersonNeeded(operation: RunControl): P
   await obtainPlanApproval(operation, sha256Hex(text), what);
 }
 
-/** Asks for the approval before taking the zone lock. Skipped if the input has an approval, or no lock is needed. */
-export async function approveBeforeLocking(
-  operation: RunControl,
-  body: () => Promise<unknown>,
-): Promise<void> {
+/** False if the input has an approval, or if the operation needs no approval or no lock. */
+export function asksBeforeLocking(operation: RunControl): boolean {
   const { row } = operation;
   const asks = row.approval && row.conflicts !== 'nothing' && !isApprovedInInput(operation);
-  if (asks && !isApprovedWithParent(operation) && patched(ASKS_BEFORE_LOCK))
-    await runUntilApprovalWithoutLock(operation, body);
+  return asks && !isApprovedWithParent(operation) && patched(ASKS_BEFORE_LOCK);
+}
+
+/** Plans and asks before the zone lock is taken. This allows no change yet: `obtainPlanApproval` must get the same hash. */
+export async function approveWithoutLock(
+  operation: RunControl,
+  plan: () => Promise<{ readonly hash: string; readonly action: string }>,
+): Promise<void> {
+  // A hand-written input that needs a bake has a second plan, with an approval of its own.
+  hashesApprovedBeforeLock.delete(operation);
+  const proposal = await operation.planWithoutLock(plan);
+  if (proposal === undefined) return;
+  await obtainApproval(operation, proposal.hash, proposal.action);
+  hashesApprovedBeforeLock.set(operation, proposal.hash);
 }
 
 /** Shows the plan that the starter's client printed to the user who is asked for the approval. */
@@ -89,7 +96,6 @@ export async function obtainPlanApproval(
 ): Promise<void> {
   if (approved.has(operation)) return;
   await obtainApproval(operation, planHash, what);
-  stopBodyIfZoneLockNotHeld(operation, planHash);
   approved.add(operation);
 }
 
@@ -100,7 +106,7 @@ export const hashPlanAndRunForQuestionId = (plan: string): string =>
 async function obtainApproval(operation: RunControl, planHash: string, what: string): Promise<void> {
   const { input, authorization } = operation;
   if (input.approvedPlan === undefined && isApprovedWithParent(operation)) return;
-  const approvedBeforeLock = planHashApprovedBeforeLock(operation);
+  const approvedBeforeLock = hashesApprovedBeforeLock.get(operation);
   const { approvedPlan = approvedBeforeLock, doubt } = input;
   if (approvedPlan !== undefined && approvedPlan !== planHash) {
     throw createDeclinedFailure(

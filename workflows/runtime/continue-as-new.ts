@@ -40,6 +40,7 @@ interface SavedState {
   readonly actors?: OperationActors;
   readonly undos: SavedUndoStack;
   readonly fence?: Fence | undefined;
+  /** The workflow's checkpoint. */
   readonly left: unknown;
 }
 
@@ -47,19 +48,25 @@ const nameOf = ({ id }: Operation, runs: number) => ({ operation: id, of: contin
 
 /**
  * Continues as new if the history is long, and returns otherwise. Call it between two units of work, when nothing is in
- * progress. The new run starts the operation's body from the top, and finds `left` in `operation.carriedState`.
+ * progress. The new run passes `checkpoint` to the workflow's `resume` part.
  *
  * @param most a lower event limit, if the next unit of work adds more than a few hundred
  */
-export async function continueAsNewIfHistoryIsLong(
-  operation: Operation,
-  left: unknown,
+export async function continueAsNewIfHistoryIsLong<Checkpoint extends object>(
+  operation: Operation<Checkpoint>,
+  checkpoint: NoInfer<Checkpoint>,
   most = MAX_EVENTS,
 ): Promise<void> {
   if (!isHistoryLong(most)) return;
   const { status, undos, fence, input } = operation;
   const runs = (input.earlier?.runs ?? 0) + 1;
-  const saved: SavedState = { status: status.past, actors: status.actors, undos: undos.left, fence, left };
+  const saved: SavedState = {
+    status: status.past,
+    actors: status.actors,
+    undos: undos.left,
+    fence,
+    left: checkpoint,
+  };
   const text = JSON.stringify(saved);
   const pages = await writeTextToStoreInPages(nameOf(operation, runs), text, (page, summary) =>
     operation.mutate['page.write'](page, summary),
@@ -87,7 +94,7 @@ export async function restoreStateAfterContinueAsNew(
   operation.status.restore(status);
   if (actors !== undefined) operation.status.setActors(actors);
   operation.undos.restore(undos);
-  operation.carriedState = left;
+  operation.checkpoint = left;
   admission.restore(fence);
   markOperationApproved(operation);
   await operation.waitIfPaused();

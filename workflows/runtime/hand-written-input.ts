@@ -27,9 +27,8 @@ import {
 } from '../../domain/operations/hand-written-inputs.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { obtainPlanApproval } from './approval.ts';
+import { approveWithoutLock } from './approval.ts';
 import { runChildOperation } from './child-operations.ts';
-import { runUntilApprovalWithoutLock } from './early-approval.ts';
 import type { Operation } from './operation.ts';
 import { createDeclinedFailure } from './questions.ts';
 
@@ -144,10 +143,10 @@ export class HandWrittenStart {
 
 /** The operation plans again once it holds the zone lock, and runs only if that plan has the hash approved here. */
 async function askForApproval(operation: Operation, { plan, hash, question }: PlannedInput): Promise<void> {
-  const what = question.charAt(0).toLowerCase() + question.slice(1).replace(/\?.*$/s, '');
+  const action = question.charAt(0).toLowerCase() + question.slice(1).replace(/\?.*$/s, '');
   operation.status.showPlan(plan);
   try {
-    await runUntilApprovalWithoutLock(operation, () => obtainPlanApproval(operation, hash, what));
+    await approveWithoutLock(operation, async () => ({ hash, action }));
   } finally {
     operation.status.showPlan(undefined);
   }

@@ -91,7 +91,7 @@ export class Operation<Checkpoint = unknown> extends RunControl {
   readonly #failureCallbacks: FailureCallback[] = [];
   #endsZone = false;
   /** The state that the previous run passed on when it continued as new, if there was one. */
-  carriedState: Checkpoint | undefined;
+  checkpoint: Checkpoint | undefined;
   /** Tells the user how to reverse what a rollback leaves in place. It ends the message of a failure or an abort. */
   wayBack: string | undefined;
   /** Says what no rollback undoes. It ends the message of every failure or abort. */

@@ -3,7 +3,6 @@ import type { PlannedOperation, PlannerResult, PlannerInput } from '../../domain
 import { storedPlanInputName, type PlanPath } from '../../domain/store/plan.ts';
 import { scheduleMutation, scheduleReadOnlyActivity, type MutationInput } from './activities.ts';
 import { writeTextToStoreInPages } from './stored-text.ts';
-import { hasBodyRunWithoutZoneLock } from './early-approval.ts';
 import type { Operation } from './operation.ts';
 import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
 
@@ -65,7 +64,7 @@ async function makeAndRead<R>(
   type: PlannedOperation,
   input: PlannerInput<PlannedOperation>,
   part: PlanPath,
-  isRepeated = hasBodyRunWithoutZoneLock(operation),
+  isRepeated = operation.hasPlannedWithoutLock,
 ): Promise<R> {
   await operation.waitIfPaused();
   const { id } = operation;

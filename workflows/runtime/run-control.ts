@@ -6,13 +6,15 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import type { OperationStatus } from './status.ts';
 import { Authorization } from './authorization.ts';
 import { failureType, foreignResourceIds } from './failure-types.ts';
-import { requireZoneLock } from './early-approval.ts';
 import { askUser, handleStepFailure, isSkip, type QuestionSpec, type QuestionContext } from './questions.ts';
 import { UndoStack } from './undo.ts';
 import { StopPoints } from './stop-points.ts';
 
 /** Patch id. Older runs ask once for each step that a shared failure has hit. */
 const ASKS_ONCE = 'one-question-per-failure';
+
+/** Ends the planning without the zone lock. The operation then takes the lock, and plans again. */
+class ZoneLockNeeded extends Error {}
 
 /** An operation's control flow: pausing, questions, the failure policy, and the failure that ends it. */
 export class RunControl implements QuestionContext {
@@ -30,6 +32,9 @@ export class RunControl implements QuestionContext {
   /** Set while the zone is of no use to any other operation, however urgent. */
   keepsLock = false;
   isMakingWay = false;
+  /** True once the operation has planned without the zone lock. The zone may have changed since. */
+  hasPlannedWithoutLock = false;
+  #isPlanningWithoutLock = false;
   #ending: TemporalFailure | undefined;
   #lastDecision: Promise<void> = Promise.resolve();
   /** Failures that were answered with `retry`, and the step that asked. Concurrent steps can share a failed manifest write. */
@@ -42,6 +47,25 @@ export class RunControl implements QuestionContext {
     this.status = status;
     this.authorization = new Authorization(row, input, status);
     this.#onFailure = input.onFailure;
+  }
+
+  /** Runs `plan` before the zone lock is taken. Returns `undefined` if it has called `requireZoneLock`. */
+  async planWithoutLock<T>(plan: () => Promise<T>): Promise<T | undefined> {
+    this.#isPlanningWithoutLock = true;
+    try {
+      return await plan();
+    } catch (error) {
+      if (error instanceof ZoneLockNeeded) return undefined;
+      throw error;
+    } finally {
+      this.#isPlanningWithoutLock = false;
+      this.hasPlannedWithoutLock = true;
+    }
+  }
+
+  /** Call this before a question other than the approval, and before a write that could race with another operation. */
+  requireZoneLock(): void {
+    if (this.#isPlanningWithoutLock) throw new ZoneLockNeeded();
   }
 
   /** The failure policy in effect: ask, roll back, or keep. */
@@ -137,7 +161,7 @@ export class RunControl implements QuestionContext {
       } catch (error) {
         if (!(error instanceof TemporalFailure) || isCancellation(error) || isSkip(error)) throw error;
         if (rethrown.some((type) => type === failureType(error))) throw error;
-        requireZoneLock(this);
+        this.requireZoneLock();
         this.status.step(step, { state: 'failed', error: reasonOf(error) });
         for (const id of foreignResourceIds(error)) this.undos.exclude(id);
         // Failures are handled one at a time, because the decision about the first may end the operation.

@@ -23,10 +23,11 @@ import { parse } from '../../domain/input/parse.ts';
 import { OperationStatus } from './status.ts';
 import { createZoneLockClient } from './admission.ts';
 import {
-  approveBeforeLocking,
   approveInputIfSecondPersonNeeded,
   showStartersPlan,
   obtainPlanApproval,
+  approveWithoutLock,
+  asksBeforeLocking,
 } from './approval.ts';
 import { ABORTED_OPERATION_STATUS_LINE, installOperationHandlers } from './controls.ts';
 import { finishFailedOperation, finishSucceededOperation } from './ending.ts';
@@ -87,7 +88,7 @@ export async function runOperation<S extends InputSchema, R, Plan, Checkpoint>(
   const root = new CancellationScope();
   const operation: Operation<Checkpoint> = new Operation(row, input, status, () => admission);
   const admission = createZoneLockClient(operation, () => root.cancel());
-  const { afterFailure } = typeof workflow === 'function' ? {} : workflow;
+  const { plan, afterFailure } = typeof workflow === 'function' ? {} : workflow;
   if (afterFailure) operation.afterFailure((end) => afterFailure(operation, input, end));
   installOperationHandlers(status, () => root.cancel(), operation.authorization.authorizeControl);
   root.cancelRequested.catch(() => {
@@ -107,7 +108,8 @@ export async function runOperation<S extends InputSchema, R, Plan, Checkpoint>(
           await approveInputIfSecondPersonNeeded(operation);
           if (handWritten?.already !== undefined) return handWritten.already as R;
           if (handWritten) await handWritten.approveAndUpload(operation);
-          else await approveBeforeLocking(operation, () => runWorkflow(operation, input, workflow));
+          else if (plan && asksBeforeLocking(operation))
+            await approveWithoutLock(operation, () => plan(operation, input));
           await admission.admit();
         }
         return runWorkflow(operation, input, workflow);
@@ -145,8 +147,8 @@ async function runWorkflow<Input, Plan, Result, Checkpoint>(
   workflow: Workflow<Input, Plan, Result, Checkpoint>,
 ): Promise<Result> {
   if (typeof workflow === 'function') return workflow(operation, input);
-  if (workflow.resume && operation.carriedState !== undefined)
-    return workflow.resume(operation, input, operation.carriedState);
+  if (workflow.resume && operation.checkpoint !== undefined)
+    return workflow.resume(operation, input, operation.checkpoint);
   const { plan, hash, action } = await workflow.plan(operation, input);
   await obtainPlanApproval(operation, hash, action);
   return workflow.apply(operation, input, plan);

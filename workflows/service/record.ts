@@ -12,7 +12,6 @@ import { committedVersionOf } from '../../domain/services/state/committed.ts';
 import type { RollPlan } from '../../domain/plans/service/roll.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import { scheduleMutation, scheduleReadOnlyActivity } from '../runtime/activities.ts';
-import { requireZoneLock } from '../runtime/early-approval.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { SHORT_ACTIVITY_OPTIONS, STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 
@@ -66,7 +65,7 @@ export function createServicesRecorder(
         one && { ...storedFields(one), operation: operation.id, at },
       ]),
     );
-    requireZoneLock(operation);
+    operation.requireZoneLock();
     // `services.json` must match what is running, even if the operation is paused, aborted or not approved yet.
     await CancellationScope.nonCancellable(() =>
       scheduleMutation['services.note']({ bucket, zone, at, services: entries, ...revised }, operation, {

@@ -68,7 +68,7 @@ async function deleteZone(
   found: Checkpoint,
 ): Promise<DestroyZoneResult> {
   const { zone, bucket } = input;
-  for (let isFirst = operation.carriedState === undefined; ; isFirst = false) {
+  for (let isFirst = operation.checkpoint === undefined; ; isFirst = false) {
     const wanted = { bucket, key: manifestKey(zone), limit: BATCH };
     const next = await operation.read['manifest.nextToGo'](wanted, 'reading the next resources to delete');
     // As late as possible, because an abort before the first deletion must leave the zone as it was.

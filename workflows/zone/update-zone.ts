@@ -81,7 +81,7 @@ type Update = Operation<Checkpoint>;
 let taintedInThisRun: boolean | undefined;
 
 const isTainted = (operation: Update): boolean =>
-  taintedInThisRun ?? operation.carriedState?.isTainted ?? false;
+  taintedInThisRun ?? operation.checkpoint?.isTainted ?? false;
 
 const checkpoint = (operation: Update, state: Checkpoint, events?: number): Promise<void> =>
   continueAsNewIfHistoryIsLong(
@@ -107,7 +107,7 @@ async function update(
   { outline: first, done, labelled, wave }: Checkpoint,
 ): Promise<UpdateZoneResult> {
   if (first.kubernetes !== undefined) setWayBackAfterUpgrade(operation, input.zone, first.kubernetes);
-  if (first.changesOutside && labelled !== undefined && operation.carriedState === undefined)
+  if (first.changesOutside && labelled !== undefined && operation.checkpoint === undefined)
     await checkpoint(operation, { outline: first, done, labelled });
   if (labelled !== undefined) await changeInPlace(operation, input, first, labelled);
   const outline = await changeMachines(operation, input, { outline: first, done, ...(wave && { wave }) });
@@ -159,7 +159,7 @@ async function changeMachines(
 }
 
 async function cleanUp(operation: Update, input: Input, end: RollbackOutcome): Promise<void> {
-  const wave = operation.carriedState?.wave;
+  const wave = operation.checkpoint?.wave;
   if (wave) await forgetUndoneMachines(operation, input, wave, end);
   if (isTainted(operation)) await untaintNodes(operation, input.zone);
 }
