@@ -197,11 +197,27 @@ async function renderChart(name, objects) {
 async function applyWithHelm(app, name, flaw) {
   const helm = (...args) => runTool(lab.zone, 'helm', [`--namespace=${app.namespace}`, ...args]);
   const timeout = `--timeout=${flaw === 'a bad image' ? 5_000 : deadlineMs(60)}ms`;
+  // Helm 4 would otherwise refuse to repair a field that was edited with kubectl.
+  const force = '--force-conflicts';
   try {
-    await helm('upgrade', '--install', '--create-namespace', '--wait', timeout, name, join(folder, name));
+    await helm(
+      'upgrade',
+      '--install',
+      '--create-namespace',
+      '--wait',
+      force,
+      timeout,
+      name,
+      join(folder, name),
+    );
   } catch (error) {
     const history = JSON.parse(await helm('history', name, '-o=json'));
-    await helm('rollback', name, String(history.findLast(({ status }) => status === 'deployed').revision));
+    await helm(
+      'rollback',
+      force,
+      name,
+      String(history.findLast(({ status }) => status === 'deployed').revision),
+    );
     throw error;
   }
 }
