@@ -1,4 +1,4 @@
-/** Only the operation runtime may change an operation's phase, questions and undo stack. */
+/** Only the operation runtime may ask for an operation's approval, or change its phase, questions and undo stack. */
 import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { test } from 'node:test';
 
 const root = join(import.meta.dirname, '../..');
 const RUNTIME_ONLY =
-  /\b(operation\.(undos|end)\b|status\.(end|open|close|decided|undoing|pause|resume|setCommitPointReason|setWhyPauseWaits)\()/;
+  /\b(obtainPlanApproval|operation\.(undos|end)\b|status\.(end|open|close|decided|undoing|pause|resume|setCommitPointReason|setWhyPauseWaits)\()/;
 
 test('no workflow outside the runtime calls its internal methods', () => {
   const files = globSync('workflows/**/*.ts', { cwd: root }).filter(
