@@ -13,6 +13,8 @@ import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import type { InstancePod } from '../service/instance-pods.ts';
 import { IMAGE_PULL_GRACE_MS, MAX_RESTARTS } from '../service/instances.ts';
 import { listStatefulSets, patchStatefulSet } from '../service/stateful-sets.ts';
+import { whileReportingTraffic, type TrafficDetails } from '../service/traffic-readings.ts';
+import { retryCheckOnRoutingChanges } from '../service/watch-changes.ts';
 import { CONCURRENT_REQUESTS } from './cluster.ts';
 import { deploymentRef, isTrial, replicaSetRef, type ReplicaSet } from './deployments.ts';
 import { asInstalled } from './objects.ts';
@@ -27,7 +29,7 @@ const DELAY_MS = 500;
 const NO_ROOM_MS = 5_000;
 
 /** Passed from one attempt to the next in the heartbeat details. */
-interface Progress {
+interface Progress extends TrafficDetails {
   /** When each workload was last seen starting, and not crashing: by service, and under "" for all others. */
   readonly startingAt: Record<string, number>;
   /** By service, since when its trial has had pods that are unschedulable or over quota. */
@@ -68,7 +70,14 @@ export class ReleaseReadiness {
    *
    * @throws {NotYet} until everything is ready, or `GateFailed` if something cannot become ready
    */
-  async check(): Promise<TrialSizes> {
+  wait(): Promise<TrialSizes> {
+    const { access } = this.#running.cluster;
+    return whileReportingTraffic(access, Object.keys(this.#sizes), this.#progress, () =>
+      retryCheckOnRoutingChanges(access, () => this.#check()),
+    );
+  }
+
+  async #check(): Promise<TrialSizes> {
     const { release, deployments, cluster, bundle } = this.#running;
     const { changes, isUnfinished } = release.live;
     const indices = isUnfinished ? indicesInScope(release, bundle) : changes.map(({ index }) => index);

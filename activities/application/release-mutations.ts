@@ -53,10 +53,9 @@ export function applicationMutations(access: ApplicationAccess) {
     ),
 
     /** Scales the trials to `sizes`, and waits for them and for all other workloads. Returns the sizes that they have. */
-    'application.ready': asActivity('wait for the application', ({ release, sizes }: SizedRelease) => {
-      let readiness: ReleaseReadiness | undefined;
-      return inRelease(release, (running) => (readiness ??= new ReleaseReadiness(running, sizes)).check());
-    }),
+    'application.ready': asActivity('wait for the application', async ({ release, sizes }: SizedRelease) =>
+      new ReleaseReadiness(await RunningRelease.open(access, release), sizes).wait(),
+    ),
 
     /** Changes traffic splits. Returns, by service, the old instances that a split of 100% has left without requests. */
     'application.shift': asActivity(

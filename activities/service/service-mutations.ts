@@ -7,11 +7,13 @@ import { applyPlacement } from '../cloud/kubernetes/placements.ts';
 import { openPortOnWorkerNodes } from '../cloud/kubernetes/worker-ports.ts';
 import { finalizeDisruptionBudget, deleteDisruptionBudget } from './disruption-budget-handler.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { lastHeartbeatDetails } from '../runtime/heartbeat.ts';
 import type { ServicesAccess } from './access.ts';
 import { requireHealthyServiceInstances, type ServiceInstanceRange } from './instances.ts';
 import { deleteServiceEtcdUserAndKeys, writeOrDeleteServiceDefinition } from './definitions.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { remainingReplicas } from './scale-down.ts';
+import { whileReportingTraffic } from './traffic-readings.ts';
 import { retryCheckOnPodChanges } from './watch-changes.ts';
 import {
   patchStatefulSet,
@@ -59,11 +61,13 @@ export const serviceMutations = (access: ServicesAccess) => {
         await deleteStrandedPods(api, instances);
         const lost = await lostNodes(api);
         await replaceFailedInstances(api, instances, lost, replacesUnhealthy === true);
-        return retryCheckOnPodChanges(access, instances, async (pods, isLast) => {
-          const without = despiteDeadNodes ? dispensableInstances(instances, pods, lost) : [];
-          await requireHealthyServiceInstances(api, instances, pods, health, isLast, without);
-          return without.length > 0 ? { absent: without.length } : undefined;
-        });
+        return whileReportingTraffic(access, [service], lastHeartbeatDetails() ?? {}, () =>
+          retryCheckOnPodChanges(access, instances, async (pods, isLast) => {
+            const without = despiteDeadNodes ? dispensableInstances(instances, pods, lost) : [];
+            await requireHealthyServiceInstances(api, instances, pods, health, isLast, without);
+            return without.length > 0 ? { absent: without.length } : undefined;
+          }),
+        );
       },
     ),
 

@@ -20,6 +20,7 @@ import { probeServiceInstance } from './probe-instance.ts';
 import { failedChecks, failedCheckText, type FailedCheck } from './reachability.ts';
 import { readServiceRouting, type ServiceRouting } from './routing.ts';
 import { connectKubernetesClients, type KubernetesClients } from './stateful-sets.ts';
+import { measureTraffic, type TrafficDetails } from './traffic-readings.ts';
 import { retryCheckOnPodChanges } from './watch-changes.ts';
 
 /** A look reads every registration, so each instance adds a millisecond. */
@@ -48,7 +49,7 @@ export interface ReleaseWatch extends ServiceInstanceRange {
 type Sighting = readonly [restarts: number, readySince: string];
 
 /** Passed from one attempt to the next in the heartbeat details. */
-interface Progress {
+interface Progress extends TrafficDetails {
   /** When the current period of health began. */
   since: number;
   /** Why it began again. */
@@ -118,6 +119,7 @@ class Soak {
     const isFirstLook = Object.keys(progress.seen).length === 0;
     for (const pod of pods) await this.#judge(pod, isFirstLook);
     const routing = await readServiceRouting(this.#access.discovery, service);
+    progress.traffic = measureTraffic(routing, progress.traffic);
     this.#requireFewErrors(routing, false);
     await this.#probe(pods.filter(({ isUp }) => isUp));
     const unreached = failedChecks(

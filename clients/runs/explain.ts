@@ -6,6 +6,7 @@ import { failureConverter } from '../../connections/payloads/failure-converter.t
 import { canOperationBeQueried, unpolledQueues } from '../../connections/pollers.ts';
 import type { Explanation, OperationProgress, ActivityRetry, StepView } from '../../domain/explain.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import { trafficReadingSchema, type TrafficReading } from '../../domain/services/health/traffic-reading.ts';
 import { describeWorkflow } from '../../planning/runs/describe.ts';
 import { waitForOperationEnd, type OperationFailure } from '../../planning/runs/outcome.ts';
 import { isRetryCausedByError } from './retries.ts';
@@ -95,6 +96,8 @@ export interface OperationSnapshot {
   readonly progress: OperationProgress | undefined;
   /** Task queues that the operation is waiting on and that no worker polls. */
   readonly unpolled: readonly string[];
+  /** The traffic of the services that the operation is rolling. */
+  readonly traffic?: readonly TrafficReading[];
   /** Length of the workflow history. */
   readonly events: number;
   /** When the task queues were last checked for pollers, in epoch milliseconds. */
@@ -126,6 +129,7 @@ export async function pollOperation(
     explanation: reported && (await withChildren(client, withActivities(reported, description), description)),
     progress,
     unpolled: isFresh ? last.unpolled : await unpolledQueues(client, description),
+    traffic: trafficReadings(description),
     events,
     polledAt: isFresh ? last.polledAt : Date.now(),
   };
@@ -210,10 +214,26 @@ function withActivities(reported: Explanation, { raw }: Description): Explanatio
 }
 
 /** Returns the progress text that a long-running activity reported in its heartbeat details, if any. */
-function heartbeatProgress({ heartbeatDetails }: Pending): string[] {
+function heartbeatProgress(pending: Pending): string[] {
+  const { progress } = heartbeatOf(pending);
+  return typeof progress === 'string' ? [progress] : [];
+}
+
+function heartbeatOf({ heartbeatDetails }: Pending): { progress?: unknown; traffic?: unknown } {
   const [details] = heartbeatDetails?.payloads ?? [];
-  const reported = details && defaultPayloadConverter.fromPayload<{ progress?: unknown } | null>(details);
-  return typeof reported?.progress === 'string' ? [reported.progress] : [];
+  return (details && defaultPayloadConverter.fromPayload<object | null>(details)) ?? {};
+}
+
+/** Temporal keeps the last heartbeat details even if the border has died, or cannot read the routers' reports. */
+const MAX_READING_AGE_MS = 15_000;
+
+/** Returns the newest reading of each service, sorted by service. Missing, invalid and outdated readings are left out. */
+export function trafficReadings({ raw }: Description): TrafficReading[] {
+  const readings = (raw.pendingActivities ?? [])
+    .flatMap((pending) => trafficReadingSchema.array().safeParse(heartbeatOf(pending).traffic).data ?? [])
+    .filter(({ at }) => Date.now() - at < MAX_READING_AGE_MS)
+    .toSorted((a, b) => a.service.localeCompare(b.service) || a.at - b.at);
+  return [...new Map(readings.map((reading) => [reading.service, reading])).values()];
 }
 
 function retryOf(pending: Pending): ActivityRetry[] {

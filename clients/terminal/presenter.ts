@@ -2,7 +2,7 @@
 import type { OperationSnapshot } from '../runs/explain.ts';
 
 /** The state of an operation at one moment. */
-export type ScreenState = Pick<OperationSnapshot, 'progress' | 'explanation' | 'unpolled'>;
+export type ScreenState = Pick<OperationSnapshot, 'progress' | 'explanation' | 'unpolled' | 'traffic'>;
 
 export interface ProgressScreen {
   show(shown: ScreenState): void;

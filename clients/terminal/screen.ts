@@ -16,8 +16,10 @@ import { isRetryCausedByError } from '../runs/retries.ts';
 import { wrapToColumns } from '../../planning/text/columns.ts';
 import type { ProgressScreen, ScreenState } from './presenter.ts';
 import { drawStepTree, STEP_SYMBOLS, NO_COLORS, type Colors } from './progress-tree.ts';
+import { drawTrafficTable } from './traffic-table.ts';
 
 const ESC = String.fromCharCode(27);
+const MIN_TREE_LINES = 8;
 
 export const openProgressScreen = (plain = false): ProgressScreen =>
   !plain && process.stderr.isTTY && process.env['TERM'] !== 'dumb' ? new LiveScreen() : new PlainScreen();
@@ -139,7 +141,7 @@ interface Frame {
 
 /** Renders one frame for a terminal of this size. Step lines are truncated; waits and questions are wrapped. */
 export function renderProgressFrame(
-  { progress, explanation, unpolled }: ScreenState,
+  { progress, explanation, unpolled, traffic = [] }: ScreenState,
   frame: Frame,
 ): string[] {
   const { colors, now, width, height } = frame;
@@ -148,12 +150,19 @@ export function renderProgressFrame(
     ...unpolled.map(formatUnpolledQueueWarning),
   ];
   const waits = messages.flatMap((line) => wrapToColumns(line, width)).map((line) => colors.yellow(line));
+  const room = height - waits.length;
+  const table = drawTrafficTable(traffic, { colors, width, maxLines: room - MIN_TREE_LINES });
   const tree = progress
-    ? drawStepTree(progress.steps, { colors, now, width, maxLines: Math.max(8, height - waits.length) })
+    ? drawStepTree(progress.steps, {
+        colors,
+        now,
+        width,
+        maxLines: Math.max(MIN_TREE_LINES, room - table.length),
+      })
     : wrapToColumns('no Temporal worker is responding; the operation continues when one does', width).map(
         colors.dim,
       );
-  return [...tree, ...waits].slice(-height);
+  return [...tree, ...table, ...waits].slice(-height);
 }
 
 /** Prints one line per change, for logs and pipes. A wait is printed once, and again only when its reason changes. */

@@ -113,7 +113,7 @@ export type UnreadyRegistration = z.infer<typeof unreadyRegistrationSchema>;
 /** The value of `/nodes/<node>/agent`, which exists while the node's agent holds its lease. */
 export const agentLivenessSchema = z.object({ bootId: z.string(), at: z.iso.datetime() });
 
-const requestCountSchema = z.object({ requests: z.number(), failed: z.number() });
+export const requestCountSchema = z.object({ requests: z.number(), failed: z.number() });
 export type RequestCount = z.output<typeof requestCountSchema>;
 
 const rollCountsSchema = z.object({

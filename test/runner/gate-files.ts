@@ -82,6 +82,7 @@ export const GATE_FILES = {
     'test/services/stateful-set-manifests.test.ts': 1.5,
     'test/services/roll.test.ts': 1.5,
     'test/services/strategy.test.ts': 1.5,
+    'test/services/traffic-table.test.ts': 1,
     'test/clients/slack/approvals.test.ts': 1.1,
     'test/workers/hand-written-inputs.test.ts': 0.8,
     'test/clients/slack/workflows.test.ts': 1,

@@ -9,7 +9,7 @@ const MIN_FAILURES = { atEnd: 5, earlier: 10 };
 /** The margin for chance, in standard deviations. It is wide because a roll looks at the counts many times. */
 const Z = 3;
 
-const total = (counts: readonly RequestCount[]): RequestCount => ({
+export const sumRequestCounts = (counts: readonly RequestCount[]): RequestCount => ({
   requests: counts.reduce((sum, one) => sum + one.requests, 0),
   failed: counts.reduce((sum, one) => sum + one.failed, 0),
 });
@@ -22,7 +22,7 @@ function bound(count: RequestCount, side: -1 | 1): number {
   return (n * rate + Z ** 2 / 2 + side * Z * Math.sqrt(n * rate * (1 - rate) + Z ** 2 / 4)) / (n + Z ** 2);
 }
 
-const text = (count: RequestCount): string =>
+export const formatErrorRate = (count: RequestCount): string =>
   `${(100 * rateOf(count)).toFixed(1)}% (${count.failed} of ${count.requests})`;
 
 /**
@@ -35,13 +35,13 @@ export function errorRateProblem(
   threshold: number,
   isAtEnd: boolean,
 ): string | undefined {
-  const next = total(routers.map((one) => one.next));
-  const old = total(routers.flatMap((one) => [one.earlier, one.old]));
+  const next = sumRequestCounts(routers.map((one) => one.next));
+  const old = sumRequestCounts(routers.flatMap((one) => [one.earlier, one.old]));
   // With next to no requests to the old instances, only a version that fails most of its requests is refused.
   const overall = Math.min(bound(old, 1), old.failed === 0 ? 0.5 : 1);
   // An outage that began shortly before the roll hardly shows in the whole minute.
-  const lately = rateOf(total(routers.map((one) => one.old)));
+  const lately = rateOf(sumRequestCounts(routers.map((one) => one.old)));
   if (next.failed < MIN_FAILURES[isAtEnd ? 'atEnd' : 'earlier']) return undefined;
   if (bound(next, -1) <= Math.max(overall, lately) + threshold / 100) return undefined;
-  return `the new instances failed ${text(next)} of their requests with a 5xx status or no response, and the old ones ${text(old)}`;
+  return `the new instances failed ${formatErrorRate(next)} of their requests with a 5xx status or no response, and the old ones ${formatErrorRate(old)}`;
 }
