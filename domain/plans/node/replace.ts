@@ -17,8 +17,7 @@ import {
   type ZoneManifest,
   type ZoneOverview,
 } from '../../zone/state/zone-manifest.ts';
-import { nodeAdmissionStepId, instanceStep, type RenderUserData } from '../../zone/steps/machine-steps.ts';
-import { dataVolumeStep } from '../../zone/steps/slot-steps.ts';
+import { instanceStep, type RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { unusedWorkerNodeNames, chooseReplacementName, freeNamesForPool } from './join-slot.ts';
 import { planJoin, type JoinPlan } from './join.ts';
 import { planMachineRemoval, type RemovePlan, type RemoveRequest } from './remove.ts';
@@ -33,6 +32,7 @@ import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';
 import { pickInstanceOptions } from '../../resources/instance-options.ts';
 import type { WorkerPool } from '../../zone/spec/machine-fields.ts';
 import type { ClientRelease } from '../../compat/older-clients.ts';
+import { planAt, nodeLabelsInManifest, dataVolumeMatchesPool } from '../../zone/layout/pools.ts';
 
 export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
   /**
@@ -105,19 +105,6 @@ function successorName({ spec, machines }: ZoneOverview, old: string, pool: numb
   const free = freeNamesForPool(spec, pool, unusedWorkerNodeNames(spec, machines));
   const near = free.find((name) => availabilityZoneIndex(name) === availabilityZoneIndex(old));
   return choosesAvailabilityZones(spec) && near ? near : chooseReplacementName(spec, old, free);
-}
-
-const planAt = (parts: readonly ManifestEntry[], wanted: string): unknown =>
-  parts.find(({ step }) => step === wanted)?.plan;
-
-/** The labels of a machine's node, according to the manifest. */
-export const nodeLabelsInManifest = (machine: string, parts: readonly ManifestEntry[]) =>
-  (planAt(parts, nodeAdmissionStepId(machine)) as PlanOf<'node-admission'> | undefined)?.labels;
-
-/** Whether a worker node's data volume matches the pool's, or neither has one. */
-export function dataVolumeMatchesPool({ spec, made }: ZoneManifest, machine: string, pool: number): boolean {
-  const has = planAt(made, dataVolumeStep(machine)) as PlanOf<'data-volume'> | undefined;
-  return isEqualJson(has?.volume ?? null, planMachineInSlot(spec, 'worker', 0, pool).dataVolume ?? null);
 }
 
 /** Throws `Conflict` if the replacement machine could not take over the old machine's data volume. */

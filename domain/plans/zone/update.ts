@@ -16,6 +16,8 @@ import {
   instanceIdOfMachine,
   workerNodeNames,
   hasPoolSettings,
+  dataVolumeMatchesPool,
+  nodeLabelsInManifest,
 } from '../../zone/layout/pools.ts';
 import { formatAutoReplaceSettings } from '../../zone/spec/machine-fields.ts';
 import { withKubernetesDefaults } from '../../zone/spec/new-zone-defaults.ts';
@@ -47,7 +49,6 @@ import { planLabels, type LabelPlan } from '../node/label.ts';
 import { placeholderEntry } from './migrate.ts';
 import { planMachineRemoval, type RemovePlan } from '../node/remove.ts';
 import { hasResourcesToTakeOver, planSameAddressReplacement } from '../node/replace-in-slot.ts';
-import { dataVolumeMatchesPool, nodeLabelsInManifest } from '../node/replace.ts';
 import type { SettingsRequest } from '../../zone/spec/settings-request.ts';
 import {
   assertBordersReconnectFirst,

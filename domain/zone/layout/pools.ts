@@ -4,16 +4,21 @@ import type { PlanOf } from '../../resources/index.ts';
 import { parseMachineName } from './machine-names.ts';
 import { outdatedConfigKeys } from './former-settings.ts';
 import { planMachineInSlot } from './layout.ts';
-import { instanceStep } from '../steps/machine-steps.ts';
-import { machineNames, resourceRefsByStep, type ZoneManifest } from '../state/zone-manifest.ts';
+import { instanceStep, nodeAdmissionStepId } from '../steps/machine-steps.ts';
+import {
+  machineNames,
+  resourceRefsByStep,
+  type ZoneManifest,
+  type ManifestEntry,
+} from '../state/zone-manifest.ts';
 import { pickInstanceOptions } from '../../resources/instance-options.ts';
 import { nodeAcceptsPods, labelsForSchedulingGroups } from '../spec/node-labels.ts';
-import { dataVolumeMatchesPool, nodeLabelsInManifest } from '../../plans/node/replace.ts';
 import { isExternalHostId } from '../../hosts.ts';
 import { DEFAULT_ETCD_QUOTA_GIB } from '../../etcd/quota.ts';
 import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';
 import { choosesAvailabilityZones, poolAllowsSlot } from './pool-slots.ts';
 import { poolSettingsOf } from './pool-settings.ts';
+import { dataVolumeStep } from '../steps/slot-steps.ts';
 
 /**
  * Compares a zone's worker nodes with the node pools in its spec. `leaving` lists the surplus or outdated nodes, and
@@ -134,7 +139,7 @@ export function machineMatchesSpec(next: ZoneManifest, machine: string, pool = 0
 }
 
 const planOfInstance = ({ made }: ZoneManifest, machine: string) =>
-  made.find(({ step }) => step === instanceStep(machine))?.plan as PlanOf<'instance'> | undefined;
+  planAt(made, instanceStep(machine)) as PlanOf<'instance'> | undefined;
 
 export const instanceIdOfMachine = ({ made }: ZoneManifest, machine: string): string | undefined =>
   resourceRefsByStep(made).get(instanceStep(machine))?.id;
@@ -147,3 +152,16 @@ export const workerNodeInstanceIds = ({ made }: ZoneManifest): Record<string, st
       return machine === undefined || ref === undefined ? [] : [[machine, ref.id]];
     }),
   );
+
+export const planAt = (parts: readonly ManifestEntry[], wanted: string): unknown =>
+  parts.find(({ step }) => step === wanted)?.plan;
+
+/** The labels of a machine's node, according to the manifest. */
+export const nodeLabelsInManifest = (machine: string, parts: readonly ManifestEntry[]) =>
+  (planAt(parts, nodeAdmissionStepId(machine)) as PlanOf<'node-admission'> | undefined)?.labels;
+
+/** Whether a worker node's data volume matches the pool's, or neither has one. */
+export function dataVolumeMatchesPool({ spec, made }: ZoneManifest, machine: string, pool: number): boolean {
+  const has = planAt(made, dataVolumeStep(machine)) as PlanOf<'data-volume'> | undefined;
+  return isEqualJson(has?.volume ?? null, planMachineInSlot(spec, 'worker', 0, pool).dataVolume ?? null);
+}
