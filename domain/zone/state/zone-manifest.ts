@@ -3,13 +3,12 @@ import { ZonewrightError } from '../../errors.ts';
 import { GENESIS_DIRECTOR } from '../../hosts.ts';
 import { rotatedAtSchema, rotationSchema, type Rotation } from '../../pki/rotation.ts';
 import { storedKeyOf } from '../../pki/rotation-names.ts';
-import { dependenciesOf } from '../../plan.ts';
+import { dependenciesOf, type PlannedStep } from '../../plan.ts';
 import { kinds, KINDS_HANDLED_ON_BORDER, type Kind } from '../../resources/index.ts';
 import { ownerSchema } from '../../resources/resource.ts';
 import { declareStoredFormat } from '../../store/formats.ts';
 import { pendingResourcesSchema } from '../kubernetes/resource-changes.ts';
 import { zoneFactsSchema, type ZoneFacts } from '../layout/facts.ts';
-import type { ZonePlan } from '../../plans/zone/create.ts';
 import { existingZoneSpecSchema, type ZoneSpec } from '../spec/spec.ts';
 import {
   directorOnEarlierMinor,
@@ -111,12 +110,25 @@ export type ZoneManifest = z.output<typeof zoneManifestSchema>;
 export const manifestKey = (zone: string, storePrefix = ''): string =>
   `${storePrefix}zones/${zone}/manifest.json`;
 
+interface PlannedZone extends Pick<
+  ZoneManifest,
+  'zone' | 'environment' | 'domain' | 'accountId' | 'region' | 'imageId'
+> {
+  readonly steps: readonly PlannedStep[];
+  readonly hash: string;
+}
+
 /**
  * The manifest of a zone that has no resources yet.
  *
  * @param at the current time, ISO 8601
  */
-export const newManifest = (plan: ZonePlan, spec: ZoneSpec, at: string, facts?: ZoneFacts): ZoneManifest => ({
+export const newManifest = (
+  plan: PlannedZone,
+  spec: ZoneSpec,
+  at: string,
+  facts?: ZoneFacts,
+): ZoneManifest => ({
   format: 1,
   zone: plan.zone,
   environment: plan.environment,
