@@ -26,7 +26,7 @@ interface SizedRelease {
   readonly sizes: TrialSizes;
 }
 
-interface WayBack {
+interface TrafficRollback {
   readonly application: string;
   readonly operation: string;
   readonly sequence: number;
@@ -52,7 +52,7 @@ export function applicationMutations(access: ApplicationAccess) {
       inRelease(release, (running) => running.start(sizes)),
     ),
 
-    /** Scales the trials to `sizes`, and waits for them and for all other workloads. Returns the sizes that they have. */
+    /** Scales the trials to `sizes`, and waits for them and for all other workloads. Returns the trials' actual sizes. */
     'application.ready': asActivity('wait for the application', async ({ release, sizes }: SizedRelease) =>
       new ReleaseReadiness(await RunningRelease.open(access, release), sizes).wait(),
     ),
@@ -76,12 +76,15 @@ export function applicationMutations(access: ApplicationAccess) {
         }),
     ),
 
-    'application.goBack': asActivity('return traffic to the old pods', ({ application, ...way }: WayBack) => {
-      const cluster = new ApplicationCluster(access, application);
-      return retryCheckOnRoutingChanges(access, () =>
-        goBack(cluster, new Snapshots(cluster, way.operation), way),
-      );
-    }),
+    'application.goBack': asActivity(
+      'return traffic to the old pods',
+      ({ application, ...way }: TrafficRollback) => {
+        const cluster = new ApplicationCluster(access, application);
+        return retryCheckOnRoutingChanges(access, () =>
+          goBack(cluster, new Snapshots(cluster, way.operation), way),
+        );
+      },
+    ),
 
     /** Gives every trial to its Deployment. `complete` names the services whose trial has all the traffic. */
     'application.handOver': asActivity(
@@ -95,7 +98,7 @@ export function applicationMutations(access: ApplicationAccess) {
         }),
     ),
 
-    /** After the commit: deletes what the application no longer needs, and the means of the undo. */
+    /** After the commit: deletes what the application no longer needs, and the undo snapshots. */
     'application.settle': asActivity('finish the release', ({ release }: { readonly release: Release }) =>
       inRelease(release, settleRelease),
     ),

@@ -20,7 +20,7 @@ import { retryCheckOnRoutingChanges, retryCheckOnServiceChanges } from './watch-
 import { listInstancePods, type InstancePod } from './instance-pods.ts';
 import { connectKubernetesClients, listStatefulSets } from './stateful-sets.ts';
 import { nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
-import { FIRST_STAND_IN_NUMBER, isSurgePodNumber } from '../../domain/discovery/traffic.ts';
+import { FIRST_SURGE_POD_NUMBER, isSurgePodNumber } from '../../domain/discovery/traffic.ts';
 import { deploymentGenerations } from '../application/describe.ts';
 
 const DELAY_MS = 1_000;
@@ -239,7 +239,7 @@ export const serviceRoutingQueries = (access: ServicesAccess) => {
 /** Adds the surge pods that the routers have dropped with their originals. `service.settle` drains the others. */
 const withDroppedSurgePods = (routing: ServiceRouting, numbers: readonly number[]): number[] => [
   ...numbers,
-  ...numbers.map((number) => FIRST_STAND_IN_NUMBER + number).filter((one) => !isInRouters(routing, one)),
+  ...numbers.map((number) => FIRST_SURGE_POD_NUMBER + number).filter((one) => !isInRouters(routing, one)),
 ];
 
 /** Reads the drain state (routing revision and deadline), which attempts pass on in their heartbeat details. */

@@ -25,18 +25,18 @@ import {
 import { changeTrafficSplit, trafficMutations } from './traffic.ts';
 import { dispensableInstances, replaceFailedInstances } from './absent-instances.ts';
 import { deleteStrandedPods, lostNodes } from './dead-machines.ts';
-import { stopSurplusStandIns } from './stop-stand-ins.ts';
+import { stopSurplusSurgePods } from './stop-stand-ins.ts';
 
 interface Growth extends ServiceInstanceRange {
   readonly health: HealthCheck;
   /** Do not wait for instances that have no node because one is dead. Borders of 0.4.0 and earlier ignore this. */
   readonly despiteDeadNodes?: boolean;
-  /** First replace the instances that are down. Those borders ignore this too, and only wait. */
+  /** First replace the instances that are down. Borders of 0.4.0 and earlier ignore this, and only wait. */
   readonly replacesUnhealthy?: boolean;
 }
 
 /** How many instances were not waited for, if any. */
-type Grown = { readonly absent: number } | undefined;
+type ScaleUpResult = { readonly absent: number } | undefined;
 
 /** Activities that scale a service up, stop it, and delete the objects it no longer needs. */
 export const serviceMutations = (access: ServicesAccess) => {
@@ -47,7 +47,12 @@ export const serviceMutations = (access: ServicesAccess) => {
     /** Scales a generation up, never down, so retries are safe. Waits until the new instances are healthy. */
     'service.grow': asActivity(
       'start instances',
-      async ({ health, despiteDeadNodes, replacesUnhealthy, ...instances }: Growth): Promise<Grown> => {
+      async ({
+        health,
+        despiteDeadNodes,
+        replacesUnhealthy,
+        ...instances
+      }: Growth): Promise<ScaleUpResult> => {
         const { service, generation, first, count } = instances;
         const set = await readStatefulSet(cluster(), service, generation);
         if (!set)
@@ -109,7 +114,7 @@ export const serviceMutations = (access: ServicesAccess) => {
         readonly minAvailable?: number | 'no budget';
       }) => {
         const api = cluster();
-        await stopSurplusStandIns(access, service, api.signal);
+        await stopSurplusSurgePods(access, service, api.signal);
         // A kept or terminated roll can have left a generation without instances, which no plan names.
         const empty = (await listStatefulSets(api, service))
           .filter(({ replicas, isOurs, generation }) => replicas === 0 && isOurs && generation !== stays)

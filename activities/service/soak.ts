@@ -23,12 +23,12 @@ import { connectKubernetesClients, type KubernetesClients } from './stateful-set
 import { measureTraffic, type TrafficDetails } from './traffic-readings.ts';
 import { retryCheckOnPodChanges } from './watch-changes.ts';
 
-/** A look reads every registration, so each instance adds a millisecond. */
+/** The base delay between checks. Each instance adds a millisecond, because a check reads every registration. */
 const DELAY_MS = 250;
 const PROBE_EVERY_MS = 1_000;
-/** For this long after a node is ready again, the troubles of its pods are put down to the node. */
+/** For this long after a node is ready again, failures of its pods are attributed to the node. */
 const NODE_SETTLES_MS = 30_000;
-/** Fewer failed health checks in a row are chance, even if the service's own `health.failures` is lower. */
+/** Fewer consecutive failed health checks are ignored, even if the service's `health.failures` is lower. */
 const MIN_FAILED_PROBES = 3;
 /** Longer than a router needs to check an instance again and report it, as after a short fault of the network. */
 const LOST_BY_ROUTER_MS = 5_000;
@@ -46,16 +46,16 @@ export interface ReleaseWatch extends ServiceInstanceRange {
 }
 
 /** What is remembered about a pod that was seen healthy. */
-type Sighting = readonly [restarts: number, readySince: string];
+type PodObservation = readonly [restarts: number, readySince: string];
 
 /** Passed from one attempt to the next in the heartbeat details. */
 interface Progress extends TrafficDetails {
   /** When the current period of health began. */
   since: number;
-  /** Why it began again. */
+  /** Why the period of health was restarted. */
   disturbance?: string;
   /** By `idOf`. Null while a pod recovers from a fault of its node. */
-  readonly seen: Record<string, Sighting | null>;
+  readonly seen: Record<string, PodObservation | null>;
   probedAt: number;
   /** By `idOf`: the health checks that have failed in a row. */
   failing: Record<string, { readonly times: number; readonly because: string }>;
@@ -67,7 +67,7 @@ export const soakQueries = (access: ServicesAccess) => ({
   /** Fails at the first fault of the release. After any other fault, the period of health starts again. */
   'service.watch': asActivity('watch instances', (watch: ReleaseWatch): Promise<void> => {
     const soak = new Soak(access, watch);
-    // Generation 0 has no pods, so nothing is sent while hundreds of them start.
+    // Generation 0 has no pods, so the watch receives no events while hundreds of pods start.
     const { service, count, generation, templateHash } = watch;
     const selection = count === 0 ? { service, generation: 0 } : { service, generation, templateHash };
     return retryCheckOnPodChanges(access, selection, (pods) => soak.check(pods)).catch((error: unknown) => {
@@ -86,14 +86,14 @@ export const soakQueries = (access: ServicesAccess) => ({
 const idOf = ({ uid }: InstancePod): string => uid.slice(0, 8);
 const conditionOf = ({ status }: InstancePod, type: string) =>
   status.conditions?.find((one) => one.type === type);
-const sightingOf = (pod: InstancePod): Sighting => [
+const observationOf = (pod: InstancePod): PodObservation => [
   pod.status.containerStatuses?.reduce((sum, one) => sum + one.restartCount, 0) ?? 0,
   String(conditionOf(pod, 'ContainersReady')?.lastTransitionTime),
 ];
 const isEvicted = (pod: InstancePod): boolean =>
   pod.isLeaving || pod.status.reason !== undefined || conditionOf(pod, 'DisruptionTarget')?.status === 'True';
-/** An instance that answers is reachable, so its failed health check is its own. */
-const isAnswer = (because: string): boolean => because.includes(' returned HTTP ');
+/** An HTTP response shows that the instance is reachable, so the network is not the cause of the failed health check. */
+const isHttpResponse = (because: string): boolean => because.includes(' returned HTTP ');
 
 class Soak {
   readonly #access: ServicesAccess;
@@ -116,8 +116,8 @@ class Soak {
     const isWatched = ({ number }: InstancePod): boolean =>
       watch.templateHash !== undefined || (number >= first && number < first + count);
     const pods = all.filter((pod) => isWatched(pod) && !isEvicted(pod));
-    const isFirstLook = Object.keys(progress.seen).length === 0;
-    for (const pod of pods) await this.#judge(pod, isFirstLook);
+    const isFirstCheck = Object.keys(progress.seen).length === 0;
+    for (const pod of pods) await this.#judge(pod, isFirstCheck);
     const routing = await readServiceRouting(this.#access.discovery, service);
     progress.traffic = measureTraffic(routing, progress.traffic);
     this.#requireFewErrors(routing, false);
@@ -133,7 +133,7 @@ class Soak {
     const until = progress.since + seconds * 1_000;
     const isInDoubt =
       unreached.length > 0 ||
-      Object.values(progress.failing).some(({ times, because }) => times > 1 || !isAnswer(because));
+      Object.values(progress.failing).some(({ times, because }) => times > 1 || !isHttpResponse(because));
     if (disturbance === undefined && !isInDoubt && temporalNow() >= until)
       return this.#requireFewErrors(routing, seconds > 0);
     const what = count === 0 ? `the requests of ${service}` : formatServiceInstanceRange(service, watch);
@@ -142,10 +142,10 @@ class Soak {
     throw new NotYet(`watching ${what}${end}${again}`, DELAY_MS + routing.hosts.size);
   }
 
-  async #judge(pod: InstancePod, isFirstLook: boolean): Promise<void> {
+  async #judge(pod: InstancePod, isFirstCheck: boolean): Promise<void> {
     const { seen } = this.#progress;
-    const [last, now] = [seen[idOf(pod)], sightingOf(pod)];
-    // A pod gets its readiness gate when it first serves, so one without the gate is a replacement that is starting.
+    const [last, now] = [seen[idOf(pod)], observationOf(pod)];
+    // A pod gets its readiness gate when it first serves, so a pod without the gate is a replacement that is starting.
     const hasServed =
       last === undefined ? conditionOf(pod, SERVING_READINESS_GATE) !== undefined : last !== null;
     if (pod.isUp ? last && last.join() !== now.join() : hasServed) {
@@ -154,14 +154,14 @@ class Soak {
       this.#startAgain(`node ${pod.node} was lost`);
     } else if (pod.isUp && !last) {
       seen[idOf(pod)] = now;
-      if (!isFirstLook && !this.#watch.templateHash)
+      if (!isFirstCheck && !this.#watch.templateHash)
         this.#startAgain(`${this.#watch.service}@${pod.number} was replaced`);
     }
   }
 
-  async #whatHappened(pod: InstancePod, last: Sighting | null | undefined): Promise<string> {
+  async #whatHappened(pod: InstancePod, last: PodObservation | null | undefined): Promise<string> {
     if (!pod.isUp) return whyPodIsDown(this.#cluster.core, pod);
-    if (last?.[0] === sightingOf(pod)[0]) return 'it failed its health check for a while';
+    if (last?.[0] === observationOf(pod)[0]) return 'it failed its health check for a while';
     return lastExitText(await statusWithLastOutput(this.#cluster.core, pod)) ?? 'it restarted';
   }
 
@@ -192,7 +192,7 @@ class Soak {
       if (because === undefined) continue;
       progress.failing[idOf(pod)] = { times, because };
       if (times < Math.max(MIN_FAILED_PROBES, health.failures)) continue;
-      if (isAnswer(because)) throw this.#failure(pod, `${because}, ${times} times in a row`);
+      if (isHttpResponse(because)) throw this.#failure(pod, `${because}, ${times} times in a row`);
       this.#startAgain(`${service}@${pod.number} could not be reached: ${because}`);
     }
   }

@@ -72,7 +72,7 @@ const SURPLUS_MS = 240_000;
  *
  * @throws {NotYet} until they are deleted
  */
-export async function stopSurplusStandIns(
+export async function stopSurplusSurgePods(
   access: ServicesAccess,
   service: string,
   signal: AbortSignal,

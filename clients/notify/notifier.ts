@@ -27,7 +27,7 @@ import {
 } from './outbox.ts';
 import { sendNotification } from './send.ts';
 import type { NotificationReceiver } from './settings.ts';
-import { MAKE_WAY_REASON } from '../../domain/lock/urgency.ts';
+import { PREEMPTION_REASON } from '../../domain/lock/urgency.ts';
 import { listMonitoredClusters } from '../zones/monitored.ts';
 import { BackupMonitor } from '../schedules/backup-monitor.ts';
 import { isTemporalUnavailable } from '../../connections/temporal-unavailable.ts';
@@ -275,7 +275,7 @@ function operationEvent(
   if (endedAt !== undefined) {
     if (endedAt < began) return undefined;
     if (state === 'done') return detected('ended', 'done', 'is done');
-    const wasPreempted = reported?.decisions.some(({ reason }) => reason === MAKE_WAY_REASON);
+    const wasPreempted = reported?.decisions.some(({ reason }) => reason === PREEMPTION_REASON);
     return FAILED.includes(state) || wasPreempted
       ? detected('ended', 'failed', `has ended: ${state}`)
       : undefined;

@@ -27,14 +27,14 @@ export const trafficSplitSchema: z.ZodType<TrafficSplit> = z.object({
 });
 
 /** A surge pod's instance number is this offset plus the number of the instance that it covers for. */
-export const FIRST_STAND_IN_NUMBER = 900_000_000;
-export const isSurgePodNumber = (number: number): boolean => number >= FIRST_STAND_IN_NUMBER;
+export const FIRST_SURGE_POD_NUMBER = 900_000_000;
+export const isSurgePodNumber = (number: number): boolean => number >= FIRST_SURGE_POD_NUMBER;
 
 /** A surge pod is on the same side of a split as its original. */
 export const isOldInstance = (number: number, { first }: Pick<TrafficSplit, 'first'>): boolean =>
   isDeploymentNumber(first) || isDeploymentNumber(number)
     ? blockOf(number) !== first
-    : number % FIRST_STAND_IN_NUMBER < first;
+    : number % FIRST_SURGE_POD_NUMBER < first;
 
 /** In a service's description, says that the border and all routers support traffic splits. */
 export const SPLITS_TRAFFIC = 'traffic splits';

@@ -6,7 +6,7 @@ import { MINUTE } from '../durations.ts';
 import type { Explanation } from '../explain.ts';
 import type { LockRequest, OperationLiveness } from './leases.ts';
 
-export const MAKE_WAY_REASON = 'urgent work needs the zone lock';
+export const PREEMPTION_REASON = 'urgent work needs the zone lock';
 
 const RESTORE_TYPES: readonly string[] = ['EtcdRestore', 'RestoreObjects'];
 

@@ -21,7 +21,7 @@ import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
 import { withDisruptionBudgetNames } from '../compat/json-fields.ts';
 import type { queryNodeLoad } from '../zones/inspect.ts';
 import { readZoneStateForManifest } from '../zones/zone-state.ts';
-import { servicesWithoutSurge, withPlannedStandIns } from '../../domain/services/kubernetes/stand-ins.ts';
+import { servicesWithoutSurge, withPlannedSurgePods } from '../../domain/services/kubernetes/stand-ins.ts';
 
 /** Plans the removal of a node. @throws {ClientError} if the operation would be refused */
 export async function prepare(
@@ -70,7 +70,7 @@ export async function previewDrain(
   const { recorded } = await withAws(context, (aws) =>
     readZoneStateForManifest(aws, context.store.bucket, manifest),
   );
-  return withPlannedStandIns(load, servicesWithoutSurge(recorded));
+  return withPlannedSurgePods(load, servicesWithoutSurge(recorded));
 }
 
 async function planRemoval(

@@ -8,7 +8,7 @@ import { EXCLUDED_AT_ANNOTATION, EXCLUDED_LABEL } from '../../activities/node/lo
 import { nodeQueries } from '../../activities/node/node-queries.ts';
 import { stopAbandonedSurgePods } from '../../activities/service/stop-stand-ins.ts';
 import { listSurgePods, serves } from '../../activities/service/stand-in-sets.ts';
-import { servicesWithoutSurge, withPlannedStandIns } from '../../domain/services/kubernetes/stand-ins.ts';
+import { servicesWithoutSurge, withPlannedSurgePods } from '../../domain/services/kubernetes/stand-ins.ts';
 import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import {
@@ -26,7 +26,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { serviceQueries } from '../../activities/service/service-queries.ts';
 import { isInRouters, readServiceRouting } from '../../activities/service/routing.ts';
 import { requireSafeToDeregister } from '../../activities/service/guards.ts';
-import { FIRST_STAND_IN_NUMBER } from '../../domain/discovery/traffic.ts';
+import { FIRST_SURGE_POD_NUMBER } from '../../domain/discovery/traffic.ts';
 import { once } from 'node:events';
 import { request } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -209,10 +209,10 @@ test('a service with surge 0 gets no surge pod, and the plan says that it blocks
   await deploy(1, { strategy: { surge: 0, max_unavailable: 1 } });
   const [[node], withoutSurge] = [await usedNodes(), servicesWithoutSurge(lab.recorded)];
   const seen = await inActivity(() => nodeQueries(access.kubernetes)['node.look'](planOf(node)));
-  assert.deepEqual(withPlannedStandIns(seen, []).blocked, []);
+  assert.deepEqual(withPlannedSurgePods(seen, []).blocked, []);
   const { blocked } = await step(node, { withoutSurge });
   assert.match(blocked[0].because, /budget web needs 1/);
-  assert.deepEqual(withPlannedStandIns(seen, withoutSurge).blocked, blocked);
+  assert.deepEqual(withPlannedSurgePods(seen, withoutSurge).blocked, blocked);
   await settlesAt(1);
 });
 
@@ -267,7 +267,7 @@ for (const [what, count, left, change] of [
     await eventually(
       'the routers to drop the surge pod',
       async () =>
-        !isInRouters(await readServiceRouting(access.discovery, 'web'), FIRST_STAND_IN_NUMBER + count),
+        !isInRouters(await readServiceRouting(access.discovery, 'web'), FIRST_SURGE_POD_NUMBER + count),
     );
     await sleep(3_000);
     assert.equal((await listSurgePods(api)).length, 1);

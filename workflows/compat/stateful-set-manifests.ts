@@ -1,4 +1,7 @@
-/** The additional steps of manifests that run as StatefulSets. Their handler is in `activities/compat/stateful-set-manifests/`. */
+/**
+ * The additional steps for services from Kubernetes manifests that run as StatefulSets. Their handler is in
+ * `activities/compat/stateful-set-manifests/`.
+ */
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
@@ -52,7 +55,7 @@ export async function deliverAndValidateManifests(operation: Operation, plan: Se
     );
 }
 
-/** Applies what the new pods need. Returns the service as its autoscaler, which is now paused, has left it. */
+/** Applies what the new pods need. Returns the service's state after its autoscaler has been paused. */
 export async function applyServiceObjects(
   operation: Operation,
   plan: ServiceChange,

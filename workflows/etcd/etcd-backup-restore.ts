@@ -151,7 +151,7 @@ export interface TakenBackup {
 /**
  * Takes an etcd backup named after the operation, without verifying it. A rollback deletes the backup.
  *
- * @param marks a `safety` backup is taken even of another cluster, because a restore is how that is repaired
+ * @param marks a `safety` backup is taken even if etcd holds a different cluster, because a restore repairs that
  */
 export async function takeBackup(
   operation: Operation,

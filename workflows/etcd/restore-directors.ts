@@ -164,7 +164,7 @@ function replaceDisplacedAfterRollback(
 /**
  * The commit point: deletes the old directors' instances, their other resources and the files that they uploaded.
  *
- * @param first runs before that, and an abort waits for it too
+ * @param first runs before the deletion, and an abort waits for it too
  */
 export async function deleteOldDirectors<T>(
   operation: Operation,

@@ -80,8 +80,8 @@ interface Worker {
 
 /**
  * Brings the Node objects in a restored etcd, which date from the backup, in line with the zone's current worker nodes.
- * Nodes removed since the backup are deleted, which releases their pods. Workers that joined since are rebooted,
- * because a kubelet registers only at startup. Stopped machines are not waited for: a large zone nearly always has one.
+ * Nodes removed since the backup are deleted, which releases their pods. Workers that joined since are rebooted, because a
+ * kubelet registers only at startup. Stopped machines are not waited for: a large zone nearly always has a stopped machine.
  *
  * @returns the worker nodes that are stopped or did not become ready
  */

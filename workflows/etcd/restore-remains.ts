@@ -1,4 +1,4 @@
-/** The end of a restore: it tries the machines that the zone can work without, and names what is still broken. */
+/** The end of a restore: tries to replace the machines that the zone can work without, and reports what is still broken. */
 import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
@@ -108,7 +108,7 @@ async function whyNotServing(
   return failureOf(operation.waitOrThrow['services.routed']({ strength }, wait));
 }
 
-/** A node that was ready in the backup seems so for a while, whether or not it works. */
+/** A node that was ready in the backup keeps that status for a while, whether or not it works. */
 async function hungWorkers(
   operation: Operation,
   zone: string,

@@ -44,7 +44,7 @@ export async function checkDirectorHealth(
   await operation.waitFor['etcd.health']({ members }, { what: 'etcd to pass a write and read check', zone });
 }
 
-/** A new director that already votes may be one of the last with etcd's data, if older ones have failed meanwhile. */
+/** A new director that already votes may hold one of the last copies of etcd's data, if older directors have failed meanwhile. */
 export async function whyDirectorIsNeeded(
   { status }: Operation,
   plan: JoinPlan,

@@ -90,7 +90,10 @@ export async function drainBeforeTermination(
   }
 }
 
-/** Advances such a drain by one more step, which passes the node's services on to a replacement that has joined since. */
+/**
+ * Advances the drain of an interrupted spot node by one more step, which passes the node's services on to a replacement that
+ * has joined since.
+ */
 export async function handOverServices(
   operation: Operation,
   plan: DrainedNode,

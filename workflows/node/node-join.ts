@@ -71,7 +71,7 @@ export async function joinMachine(
   return { zone: place.zone, machine, instanceId, privateIp, ...(answered && { answered }) };
 }
 
-/** Joins several worker nodes, or none if one fails. The result describes the first. */
+/** Joins several worker nodes. If any join fails, all are rolled back. The result describes the first node. */
 async function joinTogether(
   operation: Operation,
   place: { readonly zone: string; readonly bucket: string },

@@ -1,8 +1,9 @@
 /**
- * The part of NodeReplace that replaces several failed directors, because etcd has no quorum with only one of them.
+ * The part of NodeReplace that replaces several failed directors, because etcd has no quorum after replacing only one
+ * director.
  *
- * 1. For each director, commit point: delete the old machine, and launch a new one with the same etcd volume.
- * 2. Check their health, which none can pass before the last one runs.
+ * 1. For each director, commit point: delete the old machine, and launch a new one with the same etcd volume. 2. Check the
+ * directors' health. The check cannot pass until all new directors run.
  *
  * A failure keeps the new machines and every volume. The next `node replace` plans from the directors that are still down.
  */

@@ -19,7 +19,7 @@ import { drainNode, drainBeforeTermination, handOverServices, unlessFailing } fr
 import { isMachineRunning, releasePodsOfStoppedMachine } from './machine.ts';
 import { waitOrAskToTerminateMachine } from './terminate-fallback.ts';
 import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
-import { withPlannedStandIns } from '../../domain/services/kubernetes/stand-ins.ts';
+import { withPlannedSurgePods } from '../../domain/services/kubernetes/stand-ins.ts';
 
 export interface NodeRemoveResult {
   readonly zone: string;
@@ -65,7 +65,7 @@ export async function describeMachine(
   return { parts, ...(await describeLiveMachine(operation, input, plan)) };
 }
 
-/** Like {@link describeMachine}, without reading the manifest. */
+/** Like {@link describeMachine}, without reading the zone manifest. */
 export async function describeLiveMachine(
   operation: Operation,
   { bucket, zone, terminatesAt }: RemoveMachineInput,
@@ -78,7 +78,7 @@ export async function describeLiveMachine(
     { bucket, zone },
     'reading which services allow no extra instance',
   );
-  return { alive, seen: { ...withPlannedStandIns(seen, withoutSurge), withoutSurge } };
+  return { alive, seen: { ...withPlannedSurgePods(seen, withoutSurge), withoutSurge } };
 }
 
 /** Moves the pods off a machine, if it has a node. Returns the result of {@link emptyNode}. */
@@ -172,7 +172,10 @@ async function emptyNode(
   return isEmpty && (await waitForRecovery(operation, plan, counts)) ? undefined : counts;
 }
 
-/** Also records the nodes that take over its services, so that they get the secrets. Borders before 0.4.0 report none. */
+/**
+ * Also records the nodes that take over the node's services, so that those nodes get the secrets. Borders before 0.4.0
+ * report no takeover nodes.
+ */
 async function cordonNode(operation: Operation, plan: RemovePlan, bucket: string): Promise<void> {
   const refs = await applyPlan(operation, drainSteps(plan).leave);
   const cordon: RefOf<'node-cordon'> | undefined = [...refs.values()].find((ref) => 'successors' in ref);

@@ -70,7 +70,7 @@ export async function replaceWave(
   }
 }
 
-/** Removes from the manifest what an earlier run created and this run has rolled back. */
+/** Removes from the zone manifest what an earlier run created and this run has rolled back. */
 export async function forgetUndoneMachines(
   operation: Operation,
   input: RemoveMachineInput,

@@ -21,7 +21,10 @@ export interface RebuildOptions {
   readonly isolated?: true;
 }
 
-/** Fails, without a question, unless KMS can decrypt the backup's encryption key, and the secrets and manifests of its services. */
+/**
+ * Fails, without a question, unless KMS can decrypt the backup's encryption key, and the secrets and Kubernetes manifests of
+ * its services.
+ */
 export async function assertKeysOpen(
   operation: Operation,
   { sourceZone: zone, backup, secrets }: RecoveryOutline,

@@ -21,7 +21,7 @@ import type { Operation } from './operation.ts';
 import { createDeclinedFailure } from './questions.ts';
 import { pollingOptions, STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
 import { scheduleActivityWithoutLockLease } from './activities.ts';
-import { MAKE_WAY_REASON, urgencyOf } from '../../domain/lock/urgency.ts';
+import { PREEMPTION_REASON, urgencyOf } from '../../domain/lock/urgency.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 
@@ -60,7 +60,8 @@ export function createZoneLockClient(operation: Operation, abort: () => void): Z
     if (answer?.operation !== operation.id) return;
     if (answer.kind === 'in line') by = answer.by;
     else if (answer.kind !== 'make way') end ??= answer;
-    else if (fence !== undefined && !isReleased) makeWay(operation, truncate(String(answer.to), 200), abort);
+    else if (fence !== undefined && !isReleased)
+      handlePreemption(operation, truncate(String(answer.to), 200), abort);
   });
   const answered = () => end !== undefined;
   const ask = (request: LockRequest) =>
@@ -194,14 +195,14 @@ function requestOf(operation: Operation): LockRequest | undefined {
   };
 }
 
-/** Ends the operation as soon as that is safe, so that an urgent one gets the lock. */
-function makeWay(operation: Operation, to: string, abort: () => void): void {
+/** Ends the operation as soon as that is safe, so that an urgent operation gets the lock. */
+function handlePreemption(operation: Operation, to: string, abort: () => void): void {
   const { status } = operation;
   const { question, phase, noReturn } = status;
   if (operation.keepsLock || hasEnded(phase)) return;
-  operation.isMakingWay = true;
-  const sender = { actor: to, reason: MAKE_WAY_REASON };
-  // An abort would undo what the operation keeps by default, and does not reach a rollback.
+  operation.isPreempted = true;
+  const sender = { actor: to, reason: PREEMPTION_REASON };
+  // Answer the open question instead: an abort would undo what the default answer keeps, and has no effect on a rollback.
   if (
     question &&
     (question.default === 'keep' ||

@@ -264,7 +264,7 @@ async function writeRecord(operation: Operation, end: Readonly<Record<string, un
     ...end,
   };
   const { id, lease } = operation;
-  // The record is the operation's own, so one that has lost the zone lock to urgent work still writes it.
+  // Written without the lease, so that an operation that has lost the zone lock to a preemption still gets its record.
   const unlocked = { lease: { none: id } };
   try {
     const write = (page: MutationInput<'page.write'>, summary: string) =>

@@ -94,7 +94,7 @@ export class Operation<Checkpoint = unknown> extends RunControl {
   checkpoint: Checkpoint | undefined;
   /** Tells the user how to reverse what a rollback leaves in place. It ends the message of a failure or an abort. */
   wayBack: string | undefined;
-  /** Says what no rollback undoes. It ends the message of every failure or abort. */
+  /** A sentence about what a rollback cannot undo. It is appended to the message of every failure or abort. */
   leftInPlace: string | undefined;
   /** How long each step and each undo may take before the user is asked (default: see `retries.ts`). */
   stepGiveUpMs: number | undefined;

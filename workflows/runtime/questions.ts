@@ -33,8 +33,8 @@ export interface QuestionContext {
   readonly ending: TemporalFailure | undefined;
   /** Names the safety step in progress, which the user may skip if it fails. */
   readonly skipping?: string | undefined;
-  /** True once an urgent operation waits for this one to end. */
-  readonly isMakingWay?: boolean;
+  /** True once an urgent operation has preempted this operation. */
+  readonly isPreempted?: boolean;
   end(reason: TemporalFailure): TemporalFailure;
 }
 
@@ -124,7 +124,7 @@ export async function askAboutFailedUndos(
   stuck: readonly FailedUndo[],
 ): Promise<'retry' | 'wait' | 'leave'> {
   const { status, input } = operation;
-  if (isStartedBySchedule(input.actor) || input.onFailure !== 'ask' || operation.isMakingWay) return 'leave';
+  if (isStartedBySchedule(input.actor) || input.onFailure !== 'ask' || operation.isPreempted) return 'leave';
   const steps = stuck.map(({ step }) => `"${step}"`).join(', ');
   const reasons = [...new Set(stuck.map(({ because }) => firstLine(because)))].join('; ');
   const choice = await openQuestion(

@@ -27,17 +27,17 @@ export class RunControl implements QuestionContext {
   readonly undos = new UndoStack();
   /** Where the operation may stop. */
   readonly stops: StopPoints = new StopPoints(this);
-  /** While `skippable` runs: what a user who skips a failed step does without. */
+  /** While `skippable` runs: the safety step's name, for the question that offers to skip it. */
   skipping: string | undefined;
   /** Set while the zone is of no use to any other operation, however urgent. */
   keepsLock = false;
-  isMakingWay = false;
+  isPreempted = false;
   /** True once the operation has planned without the zone lock. The zone may have changed since. */
   hasPlannedWithoutLock = false;
   #isPlanningWithoutLock = false;
   #ending: TemporalFailure | undefined;
   #lastDecision: Promise<void> = Promise.resolve();
-  /** Failures that were answered with `retry`, and the step that asked. Concurrent steps can share a failed manifest write. */
+  /** Failures that were answered with `retry`, and the step that asked. Concurrent steps can share a failed zone manifest write. */
   readonly #retried = new WeakMap<TemporalFailure, string>();
   #onFailure: OperationInput['onFailure'];
 

@@ -181,10 +181,10 @@ export interface UndoContext {
 }
 
 /**
- * Runs the undos, highest layer first, even if the operation is cancelled, and returns the ones that failed. A failure
- * does not stop the others. Once a task queue is found to have no workers, later undos on it fail at once.
+ * Runs the undos, highest layer first, even if the operation is cancelled, and returns the ones that failed. A failure does
+ * not stop the others. Once a task queue is found to have no workers, later undos on it fail at once.
  *
- * @param isRollback if true, an undo that would remove the protection against a failed one does not run, and counts as failed
+ * @param isRollback if true, a resource that limits the harm of a failed undo is kept, and its undo counts as failed
  */
 export async function runUndos(
   entries: readonly UndoEntry[],

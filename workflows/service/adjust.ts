@@ -112,8 +112,8 @@ async function stop(
 }
 
 /**
- * A StatefulSet can stop only its highest numbers. If one of those works, every instance that stays must work first, so
- * the unhealthy ones are replaced. Returns `undefined` if no working instance is to stop.
+ * A StatefulSet can stop only its highest ordinals. Before a healthy instance stops, this replaces the unhealthy instances
+ * that stay. Returns `undefined` if no healthy instance is to stop.
  */
 async function repairInstancesThatStay(
   operation: Operation,

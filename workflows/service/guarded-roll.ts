@@ -250,7 +250,7 @@ export class GuardedRoll {
       return await Promise.race([result, watched.then(() => result)]);
     } catch (error) {
       scope.cancel();
-      // A mutation can take seconds to notice its cancellation, and the way back does not wait for that.
+      // A mutation can take seconds to notice its cancellation, so move the traffic back without waiting.
       if (error instanceof TemporalFailure) await this.#traffic.goBack();
       throw error;
     } finally {

@@ -39,7 +39,7 @@ export async function prepareRoll(
   operation.stepGiveUpMs = stepDeadlineMs(planned);
   const found = involvesManifests(planned) ? await applyServiceObjects(operation, planned) : described;
   const plan = autoscalerOf(planned.former) ? resizeRoll(planned, found.generations) : planned;
-  // If an old instance works at the start, the undo itself waits for one before it stops the new ones.
+  // Otherwise no guard is needed: the undo waits for a working old instance before it stops the new instances.
   if (plan.old.length > 0 && registeredCount(found.generations) === 0)
     operation.guardRollback(() => whyNewInstancesAreNeeded(plan));
   return { plan, found };

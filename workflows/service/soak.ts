@@ -1,4 +1,4 @@
-/** Waits that promise a period of health. */
+/** The soak: waits until instances have stayed healthy for a given time. */
 import { patched } from '@temporalio/workflow';
 import type { ServiceDescription } from '../../activities/service/describe.ts';
 import type { ReleaseWatch } from '../../activities/service/soak.ts';
@@ -22,7 +22,7 @@ export function soakOnBorder(
   seconds: number,
 ): Promise<void> {
   const what = `${formatServiceInstanceRange(watch.service, watch)} to stay healthy for ${seconds} s`;
-  // The deadline leaves time to start again just before the end.
+  // Twice the soak time, because a disturbance just before the end restarts the soak.
   const options = serviceWaitOptions(target, what, 2 * seconds * 1_000);
   return operation.waitOrThrow['service.watch']({ ...watch, seconds }, { ...options, cancelsAtOnce: true });
 }

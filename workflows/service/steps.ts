@@ -89,7 +89,7 @@ export function stepsForNewServiceGeneration(plan: RollPlan, kept: number): Plan
   ];
 }
 
-/** Manifests bring their own budget, if any. A pod that two budgets select cannot be evicted. */
+/** A service from Kubernetes manifests gets only the budget that they define. A pod that two budgets select cannot be evicted. */
 const budgetSteps = ({ zone, service, spec, budget }: RollPlan): PlannedStep[] =>
   spec.from
     ? []

@@ -1,4 +1,4 @@
-/** A roll's hold on the traffic of its service: moving it to the new instances, and back. */
+/** Moves a service's traffic to the new instances of a roll, and back. */
 import { TemporalFailure } from '@temporalio/workflow';
 import type { ReleaseWatch } from '../../activities/service/soak.ts';
 import type { TrafficSplit } from '../../domain/discovery/traffic.ts';
@@ -10,7 +10,7 @@ import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { serviceWaitOptions, waitUntilInstancesRegistered } from './waits.ts';
 
-/** If a router does not confirm the way back in this time, the user is asked all the same. */
+/** If a router does not confirm the traffic's return to the old instances in this time, the user is asked all the same. */
 const GO_BACK_MS = 60_000;
 
 export class RollTraffic {
@@ -22,7 +22,10 @@ export class RollTraffic {
   #percent: number | undefined;
   #state: 'no split' | 'forward' | 'back' = 'no split';
   #deregistrations: readonly PlannedStep[] = [];
-  /** False once old instances have been stopped. The others might not bear all traffic, so they then share it. */
+  /**
+   * False once old instances have been stopped. The rest might not handle all traffic, so they then share it with the new
+   * instances.
+   */
   areOldComplete = true;
   /** How many of the new instances a rollback does without, because a node is dead. */
   absent = 0;
@@ -93,7 +96,7 @@ export class RollTraffic {
     this.shiftedAt = Date.now();
   }
 
-  /** Takes old instances out of Kubernetes Services, which know no split. */
+  /** Takes old instances out of Kubernetes Services, which cannot split traffic. */
   async deregister(steps: readonly PlannedStep[]): Promise<void> {
     this.#deregistrations = steps;
     await applyPlan(this.#operation, steps);

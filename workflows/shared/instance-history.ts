@@ -5,7 +5,7 @@ import type { InstanceState } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
-import { FIRST_STAND_IN_NUMBER } from '../../domain/discovery/traffic.ts';
+import { FIRST_SURGE_POD_NUMBER } from '../../domain/discovery/traffic.ts';
 
 /** Patch id. Older runs only require instances to be healthy at the end of a soak, and split no traffic. */
 export const STRICT_SOAK = 'strict-soak';
@@ -15,7 +15,7 @@ interface ServiceInZone {
   readonly service: string;
 }
 
-/** Compares a service's instances from one look to the next. It works with the borders of every release since 0.2.0. */
+/** Compares a service's instances from one poll to the next. It works with the borders of every release since 0.2.0. */
 export class InstanceHistory {
   readonly #target: ServiceInZone;
   readonly #range: Pick<Generation, 'first' | 'count'> | undefined;
@@ -28,13 +28,13 @@ export class InstanceHistory {
   }
 
   /**
-   * Returns whether the instances have been healthy and in place since the last look.
+   * Returns whether the instances have been healthy and in place since the last poll.
    *
    * @param isExcused true while the zone has a fault that could explain a failed instance
-   * @throws {ApplicationFailure} `GateFailed` if one has restarted or lost its health
+   * @throws {ApplicationFailure} `GateFailed` if an instance has restarted or lost its health
    */
   async look(isExcused = false): Promise<boolean> {
-    const [{ zone, service }, { first = 0, count = FIRST_STAND_IN_NUMBER } = {}] = [
+    const [{ zone, service }, { first = 0, count = FIRST_SURGE_POD_NUMBER } = {}] = [
       this.#target,
       this.#range,
     ];
@@ -51,10 +51,10 @@ export class InstanceHistory {
   }
 }
 
-/** Each look adds to the workflow history. Restarts between two looks are still noticed. */
-const LOOKS = 10;
+/** Each poll adds to the workflow history. Restarts between two polls are still noticed. */
+const POLLS = 10;
 
-/** Looks at instances until all have been healthy for `seconds` without a break. @param text names the instances */
+/** Polls instances until all have been healthy for `seconds` without a break. @param text names the instances */
 export async function pollUntilHealthyFor(
   histories: readonly InstanceHistory[],
   text: string,
@@ -71,7 +71,7 @@ export async function pollUntilHealthyFor(
         `Gave up waiting for ${text} to stay healthy for ${seconds} s: some are missing, unhealthy or not registered`,
         'GaveUp',
       );
-    const pauseMs = Math.min((ms * histories.length) / LOOKS, until - Date.now());
+    const pauseMs = Math.min((ms * histories.length) / POLLS, until - Date.now());
     await sleep(Math.max(pauseMs, (disturbed + 1) * 1_000), { summary: `watching ${text}` });
   }
 }

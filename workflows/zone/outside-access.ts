@@ -17,7 +17,7 @@ import { createManifestEditor, type ManifestEditor } from '../shared/zone-manife
 import { undoEntryForManifestResource } from '../shared/resources.ts';
 
 const isRoute = ({ kind }: { readonly kind: Kind }): boolean => kind === 'route';
-const isNoRoute = ({ kind }: { readonly kind: Kind }): boolean => kind !== 'route';
+const isNotRoute = ({ kind }: { readonly kind: Kind }): boolean => kind !== 'route';
 
 export async function updateOutsideAccess(
   operation: Operation,
@@ -27,7 +27,7 @@ export async function updateOutsideAccess(
   const ledger = createManifestEditor(operation, place, create);
   await ledger.hold();
   await deleteResources(operation, ledger, place.zone, unfinished);
-  const refs = await applyPlan(operation, create.filter(isNoRoute), {
+  const refs = await applyPlan(operation, create.filter(isNotRoute), {
     ledger,
     refs: new Map(Object.entries(uses)),
   });
@@ -36,11 +36,11 @@ export async function updateOutsideAccess(
     async () => {
       await deleteResources(operation, ledger, place.zone, remove.filter(isRoute));
       await applyPlan(operation, create.filter(isRoute), { ledger, refs });
-      // Before an abort takes effect, which would otherwise leave neither the old routes nor the new.
+      // Commit before an abort takes effect. A rollback would leave neither the old routes nor the new routes.
       operation.commit('the zone has its new routes');
     },
   );
-  await deleteResources(operation, ledger, place.zone, remove.filter(isNoRoute));
+  await deleteResources(operation, ledger, place.zone, remove.filter(isNotRoute));
 }
 
 const LAYERS: Partial<Record<Kind, number>> = { route: 2, subnet: 0 };

@@ -57,7 +57,7 @@ export async function spotInterruption(raw: unknown): Promise<void> {
   }
 }
 
-/** Outlasts expired credentials and a wrong IAM policy, because the watch does not report these nodes again. */
+/** Retries forever, even with expired credentials or a wrong IAM policy, because the watch does not report these nodes again. */
 async function look(progress: Progress) {
   const { zone, instanceIds } = progress;
   for (;;) {
@@ -78,7 +78,7 @@ async function joinReplacements(
 ): Promise<void> {
   const lacking = nodes.filter((node) => !node.hasDataVolume && !replaced.includes(node.instanceId));
   if (lacking.length === 0) return;
-  // After a failure they join separately, so that one without capacity does not roll back the others.
+  // After a failure the replacements join separately, so that a node without capacity does not roll back the others.
   for (const batch of round === 0 ? [lacking] : lacking.map((node) => [node])) {
     const interrupted = batch.map(({ machine, instanceId }) => ({ machine, instanceId }));
     const input = {

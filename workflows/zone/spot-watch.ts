@@ -38,7 +38,7 @@ export async function spotWatch(raw: unknown): Promise<void> {
   if (!seen.active) return;
   await Promise.all(
     chunksOf(seen.found, SPOT_BATCH_SIZE).map((instanceIds) =>
-      // This fails if an earlier watch has started it.
+      // This fails if an earlier watch has started the same child workflow.
       startChild('SpotInterruption', {
         workflowId: `spot-${zone}-${instanceIds[0]}`,
         args: [{ zone, instanceIds }],

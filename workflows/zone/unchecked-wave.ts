@@ -8,7 +8,7 @@ import { readPlanSection } from '../runtime/plan.ts';
 
 type Input = InputOf<'UpdateZone'>;
 
-/** Writes the wave to the manifest or, without `wave`, removes it. */
+/** Writes the wave to the zone manifest or, without `wave`, removes it. */
 export const recordUncheckedWave = (
   operation: Operation,
   { bucket, zone }: Input,

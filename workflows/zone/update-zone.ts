@@ -201,10 +201,10 @@ async function replaceWorkerNodes(
   return done + size;
 }
 
-/** Patch id. Older runs do not write their waves to the manifest. */
+/** Patch id. Older runs do not write their waves to the zone manifest. */
 const RECORDS_WAVES = 'update-records-waves';
 
-/** Notes which workloads are healthy. Before the first wave, those that stopped an earlier update must have recovered. */
+/** Notes which workloads are healthy. Before the first wave, the workloads that stopped an earlier update must have recovered. */
 async function baselineOfWave(operation: Update, input: Input, { outline, done }: Checkpoint) {
   const baseline = await readWorkloadBaseline(operation, input.zone);
   if (!baseline || !outline.checksEarlierWave || done !== outline.waves?.[0]?.from) return baseline;

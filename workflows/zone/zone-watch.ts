@@ -54,7 +54,7 @@ import {
   buildZoneWatchStatus,
   type ZoneWatchState,
 } from './watch-state.ts';
-import { MAKE_WAY_REASON } from '../../domain/lock/urgency.ts';
+import { PREEMPTION_REASON } from '../../domain/lock/urgency.ts';
 
 /** History length, in events, at which ZoneWatch continues as new. It is reached after about five hours. */
 const MAX_EVENTS = 400;
@@ -244,10 +244,10 @@ export async function replaceFailedMachine(
     return (then) => ({ ...then, ...remembered, done });
   } catch (error) {
     if (!(error instanceof TemporalFailure)) throw error;
-    // One that made way before it had added a machine has not failed, and is started again.
-    if (new RegExp(`(was undone|was created) \\(.*${MAKE_WAY_REASON}`).test(reasonOf(error)))
+    // A replacement that was preempted before it added a machine has not failed, and is started again.
+    if (new RegExp(`(was undone|was created) \\(.*${PREEMPTION_REASON}`).test(reasonOf(error)))
       return (then) => then;
-    // The first question comes an hour later: its operation has the id that a user's own repair needs.
+    // Delay the first question by an hour: the operation that asks uses the workflow id that a manual repair needs.
     const asked = patched(ASKS_AFTER_FAILURE) && { asked: off.instanceId, askedAt: Date.now() };
     // If a user has already started this replacement, it does not count toward the limit on automatic replacements.
     const isStartedByUser = error.name === 'WorkflowExecutionAlreadyStartedError';

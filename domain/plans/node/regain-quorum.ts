@@ -1,4 +1,4 @@
-/** Plans the replacement of several failed directors in one operation, if etcd has no quorum with only one of them. */
+/** Plans the replacement of several failed directors in one operation, if etcd has no quorum after replacing only one director. */
 import { InvalidInput } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { availabilityZoneIndex } from '../../zone/layout/machine-names.ts';

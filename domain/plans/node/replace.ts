@@ -39,7 +39,7 @@ export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
    * Name of the new machine. Default: the old name if it has a data volume or an Elastic IP, otherwise an unused one.
    */
   readonly joining?: string | undefined;
-  /** Index of the new machine's node pool in `spec.workers`. Required if several pools match the old one. */
+  /** Index of the new machine's node pool in `spec.workers`. Required if several pools match the old machine. */
   readonly pool?: number | undefined;
 }
 
@@ -92,7 +92,7 @@ export function planMachineReplacement(
   const then = isFull
     ? { ...manifest, made: manifest.made.filter((part) => !parts.includes(part)) }
     : manifest;
-  const next = joining ?? (role === 'worker' ? successorName(about, machine, like.pool) : undefined);
+  const next = joining ?? (role === 'worker' ? replacementName(about, machine, like.pool) : undefined);
   const join = planJoin(then, { role, machine: next, ...like }, userDataOf, client);
   const machines = [...about.machines, join.machine.name];
   const remove = planMachineRemoval({ ...about, machines }, parts, { ...request, machine, last: false });
@@ -100,8 +100,8 @@ export function planMachineReplacement(
   return { join, remove, ...(isFull ? { goesFirst: true } : {}), hash };
 }
 
-/** In a zone whose pools choose availability zones, a node's successor stays in its own, which keeps the pool spread. */
-function successorName({ spec, machines }: ZoneOverview, old: string, pool: number | undefined) {
+/** If pools choose availability zones, the replacement prefers the old node's availability zone, to keep the pool spread. */
+function replacementName({ spec, machines }: ZoneOverview, old: string, pool: number | undefined) {
   const free = freeNamesForPool(spec, pool, unusedWorkerNodeNames(spec, machines));
   const near = free.find((name) => availabilityZoneIndex(name) === availabilityZoneIndex(old));
   return choosesAvailabilityZones(spec) && near ? near : chooseReplacementName(spec, old, free);
@@ -157,7 +157,7 @@ function poolBySettings(
   const inUse = same.length > 1 ? same.filter(([, { count }]) => count > 0) : same;
   if (inUse.length === 1) return inUse[0]?.[0];
   if (!actual.spot) return undefined;
-  // The successor inherits its labels and availability zone, so any pool with the same hardware gives the same node.
+  // The replacement inherits the labels and availability zone, so any pool with the same hardware gives the same node.
   const twin = same.find(([at]) => {
     const wanted = planMachineInSlot(spec, 'worker', slot, at);
     return isEqualJson(

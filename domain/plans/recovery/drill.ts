@@ -179,7 +179,7 @@ function drillServices(
   for (const [service, spec] of Object.entries(all)) {
     const why = whyLeftOut(spec);
     const endpoints = spec.public_endpoints.map(({ enable_sso_proxy: _signIn, ...endpoint }) => endpoint);
-    // Applying the manifests would undo the isolation, so the restored Deployment is only routed and waited for.
+    // Applying the Kubernetes manifests would undo the isolation, so the restored Deployment is only routed and waited for.
     const restored = spec.from && { from: { ...spec.from, isRestored: true as const } };
     if (why === undefined) services[service] = { ...spec, public_endpoints: endpoints, ...restored };
     else leftOut[service] = why;

@@ -31,7 +31,7 @@ export interface PlannedMachineChange {
   readonly remove?: RemovePlan;
   /** Set if the joining machine takes over the name and IP address of the removed one. */
   readonly inSlot?: SameAddressReplacementPlan['inSlot'];
-  /** The pool of a worker node that joins before the one that it replaces leaves. */
+  /** The worker node's pool, if the new node joins before the old node leaves. */
   readonly pool?: number;
 }
 

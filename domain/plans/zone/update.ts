@@ -191,7 +191,7 @@ function pairUp(next: ZoneManifest, leaving: readonly string[], lacking: readonl
   });
 }
 
-/** A wave has nodes of one pool. Without `maxSurge` the order stays the one that released clients hash. */
+/** A wave has nodes of one pool. Without `maxSurge` the order is left unchanged, because released clients hash it. */
 const inWaveOrder = ({ workers }: ZoneSpec, pairs: readonly Pair[]): readonly Pair[] =>
   workers.some(({ maxSurge = 1 }) => maxSurge > 1)
     ? pairs.toSorted((a, b) => (a.pool ?? 0) - (b.pool ?? 0))
@@ -412,13 +412,13 @@ export function planUpdate(
   };
 }
 
-/** An update that replaces the new nodes of the stopped one goes back or corrects it, and may be what repairs the workloads. */
+/** Skips the check if this update replaces a node that the stopped update added, because that may repair the workloads. */
 const waveToCheck = ({ uncheckedWave }: ZoneManifest, moves: readonly PlannedMachineChange[]) =>
   moves.some(({ remove }) => remove && uncheckedWave?.joined.includes(remove.machine))
     ? undefined
     : uncheckedWave;
 
-/** Security groups and routes are planned from the manifest's `facts`. */
+/** Security groups and routes are planned from the zone manifest's `facts`. */
 function networkWithoutFactsIssues({ facts }: ZoneManifest, { network }: ZoneSpec): InputIssue[] {
   if (facts !== undefined || (network.egress ?? network.routes ?? network.securityGroups) === undefined)
     return [];

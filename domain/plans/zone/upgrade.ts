@@ -40,7 +40,7 @@ export interface UpgradePlan {
   readonly soakMs: number;
   /** Set if the old zone's Kubernetes objects are restored into the new one. */
   readonly carryObjects?: true;
-  /** Set if that happens before the services start, because pods from manifests may need those objects. */
+  /** Set if the objects are restored before the services start, because pods from Kubernetes manifests may need them. */
   readonly objectsFirst?: true;
   /** Set if a service is a Deployment, whose live count the new zone takes over. */
   readonly hasDeployments?: true;

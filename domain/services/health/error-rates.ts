@@ -4,7 +4,7 @@ import type { RequestCount, RollCounts } from '../../discovery/values.ts';
 /** The default of `strategy.error_threshold`, in percentage points. */
 export const DEFAULT_ERROR_THRESHOLD = 2;
 
-/** Fewer failures are stray errors. The number is higher while more requests are to come, because of cold starts. */
+/** Fewer failures are ignored as noise. The minimum is higher before the final check, to allow for cold starts. */
 const MIN_FAILURES = { atEnd: 5, earlier: 10 };
 /** The margin for chance, in standard deviations. It is wide because a roll looks at the counts many times. */
 const Z = 3;

@@ -7,7 +7,7 @@ import type { NodeDrainSummary } from '../../zone/kubernetes/drain.ts';
 import type { PodView } from '../../zone/kubernetes/pods.ts';
 import { resolveInstanceCount } from '../spec/strategy.ts';
 import type { RecordedService } from '../state/record.ts';
-import { FIRST_STAND_IN_NUMBER } from '../../discovery/traffic.ts';
+import { FIRST_SURGE_POD_NUMBER } from '../../discovery/traffic.ts';
 
 /** Label of a surge pod's StatefulSet and pod. Its value is the name of the original pod. */
 export const SURGE_POD_LABEL = 'zonewright.dev/stands-in-for';
@@ -15,7 +15,7 @@ export const SURGE_POD_LABEL = 'zonewright.dev/stands-in-for';
 /** The agents of every release register a pod with this StatefulSet name and number, and no generation uses them. */
 export const surgePodIdentity = (service: string, instance: number) => ({
   name: `${service}-g0${instance}`,
-  number: FIRST_STAND_IN_NUMBER + instance,
+  number: FIRST_SURGE_POD_NUMBER + instance,
 });
 
 export const isSurgePod = ({ labels }: PodView): boolean => SURGE_POD_LABEL in labels;
@@ -48,7 +48,7 @@ export const servicesWithoutSurge = (recorded: Readonly<Record<string, RecordedS
   );
 
 /** Corrects a border's summary with the services' strategies, which the border does not know. */
-export function withPlannedStandIns<Summary extends NodeDrainSummary>(
+export function withPlannedSurgePods<Summary extends NodeDrainSummary>(
   summary: Summary,
   withoutSurge: readonly string[],
 ): Summary {

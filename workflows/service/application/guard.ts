@@ -1,4 +1,4 @@
-/** A release's hold on the traffic of its Deployments: moving it, watching the new pods, and the way back. */
+/** Controls the traffic of a release's Deployments: shifts it to the new pods, watches them, and shifts it back on failure. */
 import { ActivityCancellationType, CancellationScope, sleep, TemporalFailure } from '@temporalio/workflow';
 import type { TrialSizes } from '../../../activities/application/running-release.ts';
 import type { Shift } from '../../../activities/application/traffic.ts';
@@ -16,7 +16,7 @@ import type { Operation } from '../../runtime/operation.ts';
 import { pollingOptions } from '../../runtime/retries.ts';
 import { releaseWaitOptions } from './waits.ts';
 
-/** If a router does not confirm the way back in this time, the user is asked all the same. */
+/** If a router does not confirm the traffic's return to the old pods in this time, the user is asked all the same. */
 const GO_BACK_MS = 60_000;
 
 /** Most steps end sooner than this, and then need no watch of their own. */
@@ -94,7 +94,7 @@ export class ReleaseGuard {
   soak(some: readonly Rolled[], trials: TrialSizes, secondsOf: (one: Rolled) => number): Promise<void> {
     const soak = (one: Rolled): Promise<void> => {
       const seconds = secondsOf(one);
-      // The deadline leaves time to start again just before the end.
+      // Twice the soak time, because a disturbance just before the end restarts the soak.
       const options = releaseWaitOptions(
         this.#plan,
         `the new pods of ${one.service} to stay healthy for ${seconds} s`,
@@ -124,7 +124,7 @@ export class ReleaseGuard {
       return await Promise.race([result, watches.then(() => result)]);
     } catch (error) {
       scope.cancel();
-      // A mutation can take seconds to notice its cancellation, and the way back does not wait for that.
+      // A mutation can take seconds to notice its cancellation, so move the traffic back without waiting.
       if (error instanceof TemporalFailure) await this.goBack();
       throw error;
     } finally {

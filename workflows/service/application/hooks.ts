@@ -3,7 +3,7 @@ import type { HookPhase, Release } from '../../../domain/applications/release.ts
 import type { Operation } from '../../runtime/operation.ts';
 import { releaseWaitOptions } from './waits.ts';
 
-/** Makes the message of a failure or an abort say that it leaves a migration alone. */
+/** Adds to any failure or abort message that a rollback does not undo migrations. */
 export function warnOfMigrations(operation: Operation, { application }: Release): void {
   operation.leftInPlace = `A rollback does not undo what the hooks and Jobs of ${application} have done, such as a migration, and stops none that is still running`;
 }

@@ -3,7 +3,7 @@ import type { RollPlan } from '../../../domain/plans/service/roll.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import { serviceWaitOptions } from '../waits.ts';
 
-/** After a service has gone back to numbered instances, deletes the Deployment that it was. */
+/** After a service has changed from a Deployment back to StatefulSets, deletes the Deployment. */
 export async function deleteReplacedDeployment(operation: Operation, plan: RollPlan): Promise<void> {
   if (plan.replaces === undefined) return;
   const { application, ...name } = plan.replaces;

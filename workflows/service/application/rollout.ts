@@ -61,7 +61,8 @@ export class Rollout {
       try {
         await this.#tryAndHandOver();
       } catch (error) {
-        // This repeats the way back of a watch, because a mutation that was being cancelled may have undone it.
+        // Move the traffic back even if the watch already has: a mutation that was being cancelled may have moved it forward
+        // again.
         if (error instanceof TemporalFailure) await this.guard.goBack();
         throw error;
       }
@@ -77,7 +78,7 @@ export class Rollout {
         { release, sizes: first },
         this.#wait(`the objects of ${this.#name} to be applied`),
       );
-      // Like Helm, run these before the pods are ready, which some need them for.
+      // Like Helm, run these hooks before the pods are ready, because some pods need the hooks in order to become ready.
       await runHooks(operation, this.#plan, this.#release, this.#live.hooks.after);
       return this.guard.watchingRequests(() => this.#untilReady(first));
     });
@@ -126,7 +127,7 @@ export class Rollout {
     return soakSecondsOf(spec.strategy, this.#plan.options);
   }
 
-  /** A shift has waited for those of the rolled services. */
+  /** Skips the rolled services, whose traffic shift has already waited for the routers to load their definitions. */
   async #untilDefinitionsAreLoaded(): Promise<void> {
     const { zone, options } = this.#plan;
     for (const { service } of this.#redefined().filter(
@@ -159,7 +160,7 @@ export class Rollout {
     );
   }
 
-  /** Runs one step of every canary that has so many. One answer continues or ends them all. */
+  /** Runs this step of every canary that has it. A single answer continues or ends all the canaries. */
   async #tryCanary(step: number, before: TrialSizes): Promise<TrialSizes> {
     const some = this.#rolled.filter(({ service, canary }) => service in before && step < canary.length);
     const stepOf = ({ canary }: Rolled): CanaryStep => canary[step] as CanaryStep;
