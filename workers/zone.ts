@@ -30,7 +30,7 @@ import { runEtcdQuotaEnforcementLoop } from './keep-limited.ts';
 import { writeLog, planStepLoggingInterceptor } from './log.ts';
 import { installTemporalRuntime } from './runtime.ts';
 import { serveScrapeTargets } from './zone-targets.ts';
-import { keepStoppingAbandonedSurgePods } from '../activities/service/stop-stand-ins.ts';
+import { keepStoppingAbandonedSurgePods } from '../activities/service/stop-surge-pods.ts';
 
 const PKI = '/etc/zonewright/pki';
 const pair = (name: string) => ({ certFile: `${PKI}/${name}.crt`, keyFile: `${PKI}/${name}.key` });

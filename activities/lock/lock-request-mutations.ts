@@ -22,7 +22,7 @@ import { terminateIfFromFirstRelease } from '../compat/old-lock-manager.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { staleOperationDetector } from './temporal-namespace.ts';
-import { preemptHolders } from './make-way.ts';
+import { preemptHolders } from './preemption.ts';
 import type { UrgentWaits } from '../../domain/lock/urgency.ts';
 
 /** How often the first operations in the queue recheck their requests, in poll intervals: 20 s by default. */

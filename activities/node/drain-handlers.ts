@@ -8,11 +8,11 @@ import { labelReplacementNodes } from '../cloud/kubernetes/placements.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
 import type { HandlerSettings, ResourceHandler } from '../runtime/handler-types.ts';
 import type { ServicesAccess } from '../service/access.ts';
-import { listSurgePods } from '../service/stand-in-sets.ts';
+import { listSurgePods } from '../service/surge-pod-sets.ts';
 import { withDrainLock } from './drain-lock.ts';
 import { nodeCordonHandler, nodeDeregistrationHandler } from './node-handlers.ts';
-import { lacksRoom } from './stand-ins.ts';
-import { stopSurgePod } from '../service/stop-stand-ins.ts';
+import { lacksRoom } from './surge-pods.ts';
+import { stopSurgePod } from '../service/stop-surge-pods.ts';
 import { chooseReplacementNodes, SUCCESSORS, successorsIn } from './successors.ts';
 
 /** Cordons one node at a time. Otherwise two nodes could choose each other, or the same node, as their takeover node. */

@@ -24,7 +24,7 @@ import { retryWithinAttempt, type RetryOptions } from '../runtime/polling.ts';
 import { addMissingTakeoverNodes } from './drain-handlers.ts';
 import { advanceEvictions } from './evictions.ts';
 import { leaveLoadBalancers } from './load-balancers.ts';
-import { advanceSurgePods, type SurgePodOptions } from './stand-ins.ts';
+import { advanceSurgePods, type SurgePodOptions } from './surge-pods.ts';
 import type { EvictionStatus } from '../service/pod-draining.ts';
 
 export interface DrainInput extends PlannedNodeIdentity, SurgePodOptions {

@@ -33,7 +33,7 @@ import {
   budgetsMatchingPod,
   type DisruptionBudgetView,
 } from '../../domain/zone/kubernetes/disruption-budgets.ts';
-import { findSurgePodCandidates } from '../service/stand-in-sets.ts';
+import { findSurgePodCandidates } from '../service/surge-pod-sets.ts';
 
 export interface NodeDescription extends NodeDrainSummary {
   /** UID of the Node object. Absent if the instance has no node. */

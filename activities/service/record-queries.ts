@@ -9,7 +9,7 @@ import {
   readZoneServices,
 } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { servicesWithoutSurge } from '../../domain/services/kubernetes/stand-ins.ts';
+import { servicesWithoutSurge } from '../../domain/services/kubernetes/surge-pods.ts';
 
 type Aws = Pick<WorkerAwsClients, 'ec2' | 's3'>;
 

@@ -25,7 +25,7 @@ import {
 import { changeTrafficSplit, trafficMutations } from './traffic.ts';
 import { dispensableInstances, replaceFailedInstances } from './absent-instances.ts';
 import { deleteStrandedPods, lostNodes } from './dead-machines.ts';
-import { stopSurplusSurgePods } from './stop-stand-ins.ts';
+import { stopSurplusSurgePods } from './stop-surge-pods.ts';
 
 interface Growth extends ServiceInstanceRange {
   readonly health: HealthCheck;

@@ -21,7 +21,7 @@ import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
 import { withDisruptionBudgetNames } from '../compat/json-fields.ts';
 import type { queryNodeLoad } from '../zones/inspect.ts';
 import { readZoneStateForManifest } from '../zones/zone-state.ts';
-import { servicesWithoutSurge, withPlannedSurgePods } from '../../domain/services/kubernetes/stand-ins.ts';
+import { servicesWithoutSurge, withPlannedSurgePods } from '../../domain/services/kubernetes/surge-pods.ts';
 
 /** Plans the removal of a node. @throws {ClientError} if the operation would be refused */
 export async function prepare(

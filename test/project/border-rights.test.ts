@@ -68,7 +68,7 @@ const NAMESPACE_OF_FILE: Readonly<Record<string, string>> = {
   'activities/service/describe.ts': 'service',
   'activities/service/rollout-handlers.ts': 'service',
   'activities/service/service-mutations.ts': 'service',
-  'activities/service/stand-in-sets.ts': 'service',
+  'activities/service/surge-pod-sets.ts': 'service',
   'activities/service/stateful-sets.ts': 'service',
 };
 

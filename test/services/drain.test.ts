@@ -6,9 +6,9 @@ import { drainUndoHandler, serialCordonHandler } from '../../activities/node/dra
 import { drainMutations } from '../../activities/node/drain-mutations.ts';
 import { EXCLUDED_AT_ANNOTATION, EXCLUDED_LABEL } from '../../activities/node/load-balancers.ts';
 import { nodeQueries } from '../../activities/node/node-queries.ts';
-import { stopAbandonedSurgePods } from '../../activities/service/stop-stand-ins.ts';
-import { listSurgePods, serves } from '../../activities/service/stand-in-sets.ts';
-import { servicesWithoutSurge, withPlannedSurgePods } from '../../domain/services/kubernetes/stand-ins.ts';
+import { stopAbandonedSurgePods } from '../../activities/service/stop-surge-pods.ts';
+import { listSurgePods, serves } from '../../activities/service/surge-pod-sets.ts';
+import { servicesWithoutSurge, withPlannedSurgePods } from '../../domain/services/kubernetes/surge-pods.ts';
 import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import {

@@ -19,7 +19,7 @@ import { drainNode, drainBeforeTermination, handOverServices, unlessFailing } fr
 import { isMachineRunning, releasePodsOfStoppedMachine } from './machine.ts';
 import { waitOrAskToTerminateMachine } from './terminate-fallback.ts';
 import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
-import { withPlannedSurgePods } from '../../domain/services/kubernetes/stand-ins.ts';
+import { withPlannedSurgePods } from '../../domain/services/kubernetes/surge-pods.ts';
 
 export interface NodeRemoveResult {
   readonly zone: string;

@@ -1,4 +1,4 @@
-/** Creates, reads and deletes the StatefulSets of surge pods: see `domain/services/kubernetes/stand-ins.ts`. */
+/** Creates, reads and deletes the StatefulSets of surge pods: see `domain/services/kubernetes/surge-pods.ts`. */
 import type { V1Pod, V1PodTemplateSpec, V1StatefulSet } from '@kubernetes/client-node';
 import {
   INSTANCE_NUMBER_LABEL,
@@ -17,7 +17,7 @@ import {
   surgePodIdentity,
   surgePodNeed,
   type SurgePodNeed,
-} from '../../domain/services/kubernetes/stand-ins.ts';
+} from '../../domain/services/kubernetes/surge-pods.ts';
 import type { DisruptionBudgetView } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import { isPodServing } from '../../domain/zone/kubernetes/pods.ts';
 import { httpStatusOfKubernetesError, undefinedIf404 } from '../cloud/kubernetes/errors.ts';

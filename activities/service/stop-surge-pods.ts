@@ -18,7 +18,7 @@ import {
   instanceNumberOf,
   listSurgePodsIn,
   type SurgePod,
-} from './stand-in-sets.ts';
+} from './surge-pod-sets.ts';
 import type { V1Pod } from '@kubernetes/client-node';
 import { NotYet } from '../../domain/errors.ts';
 import { truncate } from '../../domain/text/truncate.ts';

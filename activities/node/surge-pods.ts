@@ -1,6 +1,6 @@
 /** Starts surge pods before a drain evicts their originals, and stops them once the originals serve on other nodes. */
 import type { V1Pod } from '@kubernetes/client-node';
-import { isSurgePod } from '../../domain/services/kubernetes/stand-ins.ts';
+import { isSurgePod } from '../../domain/services/kubernetes/surge-pods.ts';
 import { httpStatusOfKubernetesError, kubernetesErrorReason } from '../cloud/kubernetes/errors.ts';
 import { listDisruptionBudgets, summarizePod, type KubernetesApis } from '../cloud/kubernetes/pods.ts';
 import type { ServicesAccess } from '../service/access.ts';
@@ -14,10 +14,10 @@ import {
   serves,
   type SurgePod,
   type SurgePodCandidate,
-} from '../service/stand-in-sets.ts';
+} from '../service/surge-pod-sets.ts';
 import type { EvictionOptions } from './evictions.ts';
 import type { EvictionStatus } from '../service/pod-draining.ts';
-import { isRouted, stopSurgePod, whyDown } from '../service/stop-stand-ins.ts';
+import { isRouted, stopSurgePod, whyDown } from '../service/stop-surge-pods.ts';
 
 export interface SurgePodOptions extends EvictionOptions {
   readonly node: string;
