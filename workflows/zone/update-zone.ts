@@ -2,17 +2,17 @@
  * UpdateZone: makes a zone match its zone file.
  *
  * 1. Back up etcd, if the plan says so.
- *    Change routes and published keys: see `manifest/outside-access.ts`.
- *    If the Kubernetes version changes, replace the first director next: see `manifest/upgrade-kubernetes.ts`.
+ *    Change routes and published keys: see `outside-access.ts`.
+ *    If the Kubernetes version changes, replace the first director next: see `upgrade-kubernetes.ts`.
  * 2. Change in place: node labels, tags, the ZoneWatch workflow, the recorded spec, security groups, the load balancer.
  * 3. Join, replace and remove machines one at a time. Additional workers join in concurrent batches.
  *    Worker nodes are replaced in waves (`node/replace-wave.ts`), after the outdated ones are tainted. Undo: untaint them.
- *    After each wave, the workloads that were healthy must be healthy again. Until then the manifest names the wave.
- * 4. Encrypt the stored Secrets, if the zone file turns that on: see `manifest/encrypt-secrets.ts`.
- * 5. Apply changed `resources`, and revoke what the old settings needed: see `manifest/update-settings.ts`.
+ *    After each wave, the workloads that were healthy must be healthy again. Until then the zone manifest names the wave.
+ * 4. Encrypt the stored Secrets, if the zone file turns that on: see `shared/encrypt-secrets.ts`.
+ * 5. Apply changed `resources`, and revoke what the old settings needed: see `update-settings.ts`.
  *
  * With a maintenance window, the update waits without the zone lock before steps 1 and 4, and before each machine or wave.
- * If a repair has replaced machines meanwhile, it plans its machine changes again: see `manifest/update-window.ts`.
+ * If a repair has replaced machines meanwhile, it plans its machine changes again: see `update-window.ts`.
  *
  * On failure only the current label change, machine or batch is rolled back. Finished changes are kept.
  */
