@@ -330,7 +330,7 @@ describe('what this checkout stores', () => {
       ) as Record<string, z.core.JSONSchema.JSONSchema>;
       for (const document of documentsAmong(samples)) {
         const reader = readers[document.format];
-        // docs/control-plane/release-notes.md lists the features that older releases do not understand.
+        // docs/releases/0.3.0.md lists the features that older releases do not understand.
         const [feature = ''] = /^features\/[^/]+/.exec(document.path) ?? [];
         const isLaterFeature = !existsSync(join(folderOf(release), feature));
         if (reader === undefined || isLaterFeature) continue;
