@@ -9,7 +9,7 @@ const root = dirname(import.meta.dirname);
 const print = (text: string): void => console.log(text);
 const bin = (name: string): string => join(root, 'node_modules/.bin', name);
 
-/** Name, program and its arguments. Layers and circular imports are lint rules: see `.oxlintrc.json`. */
+/** Name, program and its arguments. Layers and circular imports are lint rules: see `oxlint.config.ts`. */
 const STEPS: ReadonlyArray<readonly [name: string, command: string, ...args: string[]]> = [
   ['format', bin('prettier'), '--check', '--log-level', 'warn', '.'],
   [

@@ -1,22 +1,11 @@
 /** Reads the import graph of the product's source, for the architecture diagram and the tests against cycles. */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path/posix';
+import { LAYERS } from '../../oxlint.config.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
-export const TOP_LEVEL_FOLDERS: readonly string[] = [
-  'clients',
-  'planning',
-  'workers',
-  'workflows',
-  'activities',
-  'connections',
-  'machine',
-  'agents',
-  'sandbox',
-  'toolchain',
-  'domain',
-];
+export const TOP_LEVEL_FOLDERS: readonly string[] = Object.keys(LAYERS);
 
 export interface Import {
   readonly from: string;

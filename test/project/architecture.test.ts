@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { ARCHITECTURE_PAGE, renderDiagram } from '../../docs/pictures/architecture.ts';
 import { findCycles, readImports, subfolderImports, TOP_LEVEL_FOLDERS } from '../../docs/pictures/imports.ts';
+import { LAYERS } from '../../oxlint.config.ts';
 
 const root = join(import.meta.dirname, '../..');
 const page = readFileSync(ARCHITECTURE_PAGE, 'utf8');
@@ -11,6 +12,15 @@ const imports = readImports();
 
 test('the architecture diagram is current (to update it: node docs/pictures/architecture.ts)', () => {
   assert.equal(/```mermaid\n[^`]*```/.exec(page)?.[0], renderDiagram(imports));
+});
+
+test('no layer imports a layer above it, or is allowed to', () => {
+  const allowed = Object.entries(LAYERS).flatMap(([from, layer]) =>
+    [...layer.imports, ...(layer.types ?? [])].map((to) => ({ from, to })),
+  );
+  const row = (path) => TOP_LEVEL_FOLDERS.indexOf(path.split('/')[0]);
+  const upward = [...allowed, ...imports].filter(({ from, to }) => row(to) >= 0 && row(to) < row(from));
+  assert.deepEqual(upward, []);
 });
 
 test('files have no import cycles, including dynamic imports', () => {
@@ -25,7 +35,7 @@ test('the subfolders of a top-level folder have no import cycles', () => {
 });
 
 test('every path on the architecture page exists', () => {
-  const paths = [...page.matchAll(/`([\w.-]+(?:\/[\w.-]*)+|\.oxlintrc\.json)`/g)].map(
+  const paths = [...page.matchAll(/`([\w.-]+(?:\/[\w.-]*)+|oxlint\.config\.ts)`/g)].map(
     ([, path = '']) => path,
   );
   assert.ok(paths.length > 20);

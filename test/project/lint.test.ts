@@ -18,7 +18,7 @@ const IMPORTS = 'eslint(no-restricted-imports)';
 function lint(files: Readonly<Record<string, string>>): Finding[] {
   const project = mkdtempSync(join(tmpdir(), 'zonewright-lint-'));
   try {
-    for (const file of ['.oxlintrc.json', 'tsconfig.json', 'test/tsconfig.json', 'package.json'])
+    for (const file of ['oxlint.config.ts', 'tsconfig.json', 'test/tsconfig.json', 'package.json'])
       cpSync(join(root, file), join(project, file));
     symlinkSync(join(root, 'node_modules'), join(project, 'node_modules'));
     for (const [path, text] of Object.entries(files)) {
@@ -27,7 +27,7 @@ function lint(files: Readonly<Record<string, string>>): Finding[] {
     }
     const oxlint = join(root, 'node_modules/.bin/oxlint');
     const args = ['--type-aware', '--deny-warnings', '--format', 'json', ...Object.keys(files)];
-    const { stdout } = spawnSync(oxlint, args, { cwd: project, encoding: 'utf8' });
+    const { stdout } = spawnSync(process.execPath, [oxlint, ...args], { cwd: project, encoding: 'utf8' });
     const { diagnostics } = JSON.parse(stdout) as {
       diagnostics: { code: string; help?: string; filename: string }[];
     };
@@ -42,60 +42,57 @@ const typeImportOf = (from: string): string =>
   `import type { Thing } from '${from}';\nexport type Made = Thing;`;
 
 const VIOLATIONS: ReadonlyArray<readonly [file: string, imports: string, reason: RegExp]> = [
-  ['domain/bad.ts', 'node:fs', /no Node/],
-  ['domain/bad.ts', '@temporalio/common', /pure libraries/],
-  ['domain/zone/bad.ts', '../../activities/network/vpc-handlers.ts', /Imports point one way/],
-  ['domain/bad.ts', '../bin/installation.ts', /Imports point one way/],
-  ['workflows/bad.ts', '../bin/installation.ts', /Imports point one way/],
-  ['machine/bad.ts', 'node:os', /no Node/],
-  ['machine/bad.ts', '../agents/join.ts', /Imports point one way/],
-  ['agents/bad.ts', '../activities/vpc.ts', /domain\/ only/],
-  ['agents/bad.ts', '../machine/units.ts', /types of machine\/ only/],
+  ['domain/bad.ts', 'node:fs', /is deterministic/],
+  ['domain/bad.ts', '@temporalio/common', /is deterministic/],
+  ['domain/zone/bad.ts', '../../activities/network/vpc-handlers.ts', /must not import activities/],
+  ['domain/bad.ts', '../bin/installation.ts', /must not import bin/],
+  ['workflows/bad.ts', '../bin/installation.ts', /must not import bin/],
+  ['machine/bad.ts', 'node:os', /is deterministic/],
+  ['machine/bad.ts', '../agents/join.ts', /must not import agents/],
+  ['agents/bad.ts', '../activities/vpc.ts', /must not import activities/],
+  ['agents/bad.ts', '../machine/units.ts', /only the types of machine/],
   ['agents/router/bad.ts', '../presence/presence.ts', /separate programs/],
-  ['activities/bad.ts', '../workflows/operation.ts', /Imports point one way/],
-  ['activities/node/bad-handler.ts', '../../sandbox/state.ts', /may import the sandbox/],
+  ['activities/bad.ts', '../workflows/operation.ts', /must not import workflows/],
+  ['activities/node/bad-handler.ts', '../../sandbox/state.ts', /must not import sandbox/],
   ['activities/node/bad-handler.ts', './drain-mutations.ts', /pass it their lease/],
   ['activities/zone/bad-queries.ts', '../network/vpc-handlers.ts', /Queries change nothing/],
-  ['activities/zone/bad-queries.ts', '../../workflows/index.ts', /Imports point one way/],
+  ['activities/zone/bad-queries.ts', '../../workflows/index.ts', /must not import workflows/],
   ['activities/cloud/bad.ts', '../runtime/failures.ts', /holds API clients/],
   ['activities/cloud/aws/bad.ts', '../../runtime/failures.ts', /holds API clients/],
-  ['workflows/bad.ts', 'node:crypto', /Not deterministic/],
-  ['workflows/bad.ts', '@temporalio/client', /Not deterministic/],
-  ['workflows/bad.ts', '../activities/index.ts', /types of activities only/],
+  ['workflows/bad.ts', 'node:crypto', /is deterministic/],
+  ['workflows/bad.ts', '@temporalio/client', /is deterministic/],
+  ['workflows/bad.ts', '../activities/index.ts', /only the types of activities/],
   ['workflows/runtime/bad.ts', '../zone/create-zone.ts', /belongs in runtime/],
   ['workflows/etcd/bad.ts', '../node/drain.ts', /belongs in runtime/],
   ['clients/bad.ts', '../activities/vpc.ts', /must not import activities/],
-  ['clients/cli/bad.ts', '../../workflows/index.ts', /types of workflows only/],
-  ['clients/bad.ts', '../sandbox/up.ts', /may import the sandbox/],
+  ['clients/cli/bad.ts', '../../workflows/index.ts', /only the types of workflows/],
+  ['clients/bad.ts', '../sandbox/up.ts', /must not import sandbox/],
   ['clients/slack/bad.ts', '../cli/node-join.ts', /must not import cli\/ or slack/],
   ['clients/runs/bad.ts', '../slack/text.ts', /must not import cli\/ or slack/],
   ['clients/cli/bad.ts', '../slack/text.ts', /may only start the Slack bot/],
-  ['connections/bad.ts', '../clients/cli/program.ts', /domain\/ only/],
-  ['connections/bad.ts', '../sandbox/state.ts', /domain\/ only/],
+  ['connections/bad.ts', '../clients/cli/program.ts', /must not import clients/],
+  ['connections/bad.ts', '../sandbox/state.ts', /must not import sandbox/],
   ['workers/bad.ts', '../clients/cli/program.ts', /must not import clients/],
-  ['planning/bad.ts', '../clients/terminal/output.ts', /must not import either/],
-  ['planning/bad.ts', '../workflows/index.ts', /types of workflows only/],
-  ['domain/bad.ts', '../planning/plan-operation.ts', /Imports point one way/],
-  ['workflows/bad.ts', '../planning/plan-operation.ts', /Imports point one way/],
-  ['activities/zone/bad.ts', '../../planning/plan-operation.ts', /only the EC2 readers/],
-  ['workers/bad.ts', '../sandbox/up.ts', /may import the sandbox/],
-  ['sandbox/bad.ts', '../workers/main.ts', /emulates AWS/],
-  ['toolchain/bad.ts', '../sandbox/processes.ts', /imports domain\/ only/],
-  ['toolchain/bad.ts', '../clients/cli/program.ts', /imports domain\/ only/],
+  ['planning/bad.ts', '../clients/terminal/output.ts', /must not import clients/],
+  ['planning/bad.ts', '../workflows/index.ts', /must not import workflows/],
+  ['domain/bad.ts', '../planning/plan-operation.ts', /must not import planning/],
+  ['workflows/bad.ts', '../planning/plan-operation.ts', /must not import planning/],
+  ['activities/zone/bad.ts', '../../planning/plan-operation.ts', /must not import planning/],
+  ['workers/bad.ts', '../sandbox/up.ts', /must not import sandbox/],
+  ['sandbox/bad.ts', '../workers/main.ts', /must not import workers/],
+  ['toolchain/bad.ts', '../sandbox/processes.ts', /must not import sandbox/],
+  ['toolchain/bad.ts', '../clients/cli/program.ts', /must not import clients/],
+  ['activities/bad.ts', '../connections/contexts.ts', /Of connections/],
+  ['sandbox/bad.ts', '../connections/contexts.ts', /Of connections/],
+  ['sandbox/hollow-zone/bad.ts', '../../workers/main.ts', /must not import workers/],
+  ['workflows/compat/bad.ts', 'node:fs', /is deterministic/],
+  ['domain/bad.ts', './plans/hash.ts', /planners are above/],
+  ['domain/zone/state/bad.ts', '../../plans/hash.ts', /planners are above/],
   ...['domain', 'machine', 'agents', 'activities', 'workflows', 'connections'].map(
-    (folder) =>
-      [
-        `${folder}/bad.ts`,
-        '../toolchain/index.ts',
-        /only clients, planning, workers and the sandbox/,
-      ] as const,
+    (folder) => [`${folder}/bad.ts`, '../toolchain/index.ts', /must not import toolchain/] as const,
   ),
-  [
-    'activities/zone/bad-queries.ts',
-    '../../toolchain/index.ts',
-    /only clients, planning, workers and the sandbox/,
-  ],
-  ['activities/cloud/bad.ts', '../../toolchain/index.ts', /only clients, planning, workers and the sandbox/],
+  ['activities/zone/bad-queries.ts', '../../toolchain/index.ts', /must not import toolchain/],
+  ['activities/cloud/bad.ts', '../../toolchain/index.ts', /must not import toolchain/],
 ];
 
 const ALLOWED: ReadonlyArray<readonly [file: string, text: string]> = [
@@ -109,10 +106,12 @@ const ALLOWED: ReadonlyArray<readonly [file: string, text: string]> = [
     `${importOf('../etcd/member-handlers.ts')}\n${importOf('./sweep-queries.ts')}`,
   ],
   ['workflows/good.ts', `${typeImportOf('../activities/index.ts')}\n${importOf('@temporalio/workflow')}`],
-  ['workflows/node/good.ts', `${importOf('../manifest/manifest.ts')}\n${importOf('../runtime/steps.ts')}`],
+  ['workflows/node/good.ts', `${importOf('../shared/zone-manifest.ts')}\n${importOf('../runtime/steps.ts')}`],
   ['clients/good.ts', typeImportOf('../workflows/index.ts')],
   ['clients/cli/good.ts', importOf('../../sandbox/up.ts')],
   ['workers/good.ts', `${importOf('../activities/index.ts')}\n${typeImportOf('../connections/contexts.ts')}`],
+  ['workflows/compat/good.ts', importOf('../service/roll.ts')],
+  ['domain/compat/good.ts', importOf('../plans/hash.ts')],
   ['toolchain/good.ts', importOf('../domain/errors.ts')],
   ...['clients', 'workers', 'sandbox'].map(
     (folder) => [`${folder}/good.ts`, importOf('../toolchain/index.ts')] as const,
@@ -167,6 +166,24 @@ test('pure code may not use the process global', () => {
     found.map(({ code }) => code),
     ['eslint(no-restricted-globals)'],
   );
+});
+
+test('planning may import neither the types of workflows nor exit codes', () => {
+  const found = lint({
+    'planning/types.ts': typeImportOf('../workflows/index.ts'),
+    'planning/exit.ts': "export { EXIT } from '../connections/errors.ts';",
+  });
+  assert.equal(found.filter(({ code }) => code === IMPORTS).length, 2);
+});
+
+test('in domain/, only a planner may wait for a client that it is given', () => {
+  const awaits = 'export const read = async (get: () => Promise<string>) => (await get()).trim();';
+  const found = lint({
+    'domain/awaits.ts': awaits,
+    'domain/chains.ts': 'export const read = (get: () => Promise<string>) => get().then(Number);',
+    'domain/plans/good.ts': awaits,
+  });
+  assert.deepEqual(found.map(({ file }) => file).toSorted(), ['domain/awaits.ts', 'domain/chains.ts']);
 });
 
 test('a floating promise is reported', () => {
