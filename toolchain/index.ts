@@ -1,28 +1,28 @@
 /** The registry of external programs and files that images, the sandbox and the tests need. */
-import { addOns } from './add-ons.ts';
+import { addOns } from './development/add-ons.ts';
 import { age } from './age.ts';
-import { argoRollouts } from './argo-rollouts.ts';
+import { argoRollouts } from './development/argo-rollouts.ts';
 import { baseRootFilesystem } from './base-root.ts';
-import { chromium } from './chromium.ts';
-import { composeSpec } from './compose.ts';
-import { dockerCompose, podman, slimRootFilesystem } from './container-engine.ts';
+import { chromium } from './development/chromium.ts';
+import { composeSpec } from './development/compose.ts';
+import { dockerCompose, podman, slimRootFilesystem } from './development/container-engine.ts';
 import { containerd, officialContainerd } from './containerd.ts';
 import { coredns } from './coredns.ts';
 import { debianPackages, qemu, debianPackagesForTests } from './debian-packages.ts';
 import { type ToolLocation, locateTool, obtainTool } from './engine.ts';
 import { etcd, etcdctl, etcdutl } from './etcd.ts';
-import { exampleImages } from './example-images.ts';
-import { etcd34, etcd35, etcd36, kubeadm, minio } from './existing-clusters.ts';
+import { exampleImages } from './development/example-images.ts';
+import { etcd34, etcd35, etcd36, kubeadm, minio } from './development/existing-clusters.ts';
 import { go } from './go.ts';
 import { haproxy } from './haproxy.ts';
 import { helm } from './helm.ts';
-import { java } from './java.ts';
-import { rootFilesystemWithKernel } from './kernel-root.ts';
+import { java } from './development/java.ts';
+import { rootFilesystemWithKernel } from './development/kernel-root.ts';
 import { kubernetesTools, SANDBOX_KUBERNETES } from './kubernetes.ts';
-import { kubernetesE2e, kubernetesE2eImages } from './kubernetes-e2e.ts';
-import { maven } from './maven.ts';
-import { metricsServer } from './metrics-server.ts';
-import { ministack } from './ministack.ts';
+import { kubernetesE2e, kubernetesE2eImages } from './development/kubernetes-e2e.ts';
+import { maven } from './development/maven.ts';
+import { metricsServer } from './development/metrics-server.ts';
+import { ministack } from './development/ministack.ts';
 import { moto } from './moto.ts';
 import {
   alertmanager,
@@ -35,17 +35,17 @@ import {
 } from './monitoring.ts';
 import { node } from './node.ts';
 import { oauth2Proxy } from './oauth2-proxy.ts';
-import { packer } from './packer.ts';
-import { lego, pebble } from './pebble.ts';
+import { packer } from './development/packer.ts';
+import { lego, pebble } from './lego.ts';
 import { promtool } from './promtool.ts';
 import { skopeo } from './skopeo.ts';
 import { temporal } from './temporal.ts';
-import { postgresql, temporalServer, temporalSqlTool } from './temporal-cluster.ts';
-import { temporalTestServer } from './temporal-test-server.ts';
+import { postgresql, temporalServer, temporalSqlTool } from './development/temporal-cluster.ts';
+import { temporalTestServer } from './development/temporal-test-server.ts';
 import { type ObtainOptions, type Tool, ToolUnavailableError } from './tool.ts';
 import { unbound } from './unbound.ts';
 import { versitygw } from './versitygw.ts';
-import { zlint } from './zlint.ts';
+import { zlint } from './development/zlint.ts';
 
 export type { ObtainOptions, ToolProgress, Tool } from './tool.ts';
 export { SANDBOX_KUBERNETES } from './kubernetes.ts';

@@ -18,7 +18,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { locateTool, obtainTool } from '../../toolchain/engine.ts';
-import { fetchJars, parseJarList, readJarList } from '../../toolchain/maven.ts';
+import { fetchJars, parseJarList, readJarList } from '../../toolchain/development/maven.ts';
 import { runCommand } from '../../toolchain/run.ts';
 import { condaPackage } from '../../toolchain/conda.ts';
 import { thisPlatform } from '../../toolchain/platform.ts';

@@ -6,7 +6,7 @@ import { closeSync, openSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { E2E_REGISTRY } from '../../toolchain/kubernetes-e2e.ts';
+import { E2E_REGISTRY } from '../../toolchain/development/kubernetes-e2e.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { artifactPath } from '../runner/artifacts.ts';
 import { isExhaustive, seed } from '../sampling.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { build } from 'esbuild';
 import { runHostCommand } from '../../../sandbox/network/commands.ts';
 import { obtainToolByName } from '../../../toolchain/index.ts';
-import { writeContainerImagesTar } from '../../../toolchain/save-images.ts';
+import { writeContainerImagesTar } from '../../../toolchain/development/save-images.ts';
 import { root } from '../../system/cli.ts';
 import { importImageArchive } from '../container-images.ts';
 

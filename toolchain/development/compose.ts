@@ -1,5 +1,5 @@
-import { goPackage } from './go-module.ts';
-import type { Tool } from './tool.ts';
+import { goPackage } from '../go-module.ts';
+import type { Tool } from '../tool.ts';
 
 const VERSION = '2.16.2';
 const PACKAGE = 'github.com/compose-spec/compose-go/v2/cmd';

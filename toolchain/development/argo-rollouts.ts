@@ -1,5 +1,5 @@
-import { goPackage } from './go-module.ts';
-import type { Tool } from './tool.ts';
+import { goPackage } from '../go-module.ts';
+import type { Tool } from '../tool.ts';
 
 const VERSION = '1.8.5';
 const PROJECT = 'github.com/argoproj/argo-rollouts';

@@ -1,4 +1,4 @@
-import { pythonServer } from './python-server.ts';
+import { pythonServer } from '../python-server.ts';
 
 /** A second, independent AWS emulator that tests use to cross-check the sandbox. */
 export const ministack = pythonServer({

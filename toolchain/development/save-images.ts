@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { BuildContext } from './tool.ts';
+import type { BuildContext } from '../tool.ts';
 
 /**
  * Writes `images.tar` in `docker save` format. All images share one layer with the files in `root`, which is then deleted.

@@ -4,11 +4,11 @@
  */
 import { cpSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { goPackage, goModuleCacheFolder } from './go-module.ts';
-import { unpackDebianPackages, DEBIAN_SUITE } from './debian-archive.ts';
-import { installFromPipLockFile, ensurePython, readPipLockFile } from './python.ts';
+import { goPackage, goModuleCacheFolder } from '../go-module.ts';
+import { unpackDebianPackages, DEBIAN_SUITE } from '../debian-archive.ts';
+import { installFromPipLockFile, ensurePython, readPipLockFile } from '../python.ts';
 import { writeContainerImagesTar } from './save-images.ts';
-import type { ToolPackage, Tool } from './tool.ts';
+import type { ToolPackage, Tool } from '../tool.ts';
 
 const NAME = 'add-ons';
 /** The cloud controller's version, which tracks the Kubernetes version. */

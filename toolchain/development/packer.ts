@@ -1,5 +1,5 @@
-import { debianProgram } from './debian-program.ts';
-import type { Tool } from './tool.ts';
+import { debianProgram } from '../debian-program.ts';
+import type { Tool } from '../tool.ts';
 
 /** Only `npm run bench -- bake` uses Packer, as a comparison. Debian's version has the Amazon builder built in. */
 export const packer: Tool = {

@@ -1,8 +1,8 @@
 /** The programs of clusters and stores that zonewright did not create. Only the release tests use them. */
-import { condaPackage } from './conda.ts';
-import { goPackage } from './go-module.ts';
-import { SANDBOX_KUBERNETES } from './kubernetes.ts';
-import type { Tool, ToolPackage } from './tool.ts';
+import { condaPackage } from '../conda.ts';
+import { goPackage } from '../go-module.ts';
+import { SANDBOX_KUBERNETES } from '../kubernetes.ts';
+import type { Tool, ToolPackage } from '../tool.ts';
 
 const toolFrom = (only: ToolPackage, file: string): Tool => ({
   name: only.name,

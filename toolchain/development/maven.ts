@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
-import { versionAtLeast } from './on-path.ts';
-import { ChecksumError, type BuildContext, type Tool } from './tool.ts';
+import { versionAtLeast } from '../on-path.ts';
+import { ChecksumError, type BuildContext, type Tool } from '../tool.ts';
 
 const MINIMUM = '3.6.1';
 

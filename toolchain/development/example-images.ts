@@ -4,10 +4,10 @@
  */
 import { chmodSync, copyFileSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { wrapperScript, copyProgramWithLibraries } from './debian-program.ts';
-import { unpackDebianPackages, DEBIAN_SUITE } from './debian-archive.ts';
+import { wrapperScript, copyProgramWithLibraries } from '../debian-program.ts';
+import { unpackDebianPackages, DEBIAN_SUITE } from '../debian-archive.ts';
 import { writeContainerImagesTar } from './save-images.ts';
-import type { BuildContext, ToolPackage, Tool } from './tool.ts';
+import type { BuildContext, ToolPackage, Tool } from '../tool.ts';
 
 const PACKAGES = ['busybox-static', 'caddy', 'docker-registry', 'redis-server'];
 const PROGRAMS = ['usr/bin/caddy', 'usr/bin/docker-registry', 'usr/bin/redis-server'];

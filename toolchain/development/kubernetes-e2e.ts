@@ -10,11 +10,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { DEBIAN_SUITE, unpackDebianPackages } from './debian-archive.ts';
-import { buildGo, buildGoTests, goModuleCacheFolder, runGo, UNOPTIMIZED_LIBRARIES } from './go-module.ts';
-import { SANDBOX_KUBERNETES, writeKubernetesGoModule } from './kubernetes.ts';
+import { DEBIAN_SUITE, unpackDebianPackages } from '../debian-archive.ts';
+import { buildGo, buildGoTests, goModuleCacheFolder, runGo, UNOPTIMIZED_LIBRARIES } from '../go-module.ts';
+import { SANDBOX_KUBERNETES, writeKubernetesGoModule } from '../kubernetes.ts';
 import { writeContainerImagesTar } from './save-images.ts';
-import type { BuildContext, Tool, ToolPackage } from './tool.ts';
+import type { BuildContext, Tool, ToolPackage } from '../tool.ts';
 
 /** The registry in the names of the stand-in images. No server has this name. */
 export const E2E_REGISTRY = 'e2e-images.test';

@@ -1,5 +1,5 @@
-import { goPackage } from './go-module.ts';
-import type { Tool } from './tool.ts';
+import { goPackage } from '../go-module.ts';
+import type { Tool } from '../tool.ts';
 
 const VERSION = '3.6.1';
 const PACKAGE = 'github.com/zmap/zlint/v3/cmd/zlint';

@@ -1,7 +1,7 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fetchJars, parseJarList, readJarList } from './maven.ts';
-import type { ToolPackage, Tool } from './tool.ts';
+import type { ToolPackage, Tool } from '../tool.ts';
 
 const VERSION = '1.38.0';
 

@@ -1,4 +1,4 @@
-import { BASE_PACKAGES, debianRootFilesystem } from './base-root.ts';
+import { BASE_PACKAGES, debianRootFilesystem } from '../base-root.ts';
 
 /**
  * The packages of Debian 12's EC2 image that affect booting, disks, mounts and the network: see

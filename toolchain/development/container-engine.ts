@@ -1,7 +1,7 @@
 /** The programs with which a release test builds the Dockerfile and runs docker-compose.yml, without a Docker daemon. */
-import { debianRootFilesystem } from './base-root.ts';
-import { condaPackage } from './conda.ts';
-import type { Tool } from './tool.ts';
+import { debianRootFilesystem } from '../base-root.ts';
+import { condaPackage } from '../conda.ts';
+import type { Tool } from '../tool.ts';
 
 export const podman: Tool = {
   name: 'podman',

@@ -1,9 +1,9 @@
 /** Builds metrics-server: its upstream `chart/`, and `images.tar` because tests have no registry. */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
-import { goModuleCacheFolder, goPackage, UNOPTIMIZED_LIBRARIES } from './go-module.ts';
+import { goModuleCacheFolder, goPackage, UNOPTIMIZED_LIBRARIES } from '../go-module.ts';
 import { writeContainerImagesTar } from './save-images.ts';
-import type { Tool, ToolPackage } from './tool.ts';
+import type { Tool, ToolPackage } from '../tool.ts';
 
 const NAME = 'metrics-server';
 const VERSION = '0.9.0';

@@ -1,4 +1,4 @@
-import type { Tool } from './tool.ts';
+import type { Tool } from '../tool.ts';
 
 /** Takes screenshots of the Temporal UI. Chromium crashes if no fonts are installed. */
 export const chromium: Tool = {
