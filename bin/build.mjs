@@ -21,6 +21,8 @@ const CODE_FOLDERS = [
   'workers',
   'workflows',
 ];
+/** The tools of tests and benchmarks. */
+const DEVELOPMENT_TOOLS = 'toolchain/development';
 /** The library's type declarations. These files hold only types, so they are shipped as they are, as `.d.ts` files. */
 const DECLARATIONS = ['clients/library/api.ts', 'clients/library/operation-types.ts'];
 /** A relative import of a `.ts` file, as esbuild prints it. */
@@ -47,7 +49,7 @@ function shippedFiles() {
     ...CODE_FOLDERS.flatMap(filesIn).filter((path) => path !== 'clients/cli/zonewright'),
     ...filesIn('examples'),
     ...filesIn('schema').filter((path) => path.endsWith('.json')),
-  ];
+  ].filter((path) => !path.startsWith(`${DEVELOPMENT_TOOLS}/`));
 }
 
 /** @param {string} path relative to the checkout */
@@ -80,6 +82,8 @@ await runLauncher(async () => {
   rmSync(DIST, { recursive: true, force: true });
   await Promise.all(shippedFiles().map(buildFile));
   DECLARATIONS.forEach(buildDeclaration);
+  mkdirSync(join(DIST, DEVELOPMENT_TOOLS));
+  writeFileSync(join(DIST, DEVELOPMENT_TOOLS, 'index.js'), 'export const DEVELOPMENT_TOOLS = {};\n');
   const { name, version, type, dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
   const manifest = JSON.stringify({ name, version, type, dependencies }, null, 2);
   writeFileSync(join(DIST, 'package.json'), `${manifest}\n`);

@@ -1,4 +1,5 @@
-import { obtainOptionalTool, type ToolName } from '../toolchain/index.ts';
+import { obtainOptionalTool } from '../toolchain/development/optional.ts';
+import type { ToolName } from '../toolchain/index.ts';
 
 /** The `skip` option of a test or suite that needs optional tools: false when all are available, else the reason. */
 export async function skipWithout(...names: readonly ToolName[]): Promise<string | false> {

@@ -42,9 +42,10 @@ export interface GoPackage extends ToolPackage {
   readonly goModule: string;
 }
 
-export function goPackage(options: GoOptions): GoPackage {
+/** @param root the folder that contains `go/` */
+export function goPackage(options: GoOptions, root = import.meta.dirname): GoPackage {
   const goModule = options.module ?? options.name;
-  const module = join(import.meta.dirname, 'go', goModule);
+  const module = join(root, 'go', goModule);
   const ownPrograms = Object.values(options.binaries).filter((path) => path.startsWith('./'));
   const files = ['go.mod', 'go.sum', ...ownPrograms.map((path) => join(path, 'main.go'))];
   return {

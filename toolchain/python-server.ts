@@ -4,8 +4,9 @@ import { findPython, installFromPipLockFile, ensurePython, readPipLockFile } fro
 import type { Tool } from './tool.ts';
 
 export interface PythonServer {
-  /** Name of the tool and of its lock file. */
   readonly name: string;
+  /** The pip lock file. Default: the name. */
+  readonly lock?: string;
   readonly version: string;
   readonly command: string;
   /** Python code that starts the server. */
@@ -20,7 +21,7 @@ exec ${python} -c '${main}' "$@"
 `;
 
 /** A server from PyPI, installed from its lock file. */
-export function pythonServer({ name, version, command, main }: PythonServer): Tool {
+export function pythonServer({ name, lock = name, version, command, main }: PythonServer): Tool {
   return {
     name,
     version,
@@ -37,14 +38,14 @@ export function pythonServer({ name, version, command, main }: PythonServer): To
           cacheKey: async (context) => {
             const python = await findPython(context);
             return [
-              readPipLockFile(name),
+              readPipLockFile(lock),
               wrapperScript(python?.executable ?? '', main),
               python?.version ?? 'no python',
             ];
           },
           make: async (folder, context) => {
             const python = await ensurePython(context);
-            await installFromPipLockFile(name, join(folder, 'packages'), python, context);
+            await installFromPipLockFile(lock, join(folder, 'packages'), python, context);
             mkdirSync(join(folder, 'bin'));
             const file = join(folder, 'bin', command);
             writeFileSync(file, wrapperScript(python.executable, main));

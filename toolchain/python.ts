@@ -1,13 +1,14 @@
 /** Installs packages from PyPI using a committed lock file. pip rejects any file whose hash is not listed. */
 import { globSync, readFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { unpackPackages } from './debian-archive.ts';
 import { installPackages } from './debian.ts';
 import type { BuildContext } from './tool.ts';
 
 const MINIMUM = [3, 10] as const;
 
-export const pipLockFilePath = (name: string): string => join(import.meta.dirname, 'python', `${name}.txt`);
+/** @param name a lock file in `python/`, or an absolute path; both without `.txt` */
+const pipLockFilePath = (name: string): string => resolve(import.meta.dirname, 'python', `${name}.txt`);
 export const readPipLockFile = (name: string): string => readFileSync(pipLockFilePath(name), 'utf8');
 
 export interface Python {
@@ -52,7 +53,7 @@ export async function installFromPipLockFile(
   runBy = python.version,
 ): Promise<void> {
   const environment = `${folder}.venv`;
-  const message = `installing ${lock} from PyPI`;
+  const message = `installing ${basename(lock)} from PyPI`;
   try {
     const [command, ...pip] = await obtainPip(python, environment, context);
     await context.run(

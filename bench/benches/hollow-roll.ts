@@ -1,5 +1,6 @@
 import { join } from 'node:path';
-import { obtainToolByName, obtainOptionalTool } from '../../toolchain/index.ts';
+import { obtainOptionalTool } from '../../toolchain/development/optional.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import type { Bench, BenchOptions } from '../bench.ts';
 import type { Measurement } from '../measurement.ts';
 import { inOwnNetwork } from '../own-network.ts';

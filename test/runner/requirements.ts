@@ -2,10 +2,9 @@
 import { join } from 'node:path';
 import { prefetchRecipeTools } from '../../clients/cli/shared/tools.ts';
 import { readZoneSpec } from '../../planning/zones/read-spec.ts';
+import { obtainOptionalTool, OPTIONAL_TOOLS } from '../../toolchain/development/optional.ts';
 import {
   obtainAllTools,
-  obtainOptionalTool,
-  OPTIONAL_TOOLS,
   createProgressEstimator,
   obtainToolByName,
   ToolUnavailableError,

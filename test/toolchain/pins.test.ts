@@ -1,15 +1,10 @@
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { globSync, readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { test } from 'node:test';
 import { envVariableForToolPath } from '../../toolchain/engine.ts';
-import {
-  obtainToolByName,
-  obtainAllTools,
-  OPTIONAL_TOOLS,
-  getToolStatuses,
-  TOOLS,
-} from '../../toolchain/index.ts';
+import { OPTIONAL_TOOLS } from '../../toolchain/development/optional.ts';
+import { obtainToolByName, obtainAllTools, getToolStatuses, TOOLS } from '../../toolchain/index.ts';
 import type { GoPackage } from '../../toolchain/go-module.ts';
 import { kubernetesTools } from '../../toolchain/kubernetes.ts';
 import type { PrebuiltPackage } from '../../toolchain/release.ts';
@@ -26,14 +21,15 @@ const packages = new Set(tools.flatMap(packagesOf));
 const downloadsOf = (tool: Tool, arch: string) =>
   (packagesOf(tool)[0] as PrebuiltPackage).downloads({ os: 'linux', arch });
 
-for (const name of readdirSync(join(folder, 'go'))) {
+for (const path of globSync('**/go/*', { cwd: folder })) {
+  const name = basename(path);
   test(`the Go module of ${name} is pinned and verified`, () => {
     const built = [...packages].filter((one) => (one as GoPackage).goModule === name);
     assert.ok(built.length > 0, `no tool is built from go/${name}`);
-    const sums = read('go', name, 'go.sum').trim().split('\n');
+    const sums = read(path, 'go.sum').trim().split('\n');
     assert.ok(sums.every((line) => /^\S+ v\S+ h1:[\w+/]{43}=$/.test(line)));
     for (const { name: tool, version } of built) {
-      assert.ok(read('go', name, 'go.mod').includes(` v${version}`), `go.mod requires another ${tool}`);
+      assert.ok(read(path, 'go.mod').includes(` v${version}`), `go.mod requires another ${tool}`);
       assert.ok(sums.some((line) => line.includes(` v${version} h1:`)));
     }
   });
@@ -54,15 +50,18 @@ test('Temporal and the other sandbox programs pin the same Go module versions, s
   assert.deepEqual(others, ['github.com/olekukonko/tablewriter']);
 });
 
-for (const name of readdirSync(join(folder, 'python'))) {
+for (const name of globSync('**/python/*', { cwd: folder })) {
   test(`every package in ${name} carries hashes`, () => {
-    const requirements = read('python', name).replaceAll('\\\n', ' ').trim().split('\n');
+    const requirements = read(name).replaceAll('\\\n', ' ').trim().split('\n');
     for (const line of requirements) assert.match(line, /^[\w.[\]-]+==\S+ .*--hash=sha256:[0-9a-f]{64}/);
   });
 }
 
 test('the jars of the test server are listed with their version', () => {
-  const jars = JSON.parse(read('maven', 'temporal-test-server.json')) as { path: string; sha256: string }[];
+  const jars = JSON.parse(read('development/maven', 'temporal-test-server.json')) as {
+    path: string;
+    sha256: string;
+  }[];
   const { version } = TOOLS['temporal-test-server'];
   assert.ok(jars.some(({ path }) => path.endsWith(`/temporal-test-server-${version}.jar`)));
   assert.ok(jars.every(({ sha256 }) => /^[0-9a-f]{64}$/.test(sha256)));

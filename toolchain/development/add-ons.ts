@@ -4,11 +4,12 @@
  */
 import { cpSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { goPackage, goModuleCacheFolder } from '../go-module.ts';
+import { goModuleCacheFolder } from '../go-module.ts';
 import { unpackDebianPackages, DEBIAN_SUITE } from '../debian-archive.ts';
 import { installFromPipLockFile, ensurePython, readPipLockFile } from '../python.ts';
 import { writeContainerImagesTar } from './save-images.ts';
 import type { ToolPackage, Tool } from '../tool.ts';
+import { developmentGoPackage } from './go-module.ts';
 
 const NAME = 'add-ons';
 /** The cloud controller's version, which tracks the Kubernetes version. */
@@ -28,6 +29,7 @@ const PACKAGES = ['e2fsprogs', 'mount', 'util-linux', 'python3'];
 /** The Python version of the Debian release that the add-on images are built from. */
 const PYTHON = '3.11';
 const DASHBOARD = 'kube-web-view';
+const DASHBOARD_LOCK = join(import.meta.dirname, 'python', DASHBOARD);
 
 const IMAGES = {
   ...Object.fromEntries(
@@ -48,7 +50,7 @@ const CHARTS = [
 ];
 
 const built = (binaries: Record<string, string>) =>
-  goPackage({ name: NAME, version: VERSION, seconds: 900, binaries });
+  developmentGoPackage({ name: NAME, version: VERSION, seconds: 900, binaries });
 
 const imagesAndCharts: ToolPackage = {
   ...built(PROGRAMS),
@@ -56,14 +58,14 @@ const imagesAndCharts: ToolPackage = {
     ...(await built(PROGRAMS).cacheKey(context)),
     DEBIAN_SUITE,
     ...PACKAGES,
-    readPipLockFile(DASHBOARD),
+    readPipLockFile(DASHBOARD_LOCK),
     JSON.stringify(IMAGES),
   ],
   make: async (folder, context, finalFolder) => {
     const root = join(folder, 'root');
     await unpackDebianPackages(PACKAGES, root, context);
     await installFromPipLockFile(
-      DASHBOARD,
+      DASHBOARD_LOCK,
       join(root, 'packages'),
       await ensurePython(context),
       context,

@@ -1,5 +1,5 @@
-import { goPackage } from '../go-module.ts';
 import type { Tool } from '../tool.ts';
+import { developmentGoPackage } from './go-module.ts';
 
 const VERSION = '1.8.5';
 const PROJECT = 'github.com/argoproj/argo-rollouts';
@@ -12,7 +12,7 @@ export const argoRollouts: Tool = {
     kind: 'packages',
     file: 'rollouts-controller',
     packages: [
-      goPackage({
+      developmentGoPackage({
         name: 'argo-rollouts',
         version: VERSION,
         seconds: 240,

@@ -1,5 +1,5 @@
-import { goPackage } from '../go-module.ts';
 import type { Tool } from '../tool.ts';
+import { developmentGoPackage } from './go-module.ts';
 
 const VERSION = '2.16.2';
 const PACKAGE = 'github.com/compose-spec/compose-go/v2/cmd';
@@ -12,7 +12,7 @@ export const composeSpec: Tool = {
     kind: 'packages',
     file: 'compose-spec',
     packages: [
-      goPackage({
+      developmentGoPackage({
         name: 'compose-spec',
         version: VERSION,
         seconds: 20,

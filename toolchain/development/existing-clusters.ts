@@ -1,8 +1,8 @@
 /** The programs of clusters and stores that zonewright did not create. Only the release tests use them. */
 import { condaPackage } from '../conda.ts';
-import { goPackage } from '../go-module.ts';
 import { SANDBOX_KUBERNETES } from '../kubernetes.ts';
 import type { Tool, ToolPackage } from '../tool.ts';
+import { developmentGoPackage } from './go-module.ts';
 
 const toolFrom = (only: ToolPackage, file: string): Tool => ({
   name: only.name,
@@ -15,7 +15,7 @@ const prebuilt = (name: string, version: string, from: string, program: string):
 
 const builtEtcd = (name: string, version: string): Tool =>
   toolFrom(
-    goPackage({ name, version, seconds: 70, binaries: { etcd: 'go.etcd.io/etcd/server/v3' } }),
+    developmentGoPackage({ name, version, seconds: 70, binaries: { etcd: 'go.etcd.io/etcd/server/v3' } }),
     'etcd',
   );
 

@@ -1,16 +1,17 @@
 /** Builds metrics-server: its upstream `chart/`, and `images.tar` because tests have no registry. */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
-import { goModuleCacheFolder, goPackage, UNOPTIMIZED_LIBRARIES } from '../go-module.ts';
+import { goModuleCacheFolder, UNOPTIMIZED_LIBRARIES } from '../go-module.ts';
 import { writeContainerImagesTar } from './save-images.ts';
 import type { Tool, ToolPackage } from '../tool.ts';
+import { developmentGoPackage } from './go-module.ts';
 
 const NAME = 'metrics-server';
 const VERSION = '0.9.0';
 const MODULE = 'sigs.k8s.io/metrics-server';
 const IMAGES = { [`zonewright.dev/${NAME}:1`]: { Entrypoint: [NAME] } };
 
-const program = goPackage({
+const program = developmentGoPackage({
   name: NAME,
   version: VERSION,
   module: 'add-ons',

@@ -1,13 +1,13 @@
 /** The programs of a production Temporal cluster, on which the release tests and benchmarks run the product. */
 import { condaPackage } from '../conda.ts';
-import { goPackage } from '../go-module.ts';
 import { versionAtLeast } from '../on-path.ts';
 import type { Tool } from '../tool.ts';
+import { developmentGoPackage } from './go-module.ts';
 
 /** Later versions need a newer Go than every source in `go.ts` has. */
 const VERSION = '1.31.0';
 
-const programs = goPackage({
+const programs = developmentGoPackage({
   name: 'temporal-server',
   version: VERSION,
   seconds: 330,

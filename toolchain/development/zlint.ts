@@ -1,5 +1,5 @@
-import { goPackage } from '../go-module.ts';
 import type { Tool } from '../tool.ts';
+import { developmentGoPackage } from './go-module.ts';
 
 const VERSION = '3.6.1';
 const PACKAGE = 'github.com/zmap/zlint/v3/cmd/zlint';
@@ -11,6 +11,8 @@ export const zlint: Tool = {
   source: {
     kind: 'packages',
     file: 'zlint',
-    packages: [goPackage({ name: 'zlint', version: VERSION, seconds: 10, binaries: { zlint: PACKAGE } })],
+    packages: [
+      developmentGoPackage({ name: 'zlint', version: VERSION, seconds: 10, binaries: { zlint: PACKAGE } }),
+    ],
   },
 };
