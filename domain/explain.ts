@@ -138,6 +138,7 @@ export function operationStatusMarkdown(
   escape: (text: string) => string = escapeMarkdown,
 ): string {
   const lines = [`**${explanation.state}** — ${escape(explanation.headline)}`];
+  // oxlint-disable-next-line no-restricted-properties -- this `then` is text
   for (const { what, since, until, then, toAdd = [] } of explanation.waits) {
     lines.push(
       `- waits for ${escape(what)}, since ${since}${until ? `, until ${until}` : ''}${then ? `; then ${escape(then)}` : ''}`,
