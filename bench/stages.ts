@@ -80,7 +80,7 @@ export const REMOVE_STAGES: Stages = [
 /** The project's limit for one run. Temporal's own limit is 51,200 events. */
 const EVENT_LIMIT = 2_000;
 
-export const SLOWEST_READY: Matches = type(/^service\.(grow|running|healthy)$/);
+const SLOWEST_READY: Matches = type(/^service\.(grow|running|healthy)$/);
 
 export const ROLL_STAGES: Stages = [
   ['starting new instances', SLOWEST_READY],

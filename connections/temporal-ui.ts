@@ -4,7 +4,7 @@ import { SEARCH_ATTRIBUTES } from '../domain/operations/search-attributes.ts';
 import { withoutCredentials } from '../domain/text/url-credentials.ts';
 
 /** The Temporal list filter for operations that are waiting for an answer or are overdue. */
-export const BLOCKED_OPERATIONS_QUERY = `${SEARCH_ATTRIBUTES.state}="blocked" AND ExecutionStatus="Running"`;
+const BLOCKED_OPERATIONS_QUERY = `${SEARCH_ATTRIBUTES.state}="blocked" AND ExecutionStatus="Running"`;
 
 /**
  * The URL of the Temporal UI's list of blocked operations; undefined if no UI is configured.

@@ -196,7 +196,7 @@ export const machineCertificatesSchema = z.strictObject({
 });
 export type MachineCertificates = z.infer<typeof machineCertificatesSchema>;
 
-export const JOIN_PHASES = [
+const JOIN_PHASES = [
   'metadata',
   'hostname',
   'keys',

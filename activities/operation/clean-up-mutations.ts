@@ -161,7 +161,7 @@ interface SearchScope {
 }
 
 /** Finds operations that left resources outside any zone and are no longer known to Temporal. */
-export async function findExpiredOpsWithLeftovers(
+async function findExpiredOpsWithLeftovers(
   handlers: VpcAndRoleHandlers,
   temporal: Client,
   where: SearchScope,

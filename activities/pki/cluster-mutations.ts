@@ -11,7 +11,7 @@ import { asActivity } from '../runtime/failures.ts';
 type Api = ReturnType<typeof connectKubernetes>;
 
 /** Marks the pod templates and Secrets that a rotation has handled, so that a retry leaves them alone. */
-export const ROTATION_ANNOTATION = 'zonewright.dev/rotation';
+const ROTATION_ANNOTATION = 'zonewright.dev/rotation';
 const ROOT_CA = 'kube-root-ca.crt';
 /** Aggregated API servers read from this ConfigMap which client certificates they accept. */
 const CLIENT_CAS = { namespace: 'kube-system', name: 'extension-apiserver-authentication' } as const;

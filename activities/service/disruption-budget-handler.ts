@@ -80,7 +80,7 @@ export function disruptionBudgetHandler({
 }
 
 /** Patches the budget's `minAvailable` and annotations. */
-export async function patchDisruptionBudget(
+async function patchDisruptionBudget(
   { policy }: KubernetesClients,
   name: string,
   minAvailable: number,

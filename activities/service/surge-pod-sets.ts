@@ -32,7 +32,7 @@ import {
 /** Annotations of a surge pod's StatefulSet. */
 const NODE = 'zonewright.dev/drained-node';
 const NEED = 'zonewright.dev/need';
-export const RENEWED_AT_ANNOTATION = 'zonewright.dev/renewed-at';
+const RENEWED_AT_ANNOTATION = 'zonewright.dev/renewed-at';
 
 /** A surge pod, named by its StatefulSet. */
 export interface SurgePod extends PodName {

@@ -182,7 +182,7 @@ async function probeDns(server: string, names: readonly string[]): Promise<void>
 }
 
 /** Awaits a health probe for a limited time. Returns its result, or its error or timeout as a message. */
-export async function runProbe<T>(probe: Promise<T>): Promise<{ found?: T; problems: string[] }> {
+async function runProbe<T>(probe: Promise<T>): Promise<{ found?: T; problems: string[] }> {
   const late = sleep(
     PROBE_MS - 100,
     { problems: [`no response within ${PROBE_MS / 1_000} s`] },

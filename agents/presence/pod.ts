@@ -22,7 +22,7 @@ const isLeaving = ({ metadata }: Pod): boolean =>
 export const staysRouted = (pod: Pod): boolean =>
   pod.metadata.labels[STATIC_ROUTING_LABEL] !== undefined && !isLeaving(pod);
 
-export const podConditionStatus = ({ status }: Pod, type: string): string | undefined =>
+const podConditionStatus = ({ status }: Pod, type: string): string | undefined =>
   status.conditions.find((each) => each.type === type)?.status;
 
 /** Name of the StatefulSet or ReplicaSet that owns a pod. */

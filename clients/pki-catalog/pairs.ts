@@ -46,7 +46,7 @@ const mapPair = <A, B>(pair: Pair<A>, map: (half: A) => B): Pair<B> => ({
   private: map(pair.private),
 });
 
-export function pemPaths(out: string, { kind, name }: EntryName): Pair {
+function pemPaths(out: string, { kind, name }: EntryName): Pair {
   const { folder, suffix } = LAYOUT[kind];
   return { public: join(out, folder, `${name}.${suffix}`), private: join(out, folder, `${name}.key`) };
 }

@@ -7,7 +7,7 @@ import type { Half, Pair, PairSource } from './pairs.ts';
 import { canSignWith, expiryOf, identityOf } from './x509.ts';
 
 /** `--renew` also renews the certificates that expire within this time. */
-export const RENEW_BEFORE_MS = 30 * DAY;
+const RENEW_BEFORE_MS = 30 * DAY;
 
 export interface ExistingPair {
   readonly pair: Pair;

@@ -136,11 +136,8 @@ export async function pollOperation(
 }
 
 /** Queries an operation's steps; undefined if no worker responds. */
-export const queryProgress = (
-  client: Client,
-  id: string,
-  runId?: string,
-): Promise<OperationProgress | undefined> => queryWorkflow<OperationProgress>(client, 'progress', id, runId);
+const queryProgress = (client: Client, id: string, runId?: string): Promise<OperationProgress | undefined> =>
+  queryWorkflow<OperationProgress>(client, 'progress', id, runId);
 
 /** Queries the steps of a finished operation. Returns undefined if no worker runs the operation's version any more. */
 export async function queryFinalProgress(

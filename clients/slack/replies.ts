@@ -50,8 +50,7 @@ const codePieces = (text: string): string[] =>
 export const codeSections = (text: string): object[] => codePieces(text).map(sectionBlock);
 
 /** The whole of an escaped text, in as many sections as it needs. */
-export const textSections = (text: string): object[] =>
-  splitEscaped(text, MAX_SECTION_LENGTH).map(sectionBlock);
+const textSections = (text: string): object[] => splitEscaped(text, MAX_SECTION_LENGTH).map(sectionBlock);
 
 export const plainSlackMessage = (text: string): SlackMessage => ({
   text: truncateEscaped(text, 1_000),

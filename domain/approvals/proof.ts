@@ -9,13 +9,13 @@ import { canonicalJson, sha256Hex } from '../hash.ts';
 /** How long a proof is valid. STS itself accepts a signed request for 15 minutes. */
 export const PROOF_LIFETIME_MS = 10 * MINUTE;
 
-export const PROOF_ACTIONS = ['start', 'pause', 'resume', 'abort', 'decide'] as const;
+const PROOF_ACTIONS = ['start', 'pause', 'resume', 'abort', 'decide'] as const;
 export type ProofAction = (typeof PROOF_ACTIONS)[number];
 
 const text = z.string().max(1_000);
 
 /** What the signer asks for. The signature covers every field. */
-export const proofClaimSchema = z.strictObject({
+const proofClaimSchema = z.strictObject({
   environment: text,
   workflowId: text,
   /** The id of the operation's first run. Absent in a start, which has no run yet. */

@@ -13,7 +13,7 @@ export const SERVICE_QUOTA_BYTES = 64 * 2 ** 20;
 export const QUOTA_LOW_WATERMARK_BYTES = SERVICE_QUOTA_BYTES / 2;
 
 /** `/overfull/<service>` marks a service that is over its quota. It can still read. */
-export const overQuotaMarkerSchema = z.object({ since: z.iso.datetime() });
+const overQuotaMarkerSchema = z.object({ since: z.iso.datetime() });
 
 /** Parses the over-quota markers into the time at which each service exceeded its quota, keyed by service name. */
 export const readOverQuotaMarkers = (

@@ -2,7 +2,7 @@ import { overQuotaText } from './quota.ts';
 import { DISCOVERY_LEASE_TTL_SECONDS, type DiscoveryState, type RouterReport } from './values.ts';
 
 /** The maximum time that an HAProxy reload is expected to take. */
-export const MAX_HAPROXY_RELOAD_MS = 10_000;
+const MAX_HAPROXY_RELOAD_MS = 10_000;
 
 export interface LaggingRouters {
   readonly waiting: readonly { readonly router: string; readonly why: string }[];

@@ -23,7 +23,7 @@ const hostName = z
     /^(?=.{1,253}$)([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/,
     'a host name',
   );
-export const IP_AND_PORT_PATTERN = /^\d{1,3}(\.\d{1,3}){3}:\d{1,5}$/;
+const IP_AND_PORT_PATTERN = /^\d{1,3}(\.\d{1,3}){3}:\d{1,5}$/;
 export const ipAndPortSchema = z
   .string()
   .regex(IP_AND_PORT_PATTERN, 'an address and port, e.g. "10.64.0.5:8080"');

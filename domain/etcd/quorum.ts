@@ -45,7 +45,7 @@ export interface QuorumProjection {
 }
 
 /** The maximum that etcd's documentation recommends. More voters only slow down writes. */
-export const MAX_VOTERS = 7;
+const MAX_VOTERS = 7;
 
 /** Computes the effect of a membership change on quorum, without contacting etcd. */
 export function predictQuorumAfterChange(

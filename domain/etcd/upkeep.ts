@@ -41,7 +41,7 @@ export const WORTHWHILE = { share: 0.4, bytes: 100 * MEBIBYTE } as const;
 
 export const freeBytes = ({ sizeBytes, usedBytes }: EtcdDatabaseSize): number => sizeBytes - usedBytes;
 
-export const isWorthDefragmenting = (database: EtcdDatabaseSize): boolean =>
+const isWorthDefragmenting = (database: EtcdDatabaseSize): boolean =>
   freeBytes(database) >= Math.max(WORTHWHILE.bytes, WORTHWHILE.share * database.sizeBytes);
 
 /** Returns the members to defragment, in order. The leader is last, so a failure shows on a follower first. */

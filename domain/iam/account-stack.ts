@@ -15,7 +15,7 @@ import { builderRoleName } from '../resources/builder-policy.ts';
 export const STACK_NAME = 'zonewright';
 
 /** Resources that are retained when the stack is deleted, and that may exist before it is created. */
-export const RETAINED_RESOURCES = ['Store', 'SealingKey', 'Domain'] as const;
+const RETAINED_RESOURCES = ['Store', 'SealingKey', 'Domain'] as const;
 export type RetainedResource = (typeof RETAINED_RESOURCES)[number];
 
 export interface AccountSpec extends PolicyAccountContext {
@@ -88,7 +88,7 @@ export function accountStackTemplate(spec: AccountSpec): StackTemplate {
 }
 
 /** Retains a resource, except when the stack's first creation is rolled back. */
-export const RETAIN = { DeletionPolicy: 'RetainExceptOnCreate', UpdateReplacePolicy: 'Retain' } as const;
+const RETAIN = { DeletionPolicy: 'RetainExceptOnCreate', UpdateReplacePolicy: 'Retain' } as const;
 
 /** Resources for a private, versioned, encrypted bucket that accepts only TLS, with further properties and statements. */
 export const bucketResources = (

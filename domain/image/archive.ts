@@ -14,7 +14,7 @@ export interface ArchiveEntry {
 }
 
 /** Version of the archive format. Increment it if the same files would be packed or unpacked differently. */
-export const ARCHIVE_FORMAT = 1;
+const ARCHIVE_FORMAT = 1;
 
 export const compareEntriesByPath = (a: ArchiveEntry, b: ArchiveEntry): number =>
   a.path < b.path ? -1 : a.path > b.path ? 1 : 0;

@@ -21,7 +21,7 @@ export const FRONT_LENGTH = 50;
 export const MAX_QUEUE_LENGTH = 500;
 
 /** A child operation goes first, because the lock holder is waiting for it. So do urgent requests and adoptions. */
-export const skipsQueue = (request: LockRequest): boolean =>
+const skipsQueue = (request: LockRequest): boolean =>
   request.under !== undefined || request.urgent === true || isAdoptZoneRequest(request);
 
 const isOnlyUrgent = ({ urgent, under }: LockRequest): boolean => urgent === true && under === undefined;

@@ -30,10 +30,10 @@ const ETCD = '/etc/etcd/pki';
 const PKI = '/etc/zonewright/pki';
 
 /** The group that API servers use to authenticate to kubelets. Bound to `system:kubelet-api-admin`. */
-export const API_SERVERS_GROUP = 'zonewright:apiservers';
+const API_SERVERS_GROUP = 'zonewright:apiservers';
 
 /** The first director writes this file once the zone's RBAC roles are bound. */
-export const RBAC_BOOTSTRAP_MARKER_PATH = '/var/lib/zonewright/bootstrapped';
+const RBAC_BOOTSTRAP_MARKER_PATH = '/var/lib/zonewright/bootstrapped';
 
 /**
  * Returns the profiles of all certificates that a machine needs, for its etcd and Kubernetes components and its agents.

@@ -25,7 +25,7 @@ export const ANSWER_MESSAGES = [
 export type ControlMessageName = ControlName | (typeof ANSWER_MESSAGES)[number];
 
 /** The actor that is recorded for a message that names none. */
-export const ANONYMOUS_ACTOR = 'anonymous';
+const ANONYMOUS_ACTOR = 'anonymous';
 
 const controlPayload = z.strictObject({
   actor: z.string().min(1).default(ANONYMOUS_ACTOR),

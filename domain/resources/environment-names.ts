@@ -3,7 +3,7 @@ import { dnsRecord } from './dns-records.ts';
 import { defineResourceKind } from './resource.ts';
 
 /** A DNS record that can be weighted, to receive a share of the traffic for its name. */
-export const trafficRecordSchema = dnsRecord.extend({
+const trafficRecordSchema = dnsRecord.extend({
   weighted: z
     .strictObject({
       /** The zone that the record points at. */

@@ -1,6 +1,5 @@
 /** Reads the records of attached clusters from the zone store. */
-import { withAws, type AwsClients } from '../../connections/aws.ts';
-import type { ZonewrightContext } from '../../connections/contexts.ts';
+import type { AwsClients } from '../../connections/aws.ts';
 import { listObjects, readDocument } from '../../connections/zone-store.ts';
 import {
   ATTACHED_CLUSTERS_PREFIX,
@@ -23,15 +22,6 @@ export const readClusterRecord = async (
   isAttachedClusterName(name)
     ? readDocument(aws, { bucket, key: attachedClusterKey(name) }, attachedClusterSchema, 'attached cluster')
     : undefined;
-
-/** Returns `undefined` unless a cluster with this name is attached now. */
-export async function findAttachedCluster(
-  name: string,
-  context: ZonewrightContext,
-): Promise<AttachedCluster | undefined> {
-  const record = await withAws(context, (aws) => readClusterRecord(aws, context.store.bucket, name));
-  return record?.state === 'attached' ? record : undefined;
-}
 
 /** Lists the clusters that are attached now, by name. Without `onUnreadable`, an unreadable record fails the listing. */
 export const listAttachedClusters = async (

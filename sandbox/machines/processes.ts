@@ -12,7 +12,7 @@ export function processStartTimeInTicks(pid: number): string | undefined {
 }
 
 /** The pids of all processes on the host. */
-export function allProcesses(): number[] {
+function allProcesses(): number[] {
   return readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
     .map(Number);

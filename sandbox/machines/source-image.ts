@@ -45,9 +45,7 @@ export async function obtainSourceImage(
 }
 
 /** Unpacks the base system into a new folder and applies the sandbox's changes to it. */
-export async function buildSourceImage(
-  options: SourceImageOptions & { readonly folder: string },
-): Promise<void> {
+async function buildSourceImage(options: SourceImageOptions & { readonly folder: string }): Promise<void> {
   const { baseRootTar, folder } = options;
   await mkdir(folder, { mode: 0o755 });
   await runHostCommand('tar', [

@@ -12,7 +12,7 @@ import { sorted } from './surface.ts';
 export const ts = createRequire(import.meta.resolve('typescript-json-schema'))('typescript') as typeof TS;
 
 /** Loads the checkout's own files and zod only: the types of the SDKs take a long time to read. */
-export function programOf(checkout: string, patterns: readonly string[]): TS.Program {
+function programOf(checkout: string, patterns: readonly string[]): TS.Program {
   const options: TS.CompilerOptions = {
     module: ts.ModuleKind.NodeNext,
     target: ts.ScriptTarget.ESNext,
@@ -36,7 +36,7 @@ export function programOf(checkout: string, patterns: readonly string[]): TS.Pro
 }
 
 /** Paths of all fields of a type: `.a`, `.a[].b`, and `.a.*.b` below a map. */
-export function fieldsOfType(
+function fieldsOfType(
   checker: TS.TypeChecker,
   type: TS.Type,
   path: string,

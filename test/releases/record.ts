@@ -48,7 +48,7 @@ export async function recordRelease(folder: string, histories: string): Promise<
   }
 }
 
-export function writeSamples(folder: string, samples: Samples): void {
+function writeSamples(folder: string, samples: Samples): void {
   for (const [path, text] of Object.entries(samples)) {
     mkdirSync(dirname(join(folder, path)), { recursive: true });
     writeFileSync(join(folder, path), text);

@@ -92,10 +92,7 @@ interface JsonSchema {
 }
 
 /** Every key that the given zod schemas accept, with its choices and whether it is required. */
-export async function schemaLines(
-  checkout: string,
-  schemas: Readonly<Record<string, unknown>>,
-): Promise<string[]> {
+async function schemaLines(checkout: string, schemas: Readonly<Record<string, unknown>>): Promise<string[]> {
   type Zod = { toJSONSchema: (schema: unknown, options: object) => JsonSchema };
   const { toJSONSchema } = await load<Zod>(checkout, 'node_modules/zod/index.js');
   return sorted(

@@ -60,7 +60,7 @@ export const QUICK: AwsProfile = {
 };
 
 /** Records calls instead of running machines. A boot takes `bootMs`. */
-export class MemoryMachines implements Machines {
+class MemoryMachines implements Machines {
   readonly booted: MachineSpec[] = [];
   readonly halted: string[] = [];
   readonly cut: string[] = [];
@@ -117,7 +117,7 @@ export class MemoryMachines implements Machines {
   }
 }
 
-export class MemoryNetwork implements Network {
+class MemoryNetwork implements Network {
   model: NetworkModel | undefined;
   async apply(model: NetworkModel): Promise<void> {
     this.model = model;

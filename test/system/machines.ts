@@ -131,12 +131,6 @@ export async function nodes(border: Machine): Promise<readonly Node[]> {
 export const isReady = ({ status }: Node): boolean =>
   status.conditions.some((one) => one.type === 'Ready' && one.status === 'True');
 
-export interface Answer {
-  readonly name: string;
-  /** `ok`, or the name of the error. */
-  readonly answer: string;
-}
-
 /** Calls AWS from a machine's network namespace, with only its instance profile's credentials. */
 export async function callAwsFrom(
   machine: Machine,

@@ -71,7 +71,7 @@ export async function waitForOperationStep({ id, step }: OperationPoint): Promis
 }
 
 /** Kills the sandbox's Temporal workers with SIGKILL once the operation reaches the point, and starts new ones. */
-export async function killWorkersAt(point: OperationPoint): Promise<void> {
+async function killWorkersAt(point: OperationPoint): Promise<void> {
   await waitForOperationStep(point);
   const workers = sandbox().processes.filter(({ name }) => name === 'workers');
   assert.notEqual(workers.length, 0);

@@ -1,6 +1,6 @@
 /** Gives the running sandbox a replica, and loses its zone store, for the disaster recovery tests. */
 import { readFileSync } from 'node:fs';
-import { DeleteRolePolicyCommand, PutRolePolicyCommand } from '@aws-sdk/client-iam';
+import { PutRolePolicyCommand } from '@aws-sdk/client-iam';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { workerRoleName } from '../../domain/aws/account-names.ts';
@@ -36,13 +36,6 @@ export async function allowReplica(): Promise<void> {
   await withAws(loadContext('sandbox'), ({ iam }) =>
     iam.send(new PutRolePolicyCommand({ ...PKI_POLICY, PolicyDocument })),
   );
-}
-
-/** Stops copying backups, for later tests in the same sandbox. The locked copies stay until the sandbox is down. */
-export async function removeReplica(): Promise<void> {
-  setReplica(undefined);
-  await withAws(loadContext('sandbox'), ({ iam }) => iam.send(new DeleteRolePolicyCommand(PKI_POLICY)));
-  await restartWorkers();
 }
 
 /**

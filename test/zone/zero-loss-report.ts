@@ -48,7 +48,7 @@ export function writeReport(rows: readonly Row[]): void {
 }
 
 /** Draws one strip per roll, all on the same time scale. */
-export function drawRows(rows: readonly Row[]): string {
+function drawRows(rows: readonly Row[]): string {
   const longest = Math.max(...rows.map(({ report }) => report.seconds * 1_000));
   const most = Math.max(...rows.flatMap(({ samples }) => samples.map(({ announced }) => announced)));
   const height = TOP + rows.length * (STRIP + GAP) + MARGIN;

@@ -83,6 +83,11 @@ function permissionOf(rule: SecurityGroupRule): IpPermission {
   };
 }
 
+const requestFor = (GroupId: string, rules: readonly SecurityGroupRule[], wanted: 'ingress' | 'egress') => ({
+  GroupId,
+  IpPermissions: rules.filter(({ direction }) => direction === wanted).map(permissionOf),
+});
+
 /** Adds rules to a security group, with one request for ingress and one for egress. */
 export async function authorizeRules(
   ec2: EC2Client,
@@ -90,11 +95,7 @@ export async function authorizeRules(
   rules: readonly SecurityGroupRule[],
   signal: AbortSignal,
 ): Promise<void> {
-  const requestFor = (direction: SecurityGroupRule['direction']) => ({
-    GroupId,
-    IpPermissions: rules.filter((rule) => rule.direction === direction).map(permissionOf),
-  });
-  const [ingress, egress] = [requestFor('ingress'), requestFor('egress')];
+  const [ingress, egress] = [requestFor(GroupId, rules, 'ingress'), requestFor(GroupId, rules, 'egress')];
   if (ingress.IpPermissions.length > 0)
     await ec2.send(new AuthorizeSecurityGroupIngressCommand(ingress), { abortSignal: signal });
   if (egress.IpPermissions.length > 0)
@@ -108,11 +109,7 @@ export async function revokeRules(
   rules: readonly SecurityGroupRule[],
   signal: AbortSignal,
 ): Promise<void> {
-  const requestFor = (direction: SecurityGroupRule['direction']) => ({
-    GroupId,
-    IpPermissions: rules.filter((rule) => rule.direction === direction).map(permissionOf),
-  });
-  const [ingress, egress] = [requestFor('ingress'), requestFor('egress')];
+  const [ingress, egress] = [requestFor(GroupId, rules, 'ingress'), requestFor(GroupId, rules, 'egress')];
   if (ingress.IpPermissions.length > 0)
     await ec2.send(new RevokeSecurityGroupIngressCommand(ingress), { abortSignal: signal });
   if (egress.IpPermissions.length > 0)

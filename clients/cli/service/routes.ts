@@ -31,7 +31,7 @@ export const printRoutes = (output: Output, name: string | undefined): Promise<E
   });
 
 /** Formats a zone's routes, routers and certificates. Problems come last, where they are easiest to see. */
-export function formatZoneRoutes(domain: string, state: DiscoveryState): string {
+function formatZoneRoutes(domain: string, state: DiscoveryState): string {
   const { services, routers, nodeRouters, frozen, problems, certificates = {} } = state;
   const rows = Object.entries(services).map(([service, view]) => [
     service,

@@ -14,7 +14,7 @@ export interface SpecDifference {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-export const specDifferences = (before: ServiceSpec, after: ServiceSpec): SpecDifference[] =>
+const specDifferences = (before: ServiceSpec, after: ServiceSpec): SpecDifference[] =>
   between('', compared(before), compared(after));
 
 export const valueDifferences = (before: object, after: object): SpecDifference[] =>

@@ -10,7 +10,7 @@ import type { ServiceDefinition } from '../kubernetes/shape.ts';
 import { declareStoredFormat } from '../../store/formats.ts';
 
 /** Instances of one version that were started together: numbers `first` to `first + count - 1`. */
-export const generationSchema = z.object({
+const generationSchema = z.object({
   generation: z.number().int().min(1),
   version: z.string(),
   first: z.number().int().min(1),

@@ -50,7 +50,7 @@ export function parentDomainIssues({ domain, parent, unseen }: DelegationStatus)
 }
 
 /** Returns who adds the zone's NS records to the parent domain: the `plan`, a `person`, or `nobody` if they exist. */
-export function whoAddsDnsDelegation(
+function whoAddsDnsDelegation(
   { delegationSet, actual }: DelegationStatus,
   delegates: boolean,
 ): 'nobody' | 'plan' | 'person' {

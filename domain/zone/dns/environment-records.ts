@@ -4,7 +4,7 @@ import { ZonewrightError } from '../../errors.ts';
 import type { PlanOf } from '../../resources/index.ts';
 
 /** The DNS record types that route traffic: they resolve a name to an IP address or to another name. */
-export const TRAFFIC_RECORD_TYPES = ['A', 'AAAA', 'CNAME'] as const;
+const TRAFFIC_RECORD_TYPES = ['A', 'AAAA', 'CNAME'] as const;
 
 /** An A, AAAA or CNAME record of an environment. */
 export type TrafficRecord = PlanOf<'environment-names'>['records'][number] & {

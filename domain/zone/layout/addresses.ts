@@ -14,13 +14,13 @@ import type { MachineRole } from '../../pki/facts.ts';
  * 172.16.0.0/12 is split into 128 environments (/19), each into 16 zones (/23, the VPC), and each VPC into eight
  * subnets (/26): a public and a private one in each of three availability zones, one for transit gateways, and one spare.
  */
-export const ADDRESS_SPACE = '172.16.0.0/12';
+const ADDRESS_SPACE = '172.16.0.0/12';
 export const MAX_ENVIRONMENTS = 128;
 export const MAX_ZONES = 16;
 export const AVAILABILITY_ZONE_COUNT = 3;
 
 export const AZ_LETTERS = ['a', 'b', 'c'] as const;
-export const SUBNETS = [
+const SUBNETS = [
   ...AZ_LETTERS.map((letter) => `public-${letter}` as const),
   ...AZ_LETTERS.map((letter) => `private-${letter}` as const),
 ];

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { domainName, patternSchema, wholeNumber } from './fields.ts';
 
-export const LETS_ENCRYPT_DIRECTORY_URL = 'https://acme-v02.api.letsencrypt.org/directory';
+const LETS_ENCRYPT_DIRECTORY_URL = 'https://acme-v02.api.letsencrypt.org/directory';
 
 /** The `https` section of the zone file. */
 export const httpsSchema = z

@@ -5,9 +5,9 @@ import type { EtcdMembership } from '../../resources/etcd-member.ts';
 import { machinesWithRole, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
 import { certificatesStep, instanceStep } from './machine-steps.ts';
 
-export const etcdMemberStepId = (machine: string, cluster: EtcdCluster): StepName<'etcd-member'> =>
+const etcdMemberStepId = (machine: string, cluster: EtcdCluster): StepName<'etcd-member'> =>
   `machines/${machine}/etcd-member-${cluster}`;
-export const etcdVoterStepId = (machine: string, cluster: EtcdCluster): StepName<'etcd-voter'> =>
+const etcdVoterStepId = (machine: string, cluster: EtcdCluster): StepName<'etcd-voter'> =>
   `machines/${machine}/etcd-voter-${cluster}`;
 
 type Director = Pick<MachinePlan, 'slot' | 'privateIp'>;

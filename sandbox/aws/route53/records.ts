@@ -158,7 +158,7 @@ function sameRecord(a: RecordSet, b: RecordSet): boolean {
 const reversed = (name: string): string => name.split('.').reverse().join('.');
 
 /** Route 53's sort order: by labels from right to left, then by type, then by set identifier. */
-export function compareRecordSets(a: RecordSet, b: RecordSet): number {
+function compareRecordSets(a: RecordSet, b: RecordSet): number {
   const [x, y] = [a, b].map((each) => keyOf({ ...each, name: reversed(each.name) })) as [string, string];
   return x < y ? -1 : x > y ? 1 : 0;
 }

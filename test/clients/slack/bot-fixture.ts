@@ -21,7 +21,7 @@ export const STARTER = 'U0CAROL';
 export const STRANGER = 'U0MALLORY';
 export const GROUP = 'S0PLATFORM';
 /** The policy names this user group, but it has been deleted in Slack. */
-export const DELETED_GROUP = 'S0DELETED';
+const DELETED_GROUP = 'S0DELETED';
 
 const policy = policySchema.parse({
   channel: CHANNEL,

@@ -142,7 +142,7 @@ async function rejectIfHung(handle: WorkflowHandle, ended: AbortSignal): Promise
 }
 
 /** Describes an operation's state and unfinished steps in a few lines. */
-export async function describeProgress(handle: WorkflowHandle): Promise<string> {
+async function describeProgress(handle: WorkflowHandle): Promise<string> {
   const { headline, state } = await handle.query<Explanation>('explain');
   const { steps } = await handle.query<OperationProgress>('progress');
   const open = steps
