@@ -107,8 +107,11 @@ export class ReleaseReadiness {
     const live = trial ? undefined : await cluster.read(ref);
     const wasTried = deployment.method === 'trial' && set === undefined;
     if (wasTried) throw new ZonewrightError('GateFailed', `The trial of ${objectLabel(ref)} was deleted`);
-    // An interrupted handover in `#makeRoom` leaves the Deployment paused, so finish the handover.
-    if (startsNewPods(deployment) && valueAt(live, 'spec.paused')) await this.#running.handOver(deployment);
+    // The handover of a trial without room takes several checks. Until it ends, the Deployment is paused and would count as ready.
+    if (startsNewPods(deployment) && valueAt(live, 'spec.paused')) {
+      await this.#running.handOver(deployment);
+      throw new NotYet(`waiting for Kubernetes to roll ${objectLabel(ref)}`, DELAY_MS);
+    }
     const problem = trial ? await this.#trialProblem(deployment, trial) : notReadyReason(ref, live);
     if (problem === undefined) return [];
     const { next } = await podsByVersion(cluster, deployment);
