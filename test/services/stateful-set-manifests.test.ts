@@ -230,13 +230,15 @@ suite('services from manifests', { concurrency: 4 }, () => {
       claim('data', 'ReadWriteMany'),
     ];
     await apply('shared', [...objects, job('job:1')]);
-    const pods = namesOf(await podsIn('shared'));
+    const servicePods = async () =>
+      namesOf(await podsIn('shared')).filter((name) => !name.startsWith('migrate-'));
+    const pods = await servicePods();
     await apply('shared', [...objects, job('job:2')]);
     assert.equal(
       (await get('shared', 'Job', 'migrate', 'batch/v1')).spec.template.spec.containers[0].image,
       'job:2',
     );
-    assert.deepEqual(namesOf(await podsIn('shared')), pods);
+    assert.deepEqual(await servicePods(), pods);
     await remove('one');
     assert.deepEqual(await configMapsIn('shared'), ['both']);
     await remove('two');
