@@ -30,6 +30,15 @@ async function reserve(port: number): Promise<boolean> {
   return true;
 }
 
+/** Returns a /16 of loopback addresses that no other zonewright process gets while this process runs. Linux only. */
+export async function reserveLoopbackRange(): Promise<string> {
+  for (let octet = 19; octet < 50; octet++) {
+    const reservation = await listen({ path: `\0zonewright-range-${octet}` });
+    if (reservation?.unref()) return `127.${octet}.0.0/16`;
+  }
+  throw new Error('Cannot reserve a loopback range: all from 127.19.0.0/16 to 127.49.0.0/16 are in use');
+}
+
 async function isFree(port: number): Promise<boolean> {
   const server = await listen({ port, host: '127.0.0.1' });
   if (server === undefined) return false;

@@ -73,9 +73,7 @@ function draw(frames: Record<string, string>): string {
   return svgDocument({ width: WIDTH, height: bottom + MARGIN }, Object.keys(frames).join('. '), shapes);
 }
 
-const lab = await ServiceHarness.open(
-  await HollowZone.make({ podRanges: ['127.28.0.0/16', '127.29.0.0/16'] }),
-);
+const lab = await ServiceHarness.open(await HollowZone.make());
 try {
   writeFileSync(join(import.meta.dirname, 'bad-release.svg'), draw(await record(lab)));
 } finally {

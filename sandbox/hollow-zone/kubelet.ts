@@ -81,7 +81,9 @@ class HollowKubelet {
     } else if (instance === undefined) {
       const created = new AbortController();
       this.#instances.set(uid, created);
-      this.#run(pod, created.signal).catch(() => undefined);
+      await this.#run(pod, created.signal).catch((error: unknown) => {
+        if (!created.signal.aborted) throw error;
+      });
     } else if (isTrue(pod, 'ContainersReady')) {
       this.#changed.set(uid, pod);
       await this.#statusQueue(() => this.#updateReady(uid));

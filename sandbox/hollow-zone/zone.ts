@@ -16,7 +16,7 @@ import { KubernetesApi } from '../../agents/host/kubernetes.ts';
 import { runRegistrationAgent } from '../../agents/presence/presence.ts';
 import { HaproxyProcess } from '../../agents/router/haproxy-process.ts';
 import { runRouter } from '../../agents/router/router.ts';
-import { findFreeLocalPort } from '../../connections/free-port.ts';
+import { findFreeLocalPort, reserveLoopbackRange } from '../../connections/free-port.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import { agentLivenessKey, routerReportKey } from '../../domain/discovery/keys.ts';
 import { discoveryEtcdUsersForMachine } from '../../domain/machines/agent.ts';
@@ -81,10 +81,7 @@ export class HollowZone {
     this.#podRanges = podRanges;
   }
 
-  static async make({
-    podRanges = ['127.16.0.0/16', '127.17.0.0/16'],
-    httpPort,
-  }: HollowZoneOptions = {}): Promise<HollowZone> {
+  static async make({ podRanges = [], httpPort }: HollowZoneOptions = {}): Promise<HollowZone> {
     const servers = await LocalServers.create();
     const etcd = await servers.startEtcd('etcd');
     const discovery = { ...(await servers.startEtcd('discovery')), ...servers.issue('root') };
@@ -187,7 +184,8 @@ export class HollowZone {
 
   async #startWorkerNode({ machine, instanceId }: WorkerNode, slot: number): Promise<void> {
     const { signal } = this.#stopping;
-    const [node, podCidr = ''] = [nodeName({ instanceId, role: 'worker' }), this.#podRanges[slot]];
+    const node = nodeName({ instanceId, role: 'worker' });
+    const podCidr = this.#podRanges[slot] ?? (await reserveLoopbackRange());
     const access = (await this.#addMember({ machine, instanceId, podCidr }))('discovery-node');
     await this.#registerNode(node, slot);
     this.#agents.push(

@@ -37,7 +37,7 @@ const owner = uniqueOwner('drain');
 let lab, access, api, nodes;
 
 before(async () => {
-  const zone = await HollowZone.make({ podRanges: [16, 17, 18].map((range) => `127.${range}.0.0/16`) });
+  const zone = await HollowZone.make();
   zone.workers.push({ ...zone.workers[0], machine: 'worker-2', instanceId: 'i-0cccccccccccccccc' });
   lab = await ServiceHarness.open(zone);
   await zone.run('kube-controller-manager', [

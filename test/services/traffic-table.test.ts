@@ -14,7 +14,7 @@ import { followOnTerminal } from './terminal.ts';
 
 let lab;
 before(async () => {
-  lab = await ServiceHarness.open(await HollowZone.make({ podRanges: ['127.28.0.0/16', '127.29.0.0/16'] }));
+  lab = await ServiceHarness.open(await HollowZone.make());
 });
 after(() => lab.close());
 

@@ -11,7 +11,7 @@ import { HollowService } from './hollow-service.ts';
 let lab: ServiceHarness<HollowZone>;
 before(async () => {
   // `bad-releases` can run at the same time, and its pods listen in the default ranges.
-  lab = await ServiceHarness.open(await HollowZone.make({ podRanges: ['127.26.0.0/16', '127.27.0.0/16'] }));
+  lab = await ServiceHarness.open(await HollowZone.make());
 });
 after(() => lab.close());
 
