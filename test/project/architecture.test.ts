@@ -44,3 +44,17 @@ test('every path on the architecture page exists', () => {
     [],
   );
 });
+
+test('each file in the tour of a roll has the names that the tour gives, in that order', () => {
+  const stops = page.match(/^\d\. `.*(\n {3}.*)*/gm);
+  assert.equal(stops.length, 8);
+  for (const stop of stops) {
+    const [path, ...names] = [...stop.matchAll(/`(.+?)`/g)].map(([, name]) => name);
+    let code = readFileSync(join(root, path), 'utf8').replaceAll(/\/\*[^]*?\*\/|^import [^;]*;/gm, '');
+    for (const name of names) {
+      const at = code.search(new RegExp(`\\b${name}[(']`));
+      assert.notEqual(at, -1, `${name} in ${path}`);
+      code = code.slice(at);
+    }
+  }
+});
