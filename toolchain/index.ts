@@ -26,7 +26,7 @@ import { lego } from './lego.ts';
 import { promtool } from './promtool.ts';
 import { skopeo } from './skopeo.ts';
 import { temporal } from './temporal.ts';
-import { type ObtainOptions, type Tool, ToolUnavailableError } from './tool.ts';
+import type { ObtainOptions, Tool } from './tool.ts';
 import { unbound } from './unbound.ts';
 import { versitygw } from './versitygw.ts';
 import { DEVELOPMENT_TOOLS } from './development/index.ts';

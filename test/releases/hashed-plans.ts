@@ -6,8 +6,8 @@ import { activeZone } from '../workflows/decisions/zones.ts';
 import { backup, CREATED } from '../domain/backup-fixture.ts';
 import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
-import { readRecoverySource } from '../../domain/recovery/source.ts';
-import { observeControlPlane } from '../../domain/zone/state/control-plane.ts';
+import { readRecoverySource } from '../../connections/backups/recovery-source.ts';
+import { observeControlPlane } from '../../connections/ec2-readers.ts';
 import { backupDocuments, storeWith } from '../domain/recovery-fixture.ts';
 
 const settings = {

@@ -1,6 +1,6 @@
 /** Applies the zone file's `backups` section, for CreateZone, UpdateZone and RecoverZone. */
 import { drillId } from '../../domain/etcd/drill-settings.ts';
-import { backupScheduleId } from '../../domain/schedule-client.ts';
+import { backupScheduleId } from '../../domain/schedules.ts';
 import {
   changedCadence,
   changedDrill,

@@ -1,1 +1,0 @@
-export { backupScheduleId } from './schedules.ts';
