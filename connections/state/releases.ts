@@ -13,13 +13,13 @@ import type { PlanOf } from '../../domain/resources/index.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
+import { inferVersionFromManifestEntry } from '../../domain/compat/untagged-machines.ts';
 import {
   type Tags,
   type MachineZonewrightVersion,
   zonewrightVersionOfImage,
   type ListedMachine,
   listedMachines,
-  inferVersionFromManifestEntry,
   oldestPossibleBorderVersions,
 } from '../../domain/zone/state/releases.ts';
 import { ZonewrightError } from '../../domain/errors.ts';

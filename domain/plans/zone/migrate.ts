@@ -14,7 +14,7 @@ import {
   type ManifestEntry,
   type ZoneManifest,
 } from '../../zone/state/zone-manifest.ts';
-import { inferVersionFromManifestEntry } from '../../zone/state/releases.ts';
+import { lacksBootstrap } from '../../compat/untagged-machines.ts';
 import { securityGroupSteps } from '../../zone/steps/security-groups.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
 import { borderReplacements, type SameAddressReplacement } from './update-core.ts';
@@ -112,18 +112,6 @@ export function planMigration(
     hash: hashPlan({ migrate }, client),
   };
 }
-
-/**
- * Whether the zone lacks cluster DNS and the RBAC roles for users, which directors of release 0.1.0 did not install.
- */
-const lacksBootstrap = ({ made, bootstrapped }: ZoneManifest): boolean =>
-  bootstrapped === undefined &&
-  made.some(
-    (entry) =>
-      entry.kind === 'instance' &&
-      entry.owner.role === 'director' &&
-      inferVersionFromManifestEntry(entry) === '0.1.0',
-  );
 
 /** Whether the entry is for a replaced machine whose successor is not yet registered in service discovery. */
 const awaitsRegistration = ({ kind, former }: ManifestEntry): boolean =>

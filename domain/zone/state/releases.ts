@@ -5,6 +5,7 @@ import { activitiesServedByBorder } from './border-activities.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import { certificatesStep, instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, type ManifestEntry, type ZoneManifest } from './zone-manifest.ts';
+import { inferVersionFromManifestEntry } from '../../compat/untagged-machines.ts';
 
 export type Tags = Readonly<Record<string, string>>;
 
@@ -88,15 +89,4 @@ export function listedMachines(manifest: Pick<ZoneManifest, 'made'>): ListedMach
       certificates: parts.get(certificatesStep(machine)),
     };
   });
-}
-
-/**
- * Infers a machine's release from its manifest entry. Used if the machine has neither image tags nor a report, which
- * means that it predates 0.3.0. Only 0.1.0 recorded inline user data without a version or a root volume, and later
- * releases cannot boot an image of 0.1.0.
- */
-export function inferVersionFromManifestEntry({ owner, plan }: ManifestEntry): string {
-  const { root, userData } = (plan ?? {}) as Partial<PlanOf<'instance'>>;
-  const isFirstRelease = owner.version === undefined && root === undefined && typeof userData === 'string';
-  return isFirstRelease ? '0.1.0' : '0.2.0';
 }
