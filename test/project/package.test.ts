@@ -27,6 +27,7 @@ import { workflowBundleVersion } from '../../workers/version.ts';
 import { createTestUser, useTemporal } from '../clients/cli/cli.ts';
 import { CHECKOUT, copyCheckout, pack } from './checkout-copy.ts';
 import { unpack } from './installed-package.ts';
+import { assertLinksWork } from './links.ts';
 
 const home = realpathSync(mkdtempSync(join(tmpdir(), 'zonewright-package-')));
 /** A project that depends on the package. */
@@ -69,10 +70,15 @@ before(() => {
 });
 after(() => rmSync(home, { recursive: true }));
 
-test('the package has compiled code, and no TypeScript source, tests, benchmarks or hidden files', () => {
+test('every link and picture of the manual works in the installed package', () => assertLinksWork(LOCAL));
+
+test('the package has compiled code, no tests, benchmarks or hidden files, and only the source that the manual links to', () => {
   assert.ok(files.includes('dist/workflows/index.js'));
   assert.deepEqual(
-    files.filter((path) => /\.ts$|\.test\.js$|^(dist\/)?(test|bench)\/|(^|\/)\./.test(path)).toSorted(),
+    files
+      .filter((path) => !/^(workflows|examples)\/.*\.ts$/.test(path))
+      .filter((path) => /\.ts$|\.test\.js$|^(dist\/)?(test|bench)\/|(^|\/)\./.test(path))
+      .toSorted(),
     ['dist/clients/library/api.d.ts', 'dist/clients/library/operation-types.d.ts'],
   );
 });
