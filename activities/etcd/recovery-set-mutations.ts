@@ -30,10 +30,10 @@ import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import { s3BackupStore, type BackupName } from '../cloud/store/backups.ts';
 import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { MAX_LARGE_OBJECT_BYTES, putObject, readObject } from '../cloud/store/objects.ts';
-import { kmsEncryptedTextSchema } from '../cloud/store/sealing.ts';
 import { caObjectNames, encryptionContextOf, sealedKeySchema } from '../pki/authority-store.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { bundleKey } from '../../domain/services/spec/deployment.ts';
+import { kmsEncryptedTextSchema } from '../../connections/sealed-text.ts';
 
 /** The number of missing documents that are named in a workflow history. The set itself names all of them. */
 const MAX_NAMED = 10;

@@ -10,11 +10,8 @@ import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { validateKeyPair, type KeyPair } from './certificate.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readObject, type S3ObjectLocation, type StoredObject } from '../cloud/store/objects.ts';
-import {
-  kmsEncryptedTextSchema,
-  decryptWithKmsDataKey,
-  type KmsEncryptedText,
-} from '../cloud/store/sealing.ts';
+import { decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
+import { kmsEncryptedTextSchema, type KmsEncryptedText } from '../../connections/sealed-text.ts';
 
 /** Location of a CA in the zone store: `<prefix>/<profile>/certificate.pem`, next to its encrypted key. */
 export interface CaLocation {

@@ -20,10 +20,10 @@ import { deleteS3ObjectVersions, listObjectVersions, putObject, readObject } fro
 import {
   decryptWithKmsDataKey,
   encryptWithKmsDataKey,
-  kmsEncryptedTextSchema,
   sealCreatingFirstKey,
 } from '../cloud/store/sealing.ts';
 import { encryptionContextOf } from './authority-store.ts';
+import { kmsEncryptedTextSchema } from '../../connections/sealed-text.ts';
 
 type Clients = Pick<WorkerAwsClients, 's3' | 'kms'>;
 

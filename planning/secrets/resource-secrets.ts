@@ -1,10 +1,10 @@
 import { PutObjectCommand } from '@aws-sdk/client-s3';
-import { createCipheriv, randomBytes, createDecipheriv } from 'node:crypto';
-import { z } from 'zod';
+import { randomBytes } from 'node:crypto';
 import type { AwsClients } from '../../connections/aws.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import { resourceSecretsKey } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import { encryptWithKms } from './store.ts';
+import { kmsEncryptedTextSchema, openWithDataKey, sealWithDataKey } from '../../connections/sealed-text.ts';
 
 /**
  * Encrypts and uploads the secret objects among a zone's initial Kubernetes resources, for the PKI worker to decrypt.
@@ -37,24 +37,8 @@ export async function uploadSealed(
 /** Encrypts a text with a new data key. @param place the `<bucket>/<key>` of the result, without which it does not open */
 export async function sealText(aws: Pick<AwsClients, 'kms'>, text: string, place: string): Promise<string> {
   const key = randomBytes(32);
-  const nonce = randomBytes(12);
-  const cipher = createCipheriv('aes-256-gcm', key, nonce).setAAD(Buffer.from(place));
-  const ciphertext = Buffer.concat([cipher.update(text, 'utf8'), cipher.final()]);
-  return JSON.stringify({
-    algorithm: 'AES-256-GCM',
-    dataKey: await encryptWithKms(aws, key, place).finally(() => key.fill(0)),
-    nonce: nonce.toString('base64'),
-    authTag: cipher.getAuthTag().toString('base64'),
-    ciphertext: ciphertext.toString('base64'),
-  });
+  return JSON.stringify(sealWithDataKey(key, await encryptWithKms(aws, key, place), text, place));
 }
-
-const sealedTextSchema = z.object({
-  dataKey: z.base64(),
-  nonce: z.base64(),
-  authTag: z.base64(),
-  ciphertext: z.base64(),
-});
 
 /**
  * Reverses `sealText`. Returns `undefined` if the document is damaged, or was sealed for another place.
@@ -66,16 +50,10 @@ export async function openSealedText(
   place: string,
   decrypt: (dataKey: string) => Promise<Uint8Array>,
 ): Promise<string | undefined> {
-  const parts = unlessDamaged(() => sealedTextSchema.parse(JSON.parse(document)));
+  const parts = unlessDamaged(() => kmsEncryptedTextSchema.loose().parse(JSON.parse(document)));
   if (parts === undefined) return undefined;
   const key = await decrypt(parts.dataKey);
-  const text = unlessDamaged(() => {
-    const decipher = createDecipheriv('aes-256-gcm', key, Buffer.from(parts.nonce, 'base64'));
-    decipher.setAAD(Buffer.from(place)).setAuthTag(Buffer.from(parts.authTag, 'base64'));
-    return Buffer.concat([decipher.update(parts.ciphertext, 'base64'), decipher.final()]).toString('utf8');
-  });
-  key.fill(0);
-  return text;
+  return unlessDamaged(() => openWithDataKey(key, parts, place));
 }
 
 function unlessDamaged<T>(read: () => T): T | undefined {

@@ -2,7 +2,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import type { z } from 'zod';
-import { kmsEncryptedTextSchema } from '../../activities/cloud/store/sealing.ts';
 import { sealedKeySchema } from '../../activities/pki/authority-store.ts';
 import { storedProofKeySchema } from '../../activities/pki/proof-key.ts';
 import { proofPublicKeySchema } from '../../domain/approvals/proof-store.ts';
@@ -34,6 +33,7 @@ import { storedSecretSchema } from '../../domain/services/state/secret-versions.
 import { zoneManifestSchema } from '../../domain/zone/state/zone-manifest.ts';
 import { storedZoneWatchInputSchema } from '../../domain/zone/automation/watch.ts';
 import { attachedClusterSchema, attachmentSchema } from '../../domain/attached-cluster.ts';
+import { kmsEncryptedTextSchema } from '../../connections/sealed-text.ts';
 
 /** By the name of the format: the paths of its samples, and its schema. */
 export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.ZodType]>> = {

@@ -6,7 +6,6 @@ import {
   ScheduleKeyDeletionCommand,
   type KMSClient,
 } from '@aws-sdk/client-kms';
-import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { parseStoredDocument } from '../../../domain/store/formats.ts';
 import {
@@ -19,19 +18,12 @@ import { ZonewrightError } from '../../../domain/errors.ts';
 import type { WorkerAwsClients } from '../aws/clients.ts';
 import { cloudErrorCode, isAlreadyExists, isNotFound } from '../aws/errors.ts';
 import { listObjectVersions } from './objects.ts';
-
-const bytes = z.base64().transform((text) => Buffer.from(text, 'base64'));
-
-/** Text encrypted with AES-256-GCM and its KMS-encrypted data key. Reading it requires `kms:Decrypt`. */
-export const kmsEncryptedTextSchema = z.strictObject({
-  algorithm: z.literal('AES-256-GCM'),
-  /** The data key, encrypted by the KMS key. */
-  dataKey: z.base64(),
-  nonce: z.base64(),
-  authTag: z.base64(),
-  ciphertext: z.base64(),
-});
-export type KmsEncryptedText = z.infer<typeof kmsEncryptedTextSchema>;
+import {
+  kmsEncryptedTextSchema,
+  openWithDataKey,
+  sealWithDataKey,
+  type KmsEncryptedText,
+} from '../../../connections/sealed-text.ts';
 
 /** Encrypts a text with a new KMS data key. Decrypting requires the same `place`, the location where it is stored. */
 export async function encryptWithKmsDataKey(
@@ -44,22 +36,8 @@ export async function encryptWithKmsDataKey(
   const command = new GenerateDataKeyCommand({ KeyId, KeySpec: 'AES_256', EncryptionContext: { place } });
   const generating = kms.send(command, { abortSignal: signal });
   const { Plaintext, CiphertextBlob } = await explainUnusableKey(generating, `encrypt "${place}"`, KeyId);
-  const key = Buffer.from(Plaintext ?? []);
-  try {
-    const nonce = randomBytes(12);
-    const cipher = createCipheriv('aes-256-gcm', key, nonce);
-    cipher.setAAD(Buffer.from(place));
-    const ciphertext = Buffer.concat([cipher.update(text, 'utf8'), cipher.final()]);
-    return {
-      algorithm: 'AES-256-GCM',
-      dataKey: Buffer.from(CiphertextBlob ?? []).toString('base64'),
-      nonce: nonce.toString('base64'),
-      authTag: cipher.getAuthTag().toString('base64'),
-      ciphertext: ciphertext.toString('base64'),
-    };
-  } finally {
-    key.fill(0);
-  }
+  const dataKey = Buffer.from(CiphertextBlob ?? []).toString('base64');
+  return sealWithDataKey(Buffer.from(Plaintext ?? []), dataKey, text, place);
 }
 
 /** Decrypts the result of `encryptWithKmsDataKey`. `place` must be the same. */
@@ -72,15 +50,10 @@ export async function decryptWithKmsDataKey(
   const parts = parseStoredDocument(kmsEncryptedTextSchema, sealed, `the encrypted content of "${place}"`);
   const key = await decryptWithKms(kms, parts.dataKey, place, signal);
   try {
-    const decipher = createDecipheriv('aes-256-gcm', key, bytes.parse(parts.nonce));
-    decipher.setAAD(Buffer.from(place));
-    decipher.setAuthTag(bytes.parse(parts.authTag));
-    return Buffer.concat([decipher.update(bytes.parse(parts.ciphertext)), decipher.final()]).toString('utf8');
+    return openWithDataKey(key, parts, place);
   } catch (cause) {
     const message = `Cannot decrypt "${place}": it is damaged, or was sealed for another bucket`;
     throw new ZonewrightError('InvalidInput', message, { cause });
-  } finally {
-    key.fill(0);
   }
 }
 
@@ -92,7 +65,7 @@ export async function decryptWithKms(
   signal: AbortSignal,
 ): Promise<Buffer> {
   const command = new DecryptCommand({
-    CiphertextBlob: bytes.parse(ciphertext),
+    CiphertextBlob: Buffer.from(z.base64().parse(ciphertext), 'base64'),
     EncryptionContext: { place },
   });
   const decrypting = kms.send(command, { abortSignal: signal }).catch((error: Error) => {
