@@ -12,12 +12,12 @@ import { z } from 'zod';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { ClientError } from '../connections/errors.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
+import { isLoopbackAddress, parseHostPort } from '../domain/network/host-port.ts';
 
 export const PASSWORD_VARIABLE = 'ZONEWRIGHT_CODEC_PASSWORD';
 const MIN_PASSWORD_LENGTH = 16;
 /** Temporal's limit for a history, 50 MB, in base64. */
 const MAX_BODY_BYTES = 70_000_000;
-const LOOPBACK = /^(127\.\d+\.\d+\.\d+|localhost|\[::1\])(:\d+)?$/i;
 
 export interface CodecServerOptions {
   readonly context: Pick<ZonewrightContext, 'name' | 'temporal'>;
@@ -34,8 +34,8 @@ export interface CodecServerOptions {
 /** @throws {ClientError} if the options would expose decrypted payloads, or the address cannot be used */
 export async function serveCodec(options: CodecServerOptions): Promise<{ server: Server; url: string }> {
   const { listen, tls } = options;
-  const [, host, port] = /^(\[[\da-f:]+\]|[\w.-]+):(\d{1,5})$/i.exec(listen) ?? [];
-  if (host === undefined || Number(port) > 65_535)
+  const { host, port } = parseHostPort(listen) ?? {};
+  if (host === undefined)
     throw new ClientError('usage', `Cannot listen at "${listen}"`, {
       expectation: 'host:port, e.g. "127.0.0.1:8888"',
     });
@@ -43,13 +43,14 @@ export async function serveCodec(options: CodecServerOptions): Promise<{ server:
   const listener = (request: IncomingMessage, response: ServerResponse): void =>
     void respond(request, response, options);
   const server = tls === undefined ? createServer(listener) : createTlsServer(tls, listener);
-  server.listen(Number(port), host.replace(/^\[|\]$/g, ''));
+  server.listen(port, host);
   await once(server, 'listening').catch((cause: unknown) => {
     const expectation = 'an address of this machine and a free port; choose them with "--listen"';
     throw new ClientError('refused', `Cannot listen at "${listen}"`, { cause, expectation });
   });
   const scheme = tls === undefined ? 'http' : 'https';
-  return { server, url: `${scheme}://${host}:${(server.address() as AddressInfo).port}` };
+  const bound = listen.replace(/\d+$/, String((server.address() as AddressInfo).port));
+  return { server, url: `${scheme}://${bound}` };
 }
 
 function assertProtected({ listen, password, tls, plaintext }: CodecServerOptions): void {
@@ -57,7 +58,7 @@ function assertProtected({ listen, password, tls, plaintext }: CodecServerOption
     throw new ClientError('usage', `The password in ${PASSWORD_VARIABLE} is too short`, {
       expectation: `at least ${MIN_PASSWORD_LENGTH} characters`,
     });
-  if (LOOPBACK.test(listen)) return;
+  if (isLoopbackAddress(listen)) return;
   if (password === undefined)
     throw new ClientError('usage', `Cannot decrypt payloads at "${listen}" without authentication`, {
       expectation: `a loopback address, or a password in ${PASSWORD_VARIABLE} or ${PASSWORD_VARIABLE}_FILE`,
@@ -130,7 +131,7 @@ function allowOrigin(
 function authenticate({ headers }: IncomingMessage, { password }: CodecServerOptions): void {
   if (password === undefined) {
     // Prevent DNS rebinding: another site could point its own host name at 127.0.0.1.
-    if (LOOPBACK.test(headers.host ?? '')) return;
+    if (isLoopbackAddress(headers.host ?? '')) return;
     throw new HttpError(403, 'Use 127.0.0.1 or localhost as the host name');
   }
   const [, scheme = '', value = ''] = /^(basic|bearer) +(.+)$/i.exec(headers.authorization ?? '') ?? [];

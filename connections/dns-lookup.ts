@@ -12,6 +12,7 @@ import {
   type RecordType,
 } from '../domain/network/dns.ts';
 import { ZonewrightError } from '../domain/errors.ts';
+import { splitHostPort } from '../domain/network/host-port.ts';
 
 export interface DnsSettings {
   /** Recursive resolvers as `address` or `address:port` (default: the system's resolvers). */
@@ -73,8 +74,8 @@ export class DnsLookup implements Dns {
 
 function parseServer(text: string): Server {
   if (isIPv6(text)) return { address: text, port: 53 };
-  const [, bracketed, plain, port] = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(text) ?? [];
-  return { address: bracketed ?? plain ?? text, port: Number(port ?? 53) };
+  const { host, port } = splitHostPort(text);
+  return { address: host, port: port || 53 };
 }
 
 async function firstAnswer(

@@ -1,9 +1,6 @@
 /** Reads the certificate that a TLS server presents. */
 import { connect, type PeerCertificate } from 'node:tls';
-
-/** The host of `host:port` or `[host]:port`. */
-export const hostOfAddress = (address: string): string =>
-  address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
+import { splitHostPort } from '../domain/network/host-port.ts';
 
 /**
  * Returns the certificate that a TLS server presents, without verifying it, so that an expired one can be read too.
@@ -12,8 +9,7 @@ export const hostOfAddress = (address: string): string =>
  * @param address `host:port`
  */
 export function fetchServerCertificate(address: string, timeoutMs: number): Promise<PeerCertificate> {
-  const host = hostOfAddress(address);
-  const port = Number(address.slice(address.lastIndexOf(':') + 1));
+  const { host, port } = splitHostPort(address);
   return new Promise((resolve, reject) => {
     const socket = connect({
       host,

@@ -11,29 +11,28 @@ import { SECRETS_KMS_KEY_ALIAS } from './store/keys.ts';
 import { MAX_ZONES } from './zone/layout/addresses.ts';
 import { domainName, patternSchema } from './zone/spec/fields.ts';
 import { zoneNumber } from './zone/spec/zone-names.ts';
+import { parseArn, BUCKET_NAME } from './aws/identifiers.ts';
+import { isLoopbackAddress, splitHostPort } from './network/host-port.ts';
 
 const endpointFrom = (lowestPort: number) =>
   z
     .string()
     .regex(/^(\[[\da-f:]+\]|[\w.-]+):\d+$/i, 'host:port, e.g. "temporal.example.com:7233"')
     .refine((address) => {
-      const port = Number(/:(\d+)$/.exec(address)?.[1] ?? lowestPort);
-      return port >= lowestPort && port <= 65_535;
+      const { port } = splitHostPort(address);
+      return Number.isNaN(port) || (port >= lowestPort && port <= 65_535);
     }, `a port from ${lowestPort} to 65535`);
 const hostAndPort = endpointFrom(1);
 const webUrl = (example: string) =>
   z.url({ protocol: /^https?$/, error: `a URL that begins with http:// or https://, e.g. "${example}"` });
-// https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html
 const bucket = patternSchema(
-  /^(?!.*\.\.)[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/,
+  BUCKET_NAME,
   'an S3 bucket name: 3 to 63 lower-case letters, digits, dots and dashes, without "s3://"',
 );
 const bucketWithFolder = patternSchema(
   /^(?![^/]*\.\.)[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](\/(?!\.\.?(\/|$))[\w.=-]+)*$/,
   'an S3 bucket name: 3 to 63 lower-case letters, digits, dots and dashes, without "s3://". A folder of letters, digits and "._=-" may follow',
 );
-/** Matches a loopback address with a port. */
-const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\]):/;
 const file = z.string().min(1, 'path of a PEM file');
 
 const AN_AWS_REGION = 'an AWS region, e.g. "eu-central-1"';
@@ -88,7 +87,7 @@ const replicaSchema = z
         'kmsKey',
         'a key of its own, such as "alias/zonewright-replica": this alias is the key of a zone store',
       );
-    if (kmsKey.startsWith('arn:') && kmsKey.split(':')[3] !== region)
+    if ((parseArn(kmsKey).region ?? region) !== region)
       expected('kmsKey', `a key in the replica's region, "${region}"`);
     if (objectLock !== undefined && keepDays !== undefined && keepDays < objectLock.days)
       expected('keepDays', `at least ${objectLock.days}, because a locked copy cannot be deleted`);
@@ -155,7 +154,7 @@ const contextFields = z.strictObject({
       const expected = (message: string) => context.addIssue({ code: 'custom', path: ['tls'], message });
       if (tls === undefined && apiKeyFile !== undefined)
         expected('TLS settings ("{}" for the defaults): an API key is never sent without TLS');
-      else if (tls === undefined && plaintext !== true && !LOOPBACK.test(address))
+      else if (tls === undefined && plaintext !== true && !isLoopbackAddress(address))
         expected(
           'TLS settings ("{}" for the defaults): access to Temporal gives full control of the zones. On a private network, "temporal.plaintext: true" allows connecting without TLS',
         );
@@ -164,7 +163,7 @@ const contextFields = z.strictObject({
       if (embedded !== true) return;
       const expected = (key: string, message: string) =>
         context.addIssue({ code: 'custom', path: [key], message });
-      if (!LOOPBACK.test(address))
+      if (!isLoopbackAddress(address))
         expected(
           'address',
           'a loopback address such as "localhost:7233": the embedded Temporal has no authentication',

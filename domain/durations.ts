@@ -1,4 +1,4 @@
-/** Durations, in milliseconds: constants, formatting and the polling interval. */
+/** Durations, in milliseconds: constants, parsing, formatting and the polling interval. */
 export const MINUTE = 60_000;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
@@ -9,6 +9,26 @@ export const YEAR = 365 * DAY;
  * still be formatted.
  */
 export const MAX_DURATION_MS = 100 * YEAR;
+
+/** Adds up a duration such as `1h30m` or `90 min`. Returns `NaN` if it is malformed, or `unitMs` lacks a unit. */
+export function sumDurationMs(text: string, unitMs: (unit: string) => number | undefined): number {
+  const parts = [...text.matchAll(/(\d+(?:\.\d+)?|\.\d+) *([a-z]+) */giy)];
+  if (text === '' || parts.map(([part]) => part).join('') !== text) return NaN;
+  return parts.reduce((sum, [, amount, unit = '']) => sum + Number(amount) * (unitMs(unit) ?? NaN), 0);
+}
+
+const GO_UNITS: Readonly<Record<string, number>> = {
+  ns: 1e-6,
+  us: 1e-3,
+  ms: 1,
+  s: 1_000,
+  m: MINUTE,
+  h: HOUR,
+};
+
+/** Reads a duration as Kubernetes and Docker do: without spaces, and in hours at most. Otherwise returns `NaN`. */
+export const goDurationMs = (text: string): number =>
+  text.includes(' ') ? NaN : sumDurationMs(text, (unit) => GO_UNITS[unit]);
 
 /** Formats a duration for display: in seconds below two minutes, in days from two days. */
 export function formatDuration(ms: number): string {

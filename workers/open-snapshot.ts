@@ -14,7 +14,7 @@ import type {
   SnapshotSummary,
   WithOpenedSnapshot,
 } from '../domain/objects/opened-snapshot.ts';
-import { DEFAULT_KUBERNETES_VERSION } from '../domain/zone/spec/versions.ts';
+import { DEFAULT_KUBERNETES_VERSION, minorVersionOf } from '../domain/zone/spec/versions.ts';
 import {
   createProgressEstimator,
   obtainAllTools,
@@ -148,16 +148,15 @@ const summaryOf = (
     .toSorted((a, b) => (a.namespace ?? '').localeCompare(b.namespace ?? '') || a.kind.localeCompare(b.kind)),
 });
 
-const minorOf = (version: string): number => Number(version.split('.')[1]);
-
 /** An API server can read objects that older versions stored, but silently drops fields that newer versions added. */
 export const apiServerVersionFor = (cluster = SANDBOX_KUBERNETES): string =>
-  [SANDBOX_KUBERNETES, DEFAULT_KUBERNETES_VERSION].find((version) => minorOf(version) >= minorOf(cluster)) ??
-  cluster;
+  [SANDBOX_KUBERNETES, DEFAULT_KUBERNETES_VERSION].find(
+    (version) => minorVersionOf(version) >= minorVersionOf(cluster),
+  ) ?? cluster;
 
 async function obtainApiServer(asked: string | undefined, cluster: string | undefined, run: SnapshotRun) {
   const kubernetes = asked ?? apiServerVersionFor(cluster);
-  if (cluster !== undefined && minorOf(kubernetes) < minorOf(cluster))
+  if (cluster !== undefined && minorVersionOf(kubernetes) < minorVersionOf(cluster))
     run.report(
       `warning: the snapshot is of Kubernetes ${cluster}; ${kubernetes} leaves out the fields that it does not know`,
     );

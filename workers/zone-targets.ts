@@ -5,6 +5,7 @@ import { createServer, type Server } from 'node:http';
 import type { ServicesAccess } from '../activities/service/access.ts';
 import { listScrapeTargets } from '../activities/service/metrics-targets.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
+import { splitHostPort } from '../domain/network/host-port.ts';
 
 const TIMEOUT_MS = 10_000;
 
@@ -14,11 +15,11 @@ const TIMEOUT_MS = 10_000;
  * @param address e.g. `127.0.0.1:9467`
  */
 export function serveScrapeTargets(access: ServicesAccess, zone: string, address: string): Server {
-  const [host, port] = address.split(':');
+  const { host, port } = splitHostPort(address);
   return createServer((_, response) => {
     listScrapeTargets(access, zone, AbortSignal.timeout(TIMEOUT_MS)).then(
       (groups) => response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(groups)),
       (error: unknown) => response.writeHead(503).end(reasonOf(error)),
     );
-  }).listen(Number(port), host);
+  }).listen(port, host);
 }

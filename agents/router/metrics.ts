@@ -4,6 +4,7 @@ import { Gauge, Registry } from 'prom-client';
 import { readPublicCertificates } from '../../domain/discovery/https.ts';
 import type { EtcdEntry } from '../../domain/discovery/values.ts';
 import { RENEWAL_OVERDUE_METRIC, certificateRenewalOverdueTime } from '../../domain/machines/monitoring.ts';
+import { splitHostPort } from '../../domain/network/host-port.ts';
 
 export class RouterMetrics {
   readonly #registry = new Registry();
@@ -38,11 +39,11 @@ export class RouterMetrics {
 
   /** Serves the metrics over HTTP until aborted. @param address host and port, e.g. `127.0.0.1:9466` */
   serve(address: string, signal: AbortSignal): void {
-    const [host, port] = address.split(':');
+    const { host, port } = splitHostPort(address);
     const server = createServer((_, response) => {
       void this.#registry.metrics().then((text) => response.end(text));
     });
-    server.listen(Number(port), host);
+    server.listen(port, host);
     signal.addEventListener('abort', () => server.close(), { once: true });
   }
 }

@@ -7,6 +7,7 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { escapeXml } from '../pictures/svg.ts';
 import type { CliCommandRunner } from './commands.ts';
 import { DashboardPages } from './pages.ts';
+import { isLoopbackAddress } from '../../domain/network/host-port.ts';
 
 const HEADERS = {
   'content-type': 'text/html; charset=utf-8',
@@ -44,7 +45,7 @@ async function handleRequest(
   const end = (status: number, body: string) => response.writeHead(status, HEADERS).end(body);
   const { method = '', url = '/', headers } = request;
   // Prevent DNS rebinding: another site could point its own host name at 127.0.0.1 and read these pages.
-  if (!/^(127\.0\.0\.1|localhost)(:\d+)?$/.test(headers.host ?? ''))
+  if (!isLoopbackAddress(headers.host ?? ''))
     return void end(403, 'Forbidden: use 127.0.0.1 or localhost as the host name');
   if (method !== 'GET') return void end(405, 'The dashboard is read-only');
   try {

@@ -2,7 +2,6 @@
 import { readFileSync } from 'node:fs';
 import { stringify } from 'yaml';
 import { readAttachment } from '../../connections/attachments.ts';
-import { hostOfEndpoint } from '../../connections/backups/etcd-check.ts';
 import { loadContext, type ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { etcdOfAllMembers, type Attachment } from '../../domain/attached-cluster.ts';
@@ -10,6 +9,7 @@ import type { ClusterObject } from '../../domain/objects/object.ts';
 import { manifestsYaml } from '../../domain/objects/yaml.ts';
 import { cronCadence, cronProblem, scheduleTimeouts } from '../../domain/schedules.ts';
 import type { AttachResult } from './attach.ts';
+import { isLoopbackAddress } from '../../domain/network/host-port.ts';
 
 export interface CronJobSettings {
   readonly schedule: string;
@@ -73,7 +73,6 @@ export function renderCronJob(
 }
 
 const keyOfPath = (path: string): string => path.replaceAll('/', '.');
-const isLoopback = (endpoint: string): boolean => /^(127\.|localhost$|::1$)/.test(hostOfEndpoint(endpoint));
 
 /** On the pod network, other processes of the node cannot reach the temporary Temporal, which has no authentication. */
 const needsHostNetwork = (attachment: Attachment): boolean =>
@@ -95,7 +94,7 @@ function configFiles(
     format: 1,
     etcd: {
       endpoints: etcdOfAllMembers(attachment).endpoints.filter(
-        (one) => needsHostNetwork(attachment) || !isLoopback(one),
+        (one) => needsHostNetwork(attachment) || !isLoopbackAddress(new URL(one).host),
       ),
       caFile: '/etcd/caFile',
       certFile: '/etcd/certFile',

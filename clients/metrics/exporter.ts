@@ -10,6 +10,7 @@ import { BackupMetrics } from './backups.ts';
 import { CertificateMetrics } from './certificates.ts';
 import { OperationMetrics } from './operations.ts';
 import { readScrapeTargets } from './targets.ts';
+import { parseHostPort } from '../../domain/network/host-port.ts';
 
 interface Collector {
   readonly registry: Registry;
@@ -82,7 +83,7 @@ export class MetricsExporter {
  * @throws {ClientError} if the server cannot listen on the address
  */
 export async function serveMetrics(exporter: MetricsExporter, address: string): Promise<Server> {
-  const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(address) ?? [];
+  const { host, port } = parseHostPort(address) ?? {};
   const server = createServer((request, response) => {
     exporter.respond(request.url ?? '').then(
       (result) => {
@@ -93,8 +94,8 @@ export async function serveMetrics(exporter: MetricsExporter, address: string): 
     );
   });
   try {
-    if (port === undefined) throw new Error('it has no port');
-    await once(server.listen(Number(port), host), 'listening');
+    if (port === undefined) throw new Error('it is not host:port');
+    await once(server.listen(port, host), 'listening');
     return server;
   } catch (error) {
     throw new ClientError('usage', `Cannot serve metrics at "${address}"`, {

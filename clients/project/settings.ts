@@ -80,8 +80,6 @@ const RULES = {
   zoneProxy: hostAndPort,
 } as const satisfies Record<keyof ProjectOptions, z.ZodType>;
 
-export const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(':') + 1));
-
 /** Converts an option name to its flag, e.g. `zoneProxy` to `--zone-proxy`. */
 export const optionToFlag = (option: string): string =>
   `--${option.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;

@@ -4,7 +4,8 @@ import { pathToFileURL } from 'node:url';
 import { stringify } from 'yaml';
 import { CODE_ROOT } from '../../bin/installation.ts';
 import { dataFolder } from '../serve/data-folder.ts';
-import { portOf, type ProjectSettings, type ZoneSettings } from './settings.ts';
+import type { ProjectSettings, ZoneSettings } from './settings.ts';
+import { isLoopbackAddress, splitHostPort } from '../../domain/network/host-port.ts';
 
 /** The zone number in a new project's zone file. It differs from the demo's, so that both can run in one sandbox. */
 export const STARTER_ZONE_NUMBER = 1;
@@ -25,8 +26,6 @@ export function withSchemaLine(kind: 'context' | 'services' | 'zone', file: stri
   return `# yaml-language-server: $schema=${location}\n${text}`;
 }
 
-const isLoopback = (address: string): boolean => /^(127\.[\d.]+|localhost|\[::1\]):/.test(address);
-
 /** The paths of the zone proxy's own CA and certificate in a new context. */
 export const ownCaFiles = (
   name: string,
@@ -41,7 +40,7 @@ function temporalLines({ embedded, temporal }: ProjectSettings): string {
   if (embedded)
     return `embedded: true # "zonewright serve" runs Temporal, for this machine only
   # ui: http://localhost:8233 # also serve the Temporal UI`;
-  return `${isLoopback(temporal) ? '# ' : ''}tls: {} # required for a server on another machine; takes caFile, certFile, keyFile
+  return `${isLoopbackAddress(temporal) ? '# ' : ''}tls: {} # required for a server on another machine; takes caFile, certFile, keyFile
   # ui: https://temporal.example.com # for links to operations`;
 }
 
@@ -79,7 +78,7 @@ environment:
 # The border (edge node) of each zone reaches Temporal through the zone proxy, which "zonewright serve" runs.
 zoneProxy:
   address: ${scalar(zoneProxy)} # must resolve to the proxy and be reachable from AWS
-  listen: 0.0.0.0:${portOf(zoneProxy)}
+  listen: 0.0.0.0:${splitHostPort(zoneProxy).port}
   ${certificateLines(settings)}
 
 # Who may use "zone tunnel", "zone ssh" and "service logs". The ARN is what "aws sts get-caller-identity" prints.

@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server } from 'node:net';
 import { ClientError } from '../../connections/errors.ts';
+import { parseHostPort, type HostAndPort } from '../../domain/network/host-port.ts';
 
 export interface ListenAddress {
   /** The flag or context key that sets the address. */
@@ -9,19 +10,14 @@ export interface ListenAddress {
   readonly address: string;
 }
 
-export interface HostAndPort {
-  readonly host: string;
-  readonly port: number;
-}
-
 /** @throws {ClientError} unless the address is `host:port` */
 export function parseAddress({ setting, address }: ListenAddress): HostAndPort {
-  const [, host, port] = /^\[?([\w.:-]+?)\]?:(\d+)$/.exec(address) ?? [];
-  if (host === undefined || Number(port) > 65_535)
+  const parsed = parseHostPort(address);
+  if (parsed === undefined)
     throw new ClientError('usage', `Invalid ${setting} "${address}"`, {
       expectation: 'address:port, e.g. 127.0.0.1:9466',
     });
-  return { host: host === 'localhost' ? '127.0.0.1' : host, port: Number(port) };
+  return parsed.host === 'localhost' ? { ...parsed, host: '127.0.0.1' } : parsed;
 }
 
 /** @throws {ClientError} naming the setting, if the address cannot be bound */

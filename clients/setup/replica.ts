@@ -11,6 +11,7 @@ import { getCallerIdentity } from '../../planning/account/account.ts';
 import { requireReplica } from '../etcd/replica.ts';
 import { bucketStatus, exists, stackResourceIds, type AccountSetup } from './account.ts';
 import { waitForStableStack } from './change-set.ts';
+import { parseArn } from '../../domain/aws/identifiers.ts';
 
 /** The context with the replica's region. Its credentials stay, because the replica's role may not exist yet. */
 export const contextForReplicaSetup = (context: ZonewrightContext): ZonewrightContext => ({
@@ -35,7 +36,7 @@ export async function planReplicaSetup(
   const invalid = (key: string, value: string, expected: string): InvalidInput =>
     new InvalidInput(`context "${context.name}"`, [{ path: `store.replica.${key}`, value, expected }]);
   const { accountId } = await getCallerIdentity(aws);
-  if (role !== undefined && role.split(':')[4] !== accountId)
+  if (role !== undefined && parseArn(role).accountId !== accountId)
     throw invalid('role', role, `credentials of that account for this command; these belong to ${accountId}`);
   const status = await bucketStatus(aws, bucket, accountId);
   if (status === 'forbidden')

@@ -3,6 +3,7 @@ import { Command, CommanderError, type Argument, type Option, type OptionValues 
 import { ClientError } from '../../connections/errors.ts';
 import type { OperationCommand } from '../runs/operation-commands.ts';
 import { resolveFile, resolveRecipe, type BotFolders } from './files.ts';
+import { AMI_ID } from '../../domain/aws/identifiers.ts';
 
 export interface ParsedCommand {
   readonly command: OperationCommand;
@@ -146,8 +147,7 @@ export function withResolvedPaths(
     if (Array.isArray(value)) return value.map((item) => resolve(placeholder, item));
     if (typeof value !== 'string') return value;
     // `migrate --image` takes an AMI id or a recipe folder.
-    const isImageRecipe =
-      command.name === 'migrate' && placeholder === 'image' && !/^ami-[0-9a-f]+$/.test(value);
+    const isImageRecipe = command.name === 'migrate' && placeholder === 'image' && !AMI_ID.test(value);
     if (isImageRecipe || placeholder === 'recipe-folder') return resolveRecipe(value, folders);
     return PATH_PLACEHOLDER.test(placeholder) ? resolveFile(value, folders) : value;
   };

@@ -7,7 +7,7 @@ import { checkServerIdentity } from 'node:tls';
 import pMap from 'p-map';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { hostOfAddress, fetchServerCertificate } from '../../connections/served-certificate.ts';
+import { fetchServerCertificate } from '../../connections/served-certificate.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
 import { machineCertificatesSchema } from '../../domain/machine-config.ts';
 import { certificateProfiles } from '../../domain/machines/certificates.ts';
@@ -27,6 +27,7 @@ import {
   type ManifestEntry,
   type ZoneManifest,
 } from '../../domain/zone/state/zone-manifest.ts';
+import { splitHostPort } from '../../domain/network/host-port.ts';
 
 /** A certificate's validity, or the reason why it could not be read. */
 type Finding = CertificateValidity | string;
@@ -128,7 +129,7 @@ export async function proxyCertificate({ zoneProxy }: ZonewrightContext): Promis
     try {
       const served = await fetchServerCertificate(place, PROXY_TIMEOUT_MS);
       // Another server may use the same port on this computer.
-      const mismatch = checkServerIdentity(hostOfAddress(address), served);
+      const mismatch = checkServerIdentity(splitHostPort(address).host, served);
       if (mismatch !== undefined) throw mismatch;
       const [notBefore, notAfter] = [Date.parse(served.valid_from), Date.parse(served.valid_to)];
       return [{ kind: 'zone-proxy', name: address, notBefore, notAfter }];

@@ -14,6 +14,7 @@ import {
 import type { ZonewrightContext } from '../contexts.ts';
 import { ClientError } from '../errors.ts';
 import { EncryptionCodec } from './codec.ts';
+import { parseArn } from '../../domain/aws/identifiers.ts';
 
 const KEY_BYTES = 32;
 
@@ -92,7 +93,7 @@ async function withKms<T>(
 ): Promise<T> {
   const { awsClientConfig, loadKmsSdk } = await import('../aws.ts');
   const sdk = loadKmsSdk();
-  const region = /^arn:[^:]*:kms:([^:]+):/.exec(kmsKey)?.[1] ?? context.aws.region;
+  const region = parseArn(kmsKey).region ?? context.aws.region;
   const kms = new sdk.KMSClient({ ...awsClientConfig(context, role), region });
   try {
     return await body(kms, sdk);

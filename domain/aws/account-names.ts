@@ -1,6 +1,7 @@
 /** Names and ARNs of the IAM roles and policies that the CLI, the workers and the policies share. */
 import { partitionOf } from './partitions.ts';
 import type { WorkerRole } from './worker-roles.ts';
+import { parseArn } from './identifiers.ts';
 
 interface AccountRegion {
   readonly region: string;
@@ -36,7 +37,7 @@ export const workerRoleArn = (host: WorkerRole, place: AccountRegion): string =>
 
 /** Whether an ARN from GetCallerIdentity is a session of this role. A session's ARN omits the role's path. */
 export function isSessionOfRole(callerArn: string, roleArn: string): boolean {
-  const [, partition, , , accountId] = roleArn.split(':');
+  const { partition, accountId } = parseArn(roleArn);
   const name = roleArn.split('/').at(-1);
   // IAM ignores the case of role names.
   return callerArn

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import { IMAGE_FEATURES } from '../recipe.ts';
 import { rootVolume } from '../volume.ts';
+import { ACCOUNT_ID } from '../aws/identifiers.ts';
 
 /**
  * Version of the image build process. Increment it when the same recipe would produce a different image, so that old
@@ -11,7 +12,7 @@ export const BAKE_FORMAT = 2;
 
 /** The inputs that identify a bake (an image build). */
 export const bakeInputsSchema = z.strictObject({
-  accountId: z.string().regex(/^\d{12}$/, 'twelve digits'),
+  accountId: z.string().regex(ACCOUNT_ID, 'twelve digits'),
   region: z.string().min(1),
   /** The source AMI. It is given by id, because a name can later refer to another image. */
   sourceImageId: z.string().startsWith('ami-'),

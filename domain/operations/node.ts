@@ -6,6 +6,7 @@ import { zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
 import { externalHostSchema } from '../hosts.ts';
 import { SPOT_BATCH_SIZE } from '../zone/automation/spot.ts';
+import { INSTANCE_ID } from '../aws/identifiers.ts';
 
 /** How long a drain may take before the user is asked what to do. */
 export const drainDeadlineMs = z
@@ -18,10 +19,7 @@ export const drainDeadlineMs = z
 const removalInput = zoneOperationInput.extend({
   machine: z.string().min(1),
   /** Absent if the machine's creation began but no instance id was recorded. */
-  instanceId: z
-    .string()
-    .regex(/^i-[0-9a-f]+$/, 'the id of an EC2 instance')
-    .optional(),
+  instanceId: z.string().regex(INSTANCE_ID, 'the id of an EC2 instance').optional(),
   force: z.boolean().default(false),
   drainDeadlineMs,
   /** When EC2 reclaims this spot instance. The drain then asks no question. */

@@ -2,10 +2,9 @@ import { z } from 'zod';
 import { HOUR } from '../durations.ts';
 import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
+import { DNS_LABEL } from '../objects/names.ts';
 
-export const namespaceNameSchema = z
-  .string()
-  .regex(/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/, 'the name of a namespace, e.g. "shop"');
+export const namespaceNameSchema = z.string().regex(DNS_LABEL, 'the name of a namespace, e.g. "shop"');
 
 /** The input fields that say which objects are restored, and how. */
 export const objectRestoreFields = {

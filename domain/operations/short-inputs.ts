@@ -1,5 +1,6 @@
 /** The fields that short inputs are built from. */
 import { z } from 'zod';
+import { PERCENTAGE } from '../services/spec/quantities.ts';
 
 export const text = (description: string) => z.string().min(1).describe(description);
 export const flag = (description: string) => z.boolean().optional().describe(description);
@@ -36,7 +37,7 @@ export const rolloutSettings = {
   batch: z
     .union([
       z.number().int().min(1).max(MAX_COUNT),
-      z.string().regex(/^([1-9]\d?|100)%$/, 'a number, or a percentage such as "25%"'),
+      z.string().regex(PERCENTAGE, 'a number, or a percentage such as "25%"'),
     ])
     .optional()
     .describe('The service instances to start at a time, e.g. `5` or `"25%"`.'),

@@ -1,5 +1,6 @@
 import ipaddr from 'ipaddr.js';
 import { z } from 'zod';
+import { INSTANCE_ID } from '../aws/identifiers.ts';
 
 export const MACHINE_ROLES = ['border', 'director', 'worker'] as const;
 export type MachineRole = (typeof MACHINE_ROLES)[number];
@@ -13,7 +14,7 @@ export const machineFactsSchema = z.strictObject({
   domain: z.string().min(1),
   role: z.enum(MACHINE_ROLES),
   slot: z.number().int().min(0),
-  instanceId: z.string().regex(/^i-[0-9a-f]+$/, 'the id of an EC2 instance'),
+  instanceId: z.string().regex(INSTANCE_ID, 'the id of an EC2 instance'),
   privateIp: z.ipv4(),
   /** The Kubernetes Service range. Its first address belongs to the `kubernetes` Service. */
   serviceCidr: z.cidrv4(),

@@ -1,11 +1,12 @@
 import { z } from 'zod';
 import { defineResourceKind } from './resource.ts';
+import { INSTANCE_ID } from '../aws/identifiers.ts';
 
 /** Stops an instance without terminating it. Undo starts it again. */
 export const instanceStop = defineResourceKind({
   kind: 'instance-halt',
   noun: 'temporary stop of an EC2 instance',
-  plan: z.strictObject({ instanceId: z.string().regex(/^i-[0-9a-f]+$/, 'the id of an EC2 instance') }),
+  plan: z.strictObject({ instanceId: z.string().regex(INSTANCE_ID, 'the id of an EC2 instance') }),
   /** `id` is the instance's id. */
   ref: z.object({ id: z.string() }),
   identity: 'name',

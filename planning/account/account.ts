@@ -4,6 +4,7 @@ import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { assertUsableZoneStore } from './zone-store.ts';
+import { parseArn } from '../../domain/aws/identifiers.ts';
 
 /** The AWS identity of the current credentials. */
 export interface AwsCallerIdentity {
@@ -23,10 +24,9 @@ export function accountMismatchIssues(
 ): InputIssue[] {
   const named = { permissionsBoundary: aws.permissionsBoundary, ...aws.roles };
   return Object.entries(named).flatMap(([name, arn]) => {
-    const expected = `credentials of account ${arn?.split(':')[4]}, which owns "aws.${name}"`;
-    return arn === undefined || arn.split(':')[4] === accountId
-      ? []
-      : [{ path: 'account', value: accountId, expected }];
+    const owner = arn === undefined ? accountId : parseArn(arn).accountId;
+    const expected = `credentials of account ${owner}, which owns "aws.${name}"`;
+    return owner === accountId ? [] : [{ path: 'account', value: accountId, expected }];
   });
 }
 

@@ -1,9 +1,9 @@
 /** Checks that a zone's machines will trust the TLS certificate of Temporal or the zone proxy. */
 import { checkServerIdentity, connect, type TLSSocket } from 'node:tls';
 import { borderTemporalEndpoint, type ZonewrightContext } from '../../connections/contexts.ts';
-import { hostOfAddress } from '../../connections/served-certificate.ts';
 import { DAY } from '../../domain/durations.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
+import { splitHostPort } from '../../domain/network/host-port.ts';
 
 const TIMEOUT_MS = 8_000;
 /** Timeout of the TLS check during planning. It is short, because only the zone's machines might reach the address. */
@@ -49,7 +49,7 @@ export async function temporalTlsIssues(
   const { address, authority } = borderTemporalEndpoint(context);
   const direct = context.temporal.fromMachines === undefined ? 'temporal.address' : 'temporal.fromMachines';
   const path = context.zoneProxy === undefined ? direct : 'zoneProxy.address';
-  const name = hostOfAddress(address);
+  const name = splitHostPort(address).host;
   const results = await Promise.allSettled(places.map((one) => daysLeft(one, name, authority, timeoutMs)));
   const reached = results.find(({ status }) => status === 'fulfilled') ?? results.find(isDistrusted);
   if (reached?.status === 'fulfilled') {
@@ -76,11 +76,9 @@ const isDistrusted = (result: PromiseSettledResult<number>): boolean =>
   !/^E(AI_)?[A-Z]+$/.test((result.reason as { code?: string }).code ?? 'ETIMEDOUT');
 
 function daysLeft(address: string, name: string, ca: string | undefined, timeout: number): Promise<number> {
-  const port = Number(address.slice(address.lastIndexOf(':') + 1));
   return new Promise((resolve, reject) => {
     const socket: TLSSocket = connect({
-      host: hostOfAddress(address),
-      port,
+      ...splitHostPort(address),
       ALPNProtocols: ['h2'],
       timeout,
       ...(ca === undefined ? {} : { ca }),

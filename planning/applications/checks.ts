@@ -9,6 +9,7 @@ import { z } from 'zod';
 import { podTemplateSchema } from '../../domain/services/spec/deployment.ts';
 import { systemNamespaceProblem } from '../../domain/compat/stateful-set-manifests.ts';
 import { isConfiguration } from '../../domain/applications/bundle.ts';
+import { DNS_LABEL } from '../../domain/objects/names.ts';
 
 const DEPLOYMENT_FIELDS = ['apiVersion', 'kind', 'metadata', 'spec', 'status'];
 const METADATA_FIELDS = [
@@ -28,7 +29,6 @@ const METADATA_FIELDS = [
 ];
 /** Such keys hold YAML anchors, and are not meant to have an effect. */
 export const EXTENSION_KEY = /^(x-|\.)/;
-const NAMESPACE_NAME = /^[a-z\d]([-a-z\d]{0,61}[a-z\d])?$/;
 const QUOTED = 'text; put it in quotes';
 
 /** @throws {InvalidInput} naming the file, the object and the field of each problem */
@@ -83,7 +83,7 @@ function deploymentIssues(one: ManifestObject): InputIssue[] {
     ...unknownFields(one, '', object, DEPLOYMENT_FIELDS),
     ...unquotedValues(valueAt(object, 'spec.template'), 'spec.template'),
   ];
-  if (NAMESPACE_NAME.test(namespace)) return issues;
+  if (DNS_LABEL.test(namespace)) return issues;
   const path = object.metadata.namespace === undefined ? '--namespace' : 'metadata.namespace';
   return [
     ...issues,

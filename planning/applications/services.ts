@@ -4,7 +4,6 @@ import { printWarning } from '../../connections/deprecation.ts';
 import { validateAll } from '../input/validate-all.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
-import { SERVICE_NAME_PATTERN } from '../../domain/services/spec/attributes.ts';
 import { autoscalerOf, type ServiceDeployment } from '../../domain/services/spec/deployment.ts';
 import { readKubernetesManifests, type ObjectWithOrigin } from '../kubernetes-manifests/files.ts';
 import { Application, type ServiceFromManifests } from '../compat/stateful-set-manifests/application.ts';
@@ -15,6 +14,7 @@ import { bundleApplication } from './application.ts';
 import { Digests } from './digests.ts';
 import { MAX_INSTANCES } from '../../domain/services/spec/strategy.ts';
 import { sha256Hex } from '../../domain/hash.ts';
+import { SERVICE_NAME } from '../../domain/discovery/keys.ts';
 
 export interface ManifestOptions {
   /** The default for objects that specify no namespace. */
@@ -39,7 +39,7 @@ export function serviceNameFor(
   const shortened = `${name.replaceAll('.', '-').replace(/^\d/, 'd$&').slice(0, 33)}-${sha256Hex(`${namespace}/${name}`).slice(0, 6)}`;
   return (
     [preferred, `${name}-${namespace}`].find(
-      (one) => SERVICE_NAME_PATTERN.test(one) && one !== 'constructor' && isFree(one),
+      (one) => SERVICE_NAME.test(one) && one !== 'constructor' && isFree(one),
     ) ?? shortened
   );
 }

@@ -1,21 +1,18 @@
 /** Durations in flags and Slack commands, written as in Kubernetes and Prometheus. */
 import ms from 'ms';
 import { printDeprecationWarning } from '../../connections/deprecation.ts';
-import { MAX_DURATION_MS, YEAR } from '../../domain/durations.ts';
-
-const PART = /(\d+(?:\.\d+)?|\.\d+) *([a-z]+) */giy;
+import { MAX_DURATION_MS, YEAR, sumDurationMs } from '../../domain/durations.ts';
 
 /** Parses a duration such as `0`, `30s`, `90 min` or `1h30m` into ms, capped at 100 years; undefined if invalid. */
 export function parseDurationOrZeroMs(text: string): number | undefined {
   if (text === '0') return 0;
-  if (text === '' || text.length > 100) return undefined;
-  const parts = [...text.matchAll(PART)];
-  if (parts.map(([part]) => part).join('') !== text) return undefined;
-  // In a compound such as "1y6M", "M" must mean months, which are not supported.
-  if (parts.length > 1 && parts.some(([, , unit]) => unit === 'M')) return undefined;
-  const total = parts.reduce((sum, [, amount, unit = '']) => sum + Number(amount) * unitMs(unit), 0);
-  if (Number.isNaN(total)) return undefined;
+  if (text.length > 100) return undefined;
   const note = ambiguousDurationWarning(text);
+  // In a compound such as "1y6M", "M" must mean months, which are not supported.
+  const total = sumDurationMs(text, (unit) =>
+    unit === 'M' && note === undefined ? undefined : unitMs(unit),
+  );
+  if (Number.isNaN(total)) return undefined;
   if (note !== undefined) printDeprecationWarning(note);
   return total === 0 ? 0 : Math.min(Math.max(1, Math.round(total)), MAX_DURATION_MS);
 }

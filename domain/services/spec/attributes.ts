@@ -2,15 +2,16 @@ import { z } from 'zod';
 import { patternSchema, wholeNumber } from '../../zone/spec/fields.ts';
 import { hostPathSchema, isCleanAbsolutePath } from '../../zone/spec/host-paths.ts';
 import { cpuQuantity, memoryQuantity } from './quantities.ts';
+import { SERVICE_NAME } from '../../discovery/keys.ts';
+import { DNS_LABEL } from '../../objects/names.ts';
 
 /** Schemas of a service's containers, endpoints and health check in `services.yml`. */
 
 const port = wholeNumber(1, 65_535);
 
 // RFC 1123 labels, because service names appear in host names, pod names and etcd keys.
-export const SERVICE_NAME_PATTERN = /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/;
 const NAME_EXPECTED = 'lower-case letters, digits and dashes, beginning with a letter, at most 40';
-export const serviceName = patternSchema(SERVICE_NAME_PATTERN, NAME_EXPECTED);
+export const serviceName = patternSchema(SERVICE_NAME, NAME_EXPECTED);
 
 /** Matches a container image reference (host, path, tag, digest): https://github.com/distribution/reference */
 const IMAGE =
@@ -58,10 +59,9 @@ const resources = z.strictObject({
 export const NOBODY_UID = 65_534;
 
 export const containerSchema = z.strictObject({
-  name: patternSchema(
-    /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/,
-    'lower-case letters, digits and dashes, at most 63, e.g. "app"',
-  ).meta({ description: 'The name of the container, unique within the service.' }),
+  name: patternSchema(DNS_LABEL, 'lower-case letters, digits and dashes, at most 63, e.g. "app"').meta({
+    description: 'The name of the container, unique within the service.',
+  }),
   image: imageName.meta({ description: 'The container image, as "docker pull" takes it.' }),
   port: port.optional().meta({
     description:

@@ -11,6 +11,7 @@ import type { ZoneFacts } from '../../zone/layout/facts.ts';
 import { initialZoneLayout, planMachineInSlot } from '../../zone/layout/layout.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import type { ServicesSpecInput } from './spec.ts';
+import { splitHostPort } from '../../network/host-port.ts';
 
 export interface CoreService {
   readonly service: string;
@@ -31,17 +32,15 @@ const SERVERS: Readonly<Record<string, readonly [role: MachineRole, description:
   'kube-proxy': ['worker', 'Routes Kubernetes Service addresses to pods'],
 };
 
-const portOf = (address: string): number => Number(address.split(':')[1]);
-
 /** The job and port that the zone's Prometheus scrapes for each unit. A test compares this with its configuration. */
 const METRICS: Readonly<Record<string, readonly [job: string, port: number, scheme?: 'https']>> = {
   etcd: ['etcd', MONITORED_PORTS.etcd],
   'etcd-discovery': ['discovery', MONITORED_PORTS.discovery],
   'kube-apiserver': ['api-server', 6443, 'https'],
   'zonewright-node-exporter': ['machine', MONITORED_PORTS.machine],
-  'zonewright-haproxy': ['router', portOf(LOCAL_METRICS_ADDRESSES.router)],
-  'zonewright-border-agent': ['border-agent', portOf(LOCAL_METRICS_ADDRESSES.borderAgent)],
-  'zonewright-zone-worker': ['zone-worker', portOf(LOCAL_METRICS_ADDRESSES.worker)],
+  'zonewright-haproxy': ['router', splitHostPort(LOCAL_METRICS_ADDRESSES.router).port],
+  'zonewright-border-agent': ['border-agent', splitHostPort(LOCAL_METRICS_ADDRESSES.borderAgent).port],
+  'zonewright-zone-worker': ['zone-worker', splitHostPort(LOCAL_METRICS_ADDRESSES.worker).port],
   'zonewright-log-store': ['logs', 9428],
   'zonewright-prometheus': ['prometheus', 9090],
   'zonewright-alertmanager': ['prometheus', 9093],

@@ -9,6 +9,8 @@ import { serviceAndOAuth2Secrets } from './oauth2.ts';
 import { quantityValue } from './quantities.ts';
 import { SECRETS_MOUNT_PATH } from './secrets.ts';
 import type { ServiceSpec } from './service.ts';
+import { DNS_NAME, LABEL_KEY, LABEL_VALUE } from '../../objects/names.ts';
+import { goDurationMs } from '../../durations.ts';
 
 /** A container while its options are applied. A translation changes it only after all its checks have passed. */
 export interface Draft {
@@ -67,11 +69,8 @@ function size(text: string): string {
 
 /** Converts a duration such as `1m30s` to whole seconds, rounded up. */
 function seconds(text: string): number {
-  const units: Readonly<Record<string, number>> = { ms: 0.001, s: 1, m: 60, h: 3600 };
-  const parts = [...text.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)/g)];
-  const total = parts.reduce((sum, [, digits, unit = '']) => sum + Number(digits) * (units[unit] ?? 0), 0);
-  const isWhole = parts.map(([part]) => part).join('') === text;
-  need(isWhole && total > 0 && total <= 3600, 'expected a duration of at most an hour, such as "30s"');
+  const total = goDurationMs(text) / 1_000;
+  need(total > 0 && total <= 3600, 'expected a duration of at most an hour, such as "30s"');
   return Math.ceil(total);
 }
 
@@ -234,8 +233,6 @@ const healthSetting =
     settings.health[field] = read(value);
   };
 
-const DNS_NAME = /^(?=.{1,253}$)[a-z\d]([a-z\d-]{0,61}[a-z\d])?(\.[a-z\d]([a-z\d-]{0,61}[a-z\d])?)*$/;
-const LABEL_TEXT = /^[a-z\d]([\w.-]{0,61}[a-z\d])?$/i;
 const isAddress = (text: string): boolean => z.union([z.ipv4(), z.ipv6()]).safeParse(text).success;
 
 const addHost: Translation = (value, { pod }) => {
@@ -266,10 +263,10 @@ const metadata =
   (value, { pod }) => {
     const [key, text = ''] = splitAt(value, /=/);
     const [prefix, name] = splitAt(key, /\//);
-    const isKey = name === undefined ? LABEL_TEXT.test(key) : DNS_NAME.test(prefix) && LABEL_TEXT.test(name);
+    const isKey = LABEL_KEY.test(key) && (name === undefined || DNS_NAME.test(prefix));
     need(isKey, 'expected a key that Kubernetes accepts, such as "team" or "example.com/team"');
     need(!RESERVED_KEY.test(key), 'the key is reserved for zonewright or Kubernetes');
-    const isValue = field === 'annotations' || text === '' || LABEL_TEXT.test(text);
+    const isValue = field === 'annotations' || LABEL_VALUE.test(text);
     need(isValue, 'a Kubernetes label holds at most 63 letters, digits, "-", "_" and "."');
     pod[field] = Object.assign(pod[field] ?? {}, { [key]: text });
   };

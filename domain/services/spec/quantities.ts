@@ -1,5 +1,5 @@
 /**
- * CPU and memory as Kubernetes quantities:
+ * Percentages, and CPU and memory as Kubernetes quantities:
  * https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/quantity/
  */
 import { z } from 'zod';
@@ -37,3 +37,13 @@ export const memoryQuantity = z
   .refine((memory) => quantityValue(memory) >= MIN_BYTES, {
     error: `${MEMORY}: a number without a suffix is bytes, and "m" is thousandths of a byte`,
   });
+
+/** A whole percentage from 1% to 100%. */
+export const PERCENTAGE = /^([1-9]\d?|100)%$/;
+
+/** The number in a percentage such as `2.5%`; `NaN` for any other text. */
+export const percentageValue = (text: string): number => Number(/^(\d+(?:\.\d+)?)%$/.exec(text)?.[1]);
+
+/** Resolves a count, or a percentage of `total`. Kubernetes rounds every percentage up, except `maxUnavailable`. */
+export const scaledCount = (value: number | string, total: number, round = Math.ceil): number =>
+  typeof value === 'number' ? value : round((total * percentageValue(value)) / 100);

@@ -8,9 +8,10 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { patternSchema } from '../../zone/spec/fields.ts';
 import { isCleanAbsolutePath } from '../../zone/spec/host-paths.ts';
 import { SYSTEMD_UNIT_UID } from '../kubernetes/unit.ts';
+import { LABEL_NAME } from '../../objects/names.ts';
 
 export const secretName = patternSchema(
-  /^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/,
+  LABEL_NAME,
   'the name of a secret: letters, digits, ".", "_" and "-", e.g. "database-password"',
 );
 

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { hasUrlCredentials, redactUrls } from '../../text/url-credentials.ts';
 import { patternSchema, wholeNumber } from '../../zone/spec/fields.ts';
 import { secretName } from './secrets.ts';
+import { scaledCount, PERCENTAGE } from './quantities.ts';
 
 /** The maximum number of instances of one service. */
 export const MAX_INSTANCES = 500;
@@ -16,15 +17,15 @@ const countOrPercentage = (least: 0 | 1, percentage: RegExp) =>
   });
 
 /** A positive number of instances, or a percentage of `num_instances`. */
-export const instanceCountSchema = countOrPercentage(1, /^([1-9]\d?|100)%$/);
+export const instanceCountSchema = countOrPercentage(1, PERCENTAGE);
 export type CountOrPercentage = z.output<typeof instanceCountSchema>;
 
 /** A number or percentage of instances that may be zero. */
 export const instanceCountOrZeroSchema = countOrPercentage(0, /^([1-9]?\d|100)%$/);
 
-/** Resolves a number or percentage against a total. Kubernetes rounds every percentage up, except `maxUnavailable`. */
+/** Resolves a number or percentage against a total, which the result never exceeds. */
 export const resolveInstanceCount = (some: CountOrPercentage, all: number, round = Math.ceil): number =>
-  Math.min(all, typeof some === 'number' ? some : round((all * Number.parseInt(some, 10)) / 100));
+  Math.min(all, scaledCount(some, all, round));
 
 const gateAuth = z.strictObject({
   secret: secretName.meta({

@@ -5,10 +5,10 @@
 import { z } from 'zod';
 import { patternSchema } from '../spec/fields.ts';
 import { CLOUD_ROLES, type CloudRole } from '../spec/cloud-roles.ts';
+import { DNS_LABEL } from '../../objects/names.ts';
 
 /** A valid Helm release name. */
 const NAME = /^[a-z0-9]([a-z0-9.-]{0,51}[a-z0-9])?$/;
-const NAMESPACE = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
 const source = z
   .strictObject({
@@ -43,7 +43,7 @@ const source = z
       description:
         'Grants worker nodes the IAM permissions that this controller needs. Its pods get "hostNetwork" so that they can use the node’s credentials. Default: none.',
     }),
-    namespace: patternSchema(NAMESPACE, 'the name of a namespace, e.g. "kube-system"')
+    namespace: patternSchema(DNS_LABEL, 'the name of a namespace, e.g. "kube-system"')
       .default('default')
       .meta({
         description:

@@ -1,18 +1,19 @@
 import { z } from 'zod';
 import { genesisHostSchema } from '../../hosts.ts';
 import { renderedResourcesSchema } from '../kubernetes/initial-resources.ts';
+import { ACCOUNT_ID, AMI_ID, BUCKET_NAME } from '../../aws/identifiers.ts';
 
 /** The inputs of a zone's plan that do not come from the zone file. They are looked up once, before planning. */
 export const zoneFactsSchema = z.strictObject({
-  accountId: z.string().regex(/^\d{12}$/, 'an AWS account: 12 digits'),
+  accountId: z.string().regex(ACCOUNT_ID, 'an AWS account: 12 digits'),
   /** The S3 bucket of the zone store. */
-  bucket: z.string().regex(/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/, 'the name of an S3 bucket'),
+  bucket: z.string().regex(BUCKET_NAME, 'the name of an S3 bucket'),
   storePrefix: z
     .string()
     .regex(/^$|\/$/, 'an empty string, or a prefix that ends with a slash')
     .default(''),
   /** Verified image that all machines boot from. */
-  imageId: z.string().regex(/^ami-[0-9a-f]+$/, 'the id of an AMI'),
+  imageId: z.string().regex(AMI_ID, 'the id of an AMI'),
   /** The hosted zone of the environment's domain, if it is in this account. */
   environmentHostedZoneId: z.string().min(1).optional(),
   /** The rendered initial Kubernetes resources. Absent if the spec has none. */

@@ -1,7 +1,7 @@
 /** The `backups` section of the zone file. */
 import { z } from 'zod';
 import { isStoredTimeZone } from '../../cron.ts';
-import { DAY, HOUR, MAX_DURATION_MS, MINUTE } from '../../durations.ts';
+import { DAY, HOUR, MAX_DURATION_MS, MINUTE, sumDurationMs } from '../../durations.ts';
 import { MIN_DRILL_INTERVAL_MS } from '../../etcd/drill-settings.ts';
 import {
   cronCadence,
@@ -17,8 +17,8 @@ const UNIT_MS: Readonly<Record<string, number>> = { d: DAY, h: HOUR, m: MINUTE, 
 
 /** Converts `30m`, `6h` or `1d` to milliseconds, and anything else to NaN. */
 export function intervalMs(text: string): number {
-  const [, count, unit = ''] = /^(\d+)(ms|[smhd])$/.exec(text) ?? [];
-  return Math.min(Number(count) * (UNIT_MS[unit] ?? NaN), MAX_DURATION_MS);
+  const ms = sumDurationMs(text, (unit) => UNIT_MS[unit]);
+  return /^\d+[a-z]+$/.test(text) ? Math.min(ms, MAX_DURATION_MS) : NaN;
 }
 
 /** Writes an interval in the form that the zone manifest stores: a whole number of the largest unit that fits. */

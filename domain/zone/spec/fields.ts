@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { cidrContains, formatCidr, parseCidr, type Cidr } from '../../network/cidr.ts';
 import { isSupportedKubernetes, SUPPORTED_KUBERNETES_TEXT } from './versions.ts';
+import { LABEL_KEY, LABEL_VALUE, LABEL_NAME } from '../../objects/names.ts';
 
 export const patternSchema = (pattern: RegExp, expected: string) =>
   z.string({ error: expected }).regex(pattern, expected);
@@ -59,9 +60,6 @@ export const instanceType = patternSchema(
   'an instance type, e.g. "m6i.large"',
 );
 
-// https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/
-const LABEL_KEY = /^([a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?\/)?[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$/;
-const LABEL_VALUE = /^([A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?)?$/;
 const RESERVED = /^([a-z0-9.-]+\.)?(kubernetes\.io|k8s\.io|zonewright\.dev)\//;
 
 const reserved = 'outside the reserved prefixes kubernetes.io, k8s.io and zonewright.dev';
@@ -80,7 +78,7 @@ export const nodeLabelsSchema = z.record(labelKey(), labelValue).default({});
 
 /** The schema of a scheduling group's name. The name becomes the last part of a node label key. */
 export const schedulingGroupNameSchema = patternSchema(
-  /^[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$/,
+  LABEL_NAME,
   'the name of a scheduling group of worker nodes, e.g. "frontends"',
 );
 
