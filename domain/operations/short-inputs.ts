@@ -1,6 +1,6 @@
 /** The fields that short inputs are built from. */
 import { z } from 'zod';
-import { PERCENTAGE } from '../services/spec/quantities.ts';
+import { PERCENTAGE } from '../quantities.ts';
 
 export const text = (description: string) => z.string().min(1).describe(description);
 export const flag = (description: string) => z.boolean().optional().describe(description);

@@ -9,7 +9,7 @@ import {
 } from '../spec/docker-options.ts';
 import { findKubeletVariableExpansions } from '../spec/expansion.ts';
 import { serviceAndOAuth2Secrets } from '../spec/oauth2.ts';
-import { quantityValue } from '../spec/quantities.ts';
+import { quantityValue } from '../../quantities.ts';
 import type { Secret } from '../spec/secrets.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 import type { DockerPodSettings } from './docker-settings.ts';

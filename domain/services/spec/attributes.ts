@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { patternSchema, wholeNumber } from '../../zone/spec/fields.ts';
 import { hostPathSchema, isCleanAbsolutePath } from '../../zone/spec/host-paths.ts';
-import { cpuQuantity, memoryQuantity } from './quantities.ts';
+import { cpuQuantity, memoryQuantity } from '../../quantities.ts';
 import { SERVICE_NAME } from '../../discovery/keys.ts';
 import { DNS_LABEL } from '../../objects/names.ts';
 

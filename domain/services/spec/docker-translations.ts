@@ -6,7 +6,7 @@ import type { DockerContainerSettings, DockerPodSettings } from '../kubernetes/d
 import { containerSchema, NOBODY_UID, parseMountTarget, type Container } from './attributes.ts';
 import { CREDENTIALS_MOUNT_PATH } from './credentials.ts';
 import { serviceAndOAuth2Secrets } from './oauth2.ts';
-import { quantityValue } from './quantities.ts';
+import { quantityValue } from '../../quantities.ts';
 import { SECRETS_MOUNT_PATH } from './secrets.ts';
 import type { ServiceSpec } from './service.ts';
 import { DNS_NAME, LABEL_KEY, LABEL_VALUE } from '../../objects/names.ts';

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { hasUrlCredentials, redactUrls } from '../../text/url-credentials.ts';
 import { patternSchema, wholeNumber } from '../../zone/spec/fields.ts';
 import { secretName } from './secrets.ts';
-import { scaledCount, PERCENTAGE } from './quantities.ts';
+import { scaledCount, PERCENTAGE } from '../../quantities.ts';
 
 /** The maximum number of instances of one service. */
 export const MAX_INSTANCES = 500;
