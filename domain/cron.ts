@@ -3,6 +3,7 @@
  * expression, and know the gaps between its runs, before it contacts Temporal.
  */
 import { DAY, HOUR, MINUTE } from './durations.ts';
+import { indexOfName, wallClock, WEEKDAYS } from './local-time.ts';
 
 /** The values that each field matches, in ascending order. Months start at 1, and Sunday is 0. */
 export interface Cron {
@@ -38,7 +39,7 @@ const FIELDS: readonly Field[] = [
     label: 'day of the week',
     min: 0,
     max: 7,
-    names: 'sunday monday tuesday wednesday thursday friday saturday'.split(' '),
+    names: WEEKDAYS,
   },
 ];
 
@@ -79,7 +80,7 @@ const ascending = (values: readonly number[]): number[] => [...new Set(values)].
 function parseItem(item: string, { label, min, max, names = [] }: Field): number[] {
   const [, first, last, step] = /^(?:[*?]|(\w+)(?:-(\w+))?)(?:\/(\d+))?$/.exec(item) ?? [undefined, ''];
   const valueOf = (text: string): number => {
-    const named = names.findIndex((name) => text.length >= 3 && name.startsWith(text));
+    const named = indexOfName(names, text);
     if (named >= 0) return min + named;
     return /^\d+$/.test(text) ? Number(text) : NaN;
   };
@@ -127,50 +128,11 @@ export function shortestCronGapMs(cron: Cron): number {
 
 /** Counts the runs after `from` and up to `to`, which are milliseconds since the epoch. */
 export function countCronRuns(cron: Cron, timeZone: string, from: number, to: number): number {
-  const start = wallClock(from, timeZone);
-  const end = wallClock(to, timeZone);
+  const toLocal = wallClock(timeZone);
+  const [start, end] = [toLocal(from), toLocal(to)];
   const times = timesOfDay(cron);
   let runs = 0;
   for (let day = start - (start % DAY); day <= end; day += DAY)
     if (matchesDay(cron, day)) runs += times.filter((time) => day + time > start && day + time <= end).length;
   return runs;
 }
-
-/** Shifts a time by the time zone's offset, so that its UTC fields are the local date and time. */
-function wallClock(at: number, timeZone: string): number {
-  const text = new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' }).format(at);
-  const [, sign = '+', hours = '0', minutes = '0'] = /GMT([+-])(\d+):(\d+)/.exec(text) ?? [];
-  return at + (sign === '-' ? -1 : 1) * (Number(hours) * HOUR + Number(minutes) * MINUTE);
-}
-
-/** The words of IANA's aliases that are not simply capitalized. JavaScript knows the aliases, but does not list them. */
-const ALIAS_WORDS: readonly string[] =
-  `ACT BajaNorte BajaSur CET CHAT ComodRivadavia CST6CDT DeNoronha EasterIsland EET EST EST5EDT GB GMT GMT0 HST IN LHI MET
-  MST MST7MDT NSW NZ PRC PST8PDT ROC ROK SU UCT US UTC WET`.split(/\s+/);
-
-/** The name for which a time zone is an alias, or the name itself. `undefined` if JavaScript does not know it. */
-function canonicalTimeZone(name: string): string | undefined {
-  try {
-    return new Intl.DateTimeFormat('en-US', { timeZone: name }).resolvedOptions().timeZone;
-  } catch {
-    return undefined;
-  }
-}
-
-/** True for IANA names and aliases. JavaScript also accepts offsets, abbreviations and wrong case; Temporal does not. */
-export function isTimeZone(name: string): boolean {
-  const canonical = /^(?!SystemV)[a-z]/i.test(name) ? canonicalTimeZone(name) : undefined;
-  if (canonical === undefined) return false;
-  if (canonical.toLowerCase() === name.toLowerCase()) return canonical === name;
-  const spelling = name.toLowerCase().replaceAll(/[a-z][a-z\d]*/g, (word) => {
-    const listed = ALIAS_WORDS.find((one) => one.toLowerCase() === word);
-    return listed ?? word.replace(/^./, (first) => first.toUpperCase());
-  });
-  return spelling === name && (name.length > 3 || (ALIAS_WORDS.includes(name) && name !== 'ACT'));
-}
-
-/** Also true for an alias in the wrong case, such as `Etc/Utc`, which 0.3.0 accepted and stored in zone manifests. */
-export const isStoredTimeZone = (name: string): boolean =>
-  isTimeZone(name) ||
-  (/^[A-Z][a-z]+(\/[A-Z][\w+-]*)+$/.test(name) &&
-    (canonicalTimeZone(name) ?? name).toLowerCase() !== name.toLowerCase());

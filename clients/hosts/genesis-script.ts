@@ -6,7 +6,7 @@ import { HOUR } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { GENESIS_DIRECTOR, genesisHostSchema } from '../../domain/hosts.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { formatTime } from '../../domain/text/time.ts';
+import { formatPlanTime } from '../../domain/text/time.ts';
 import {
   initialZoneLayout,
   planGenesisHost,
@@ -129,7 +129,7 @@ async function waitForKubernetesCa(
 function genesisText(spec: ZoneSpec, address: string, expiresAt: string): string {
   const { vpcCidr, podCidr } = zoneAddressesFromSpec(spec);
   return [
-    `Genesis host: ${address} becomes ${GENESIS_DIRECTOR.name}. Once the VPC exists, and before ${formatTime(expiresAt)}:`,
+    `Genesis host: ${address} becomes ${GENESIS_DIRECTOR.name}. Once the VPC exists, and before ${formatPlanTime(expiresAt)}:`,
     `  1. connect the VPC to the host's network, and route ${address} there in the zone's route tables`,
     `  2. route ${vpcCidr} and ${podCidr} from the host's network to the VPC`,
     '  3. run the genesis script on the host',

@@ -1,7 +1,7 @@
 import { withAws } from '../../connections/aws.ts';
 import { HOUR } from '../../domain/durations.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { formatTime } from '../../domain/text/time.ts';
+import { formatPlanTime } from '../../domain/text/time.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { externalHostSchema } from '../../domain/hosts.ts';
 import { joinSteps, planJoin } from '../../domain/plans/node/join.ts';
@@ -58,7 +58,7 @@ export async function prepareJoinScript(
             "warning: a virtual private gateway delivers only to the VPC's own addresses, so the host and its pods cannot reach pods in EC2; use a transit gateway or a network interface",
           ]
         : []),
-      `other changes to ${plan.zone} wait for this join, until ${formatTime(host.expiresAt)} at the latest`,
+      `other changes to ${plan.zone} wait for this join, until ${formatPlanTime(host.expiresAt)} at the latest`,
       formatTable(
         ['step', 'kind', 'does'],
         plan.steps.map(({ step, kind, summary }) => [step, kind, summary]),

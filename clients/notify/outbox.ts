@@ -4,11 +4,12 @@
  */
 import { z } from 'zod';
 import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
-import { MINUTE } from '../../domain/durations.ts';
+import { MINUTE, DAY } from '../../domain/durations.ts';
 import type { Notification } from './notification.ts';
 import { DELIVERY_TIMEOUT_MS } from './send.ts';
 import type { NotificationReceiver } from './settings.ts';
 import { ownProperty } from '../../domain/input/parse.ts';
+import { timeOfDayMs, wallClock } from '../../domain/local-time.ts';
 
 export const OUTBOX_KEY = 'notifications/outbox.json';
 
@@ -116,13 +117,7 @@ export function subscribesTo(
 
 function isQuiet({ quietHours }: NotificationReceiver, now: number): boolean {
   if (quietHours === undefined) return false;
-  const { from, to, timeZone } = quietHours;
-  const clock = new Intl.DateTimeFormat('en-GB', {
-    timeZone,
-    hour: '2-digit',
-    minute: '2-digit',
-    hourCycle: 'h23',
-  });
-  const time = clock.format(now);
+  const [from, to] = [timeOfDayMs(quietHours.from), timeOfDayMs(quietHours.to)];
+  const time = wallClock(quietHours.timeZone)(now) % DAY;
   return from < to ? from <= time && time < to : from <= time || time < to;
 }

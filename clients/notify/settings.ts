@@ -8,8 +8,15 @@ import { readSecretFromEnv, type ProcessEnvironment } from '../secret.ts';
 import { readYamlFile } from '../../planning/input/yaml-file.ts';
 import { NOTIFICATION_EVENTS } from './notification.ts';
 import { attachedClusterNameSchema } from '../../domain/attached-cluster.ts';
+import {
+  ambiguousTimeZoneProblem,
+  canonicalTimeZone,
+  TIME_OF_DAY,
+  timeOfDayMs,
+} from '../../domain/local-time.ts';
+import { printDeprecationWarning } from '../../connections/deprecation.ts';
 
-const time = z.string().regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'a time of day, e.g. "22:00"');
+const time = z.string().regex(TIME_OF_DAY, 'a time of day, e.g. "22:00"');
 
 const quietHours = z
   .strictObject({
@@ -17,11 +24,14 @@ const quietHours = z
     to: time,
     timeZone: z
       .string()
-      .refine(isTimeZone, 'a time zone, e.g. "Europe/Berlin"')
+      .refine((name) => canonicalTimeZone(name) !== undefined, 'a time zone, e.g. "Europe/Berlin"')
       .default('UTC')
       .meta({ description: 'IANA time zone of "from" and "to".' }),
   })
-  .refine(({ from, to }) => from !== to, { path: ['to'], error: 'a time different from "from"' });
+  .refine(({ from, to }) => timeOfDayMs(from) !== timeOfDayMs(to), {
+    path: ['to'],
+    error: 'a time different from "from"',
+  });
 
 const url = z
   .url({ protocol: /^https?$/, error: 'a URL, e.g. "https://example.com/zonewright"' })
@@ -108,6 +118,9 @@ export async function readNotificationReceivers(
     path,
   );
   return Object.entries(file.receivers).map(([name, one]) => {
+    // A refusal would stop all notifications after an upgrade.
+    const problem = one.quietHours && ambiguousTimeZoneProblem(one.quietHours.timeZone);
+    if (problem) printDeprecationWarning(`receivers.${name}.quietHours.timeZone: use ${problem}`);
     const refusal = (transport: 'webhook' | 'slack', value: string, what: string) => {
       const expected = `an environment variable set to ${what}`;
       return new InvalidInput(path, [{ path: `receivers.${name}.${transport}.secret`, value, expected }]);
@@ -132,13 +145,4 @@ function keyOf(text = ''): Buffer | undefined {
   const [, encoded = ''] = /^whsec_([A-Za-z0-9+/]+={0,2})$/.exec(text) ?? [];
   const key = Buffer.from(encoded, 'base64');
   return key.length >= 24 && key.length <= 64 ? key : undefined;
-}
-
-function isTimeZone(timeZone: string): boolean {
-  try {
-    Intl.DateTimeFormat('en', { timeZone });
-    return true;
-  } catch {
-    return false;
-  }
 }

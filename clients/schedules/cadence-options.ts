@@ -1,6 +1,6 @@
 import { ClientError } from '../../connections/errors.ts';
-import { isTimeZone } from '../../domain/cron.ts';
 import { cronCadence, cronProblem, EXPECTED_TIME_ZONE, type Cadence } from '../../domain/schedules.ts';
+import { isTimeZone } from '../../domain/local-time.ts';
 
 /** The options that turn a command into a schedule. Only some commands offer them. */
 export interface CadenceOptions {

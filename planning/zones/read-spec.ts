@@ -1,7 +1,6 @@
 import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
-import { isStoredTimeZone, isTimeZone } from '../../domain/cron.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { RECIPE_THAT_ENCRYPTS } from '../../domain/image/encryption-support.ts';
 import { recipeHardeningProblem } from '../../domain/image/hardening-support.ts';
@@ -18,6 +17,7 @@ import { recipeFolderOf } from '../recipes/read-recipe.ts';
 import { parsePositiveDurationMs } from '../input/duration.ts';
 import { documentName, readYamlFile, type UserDocument } from '../input/yaml-file.ts';
 import { UNIT_THAT_TAKES_TOKEN_ISSUER } from '../../domain/machines/aws-roles.ts';
+import { isStoredTimeZone, isTimeZone } from '../../domain/local-time.ts';
 
 export interface LoadedZoneSpec {
   readonly spec: ZoneSpec;

@@ -11,7 +11,7 @@ import { cadenceFromOptions } from '../../clients/schedules/cadence-options.ts';
 import { renderSystemdUnit } from '../../clients/serve/systemd-unit.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { withWarningsSentTo } from '../../connections/deprecation.ts';
-import { isTimeZone, parseCron } from '../../domain/cron.ts';
+import { parseCron } from '../../domain/cron.ts';
 import { DAY } from '../../domain/durations.ts';
 import { translateDockerOptions } from '../../domain/services/spec/docker-options.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
@@ -22,6 +22,7 @@ import { assertNoUrlCredentialsInServices } from '../../planning/input/credentia
 import { readPkiCatalogs } from '../../planning/services/read-catalogs.ts';
 import { readServices } from '../../planning/services/read-services.ts';
 import { readZoneSpec } from '../../planning/zones/read-spec.ts';
+import { isTimeZone } from '../../domain/local-time.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'misread-files-'));
 after(() => rmSync(home, { recursive: true }));

@@ -1,6 +1,5 @@
 /** The `backups` section of the zone file. */
 import { z } from 'zod';
-import { isStoredTimeZone } from '../../cron.ts';
 import { DAY, HOUR, MAX_DURATION_MS, MINUTE, sumDurationMs } from '../../durations.ts';
 import { MIN_DRILL_INTERVAL_MS } from '../../etcd/drill-settings.ts';
 import {
@@ -12,6 +11,7 @@ import {
 } from '../../schedules.ts';
 import { wholeNumber } from './fields.ts';
 import { zoneNumber } from './zone-names.ts';
+import { isStoredTimeZone } from '../../local-time.ts';
 
 const UNIT_MS: Readonly<Record<string, number>> = { d: DAY, h: HOUR, m: MINUTE, s: 1_000, ms: 1 };
 
