@@ -38,11 +38,13 @@ export const memoryQuantity = z
     error: `${MEMORY}: a number without a suffix is bytes, and "m" is thousandths of a byte`,
   });
 
+export const ANY_PERCENTAGE = /^(\d+(?:\.\d+)?)%$/;
+
 /** A whole percentage from 1% to 100%. */
 export const PERCENTAGE = /^([1-9]\d?|100)%$/;
 
 /** The number in a percentage such as `2.5%`; `NaN` for any other text. */
-export const percentageValue = (text: string): number => Number(/^(\d+(?:\.\d+)?)%$/.exec(text)?.[1]);
+export const percentageValue = (text: string): number => Number(ANY_PERCENTAGE.exec(text)?.[1]);
 
 /** Resolves a count, or a percentage of `total`. Kubernetes rounds every percentage up, except `maxUnavailable`. */
 export const scaledCount = (value: number | string, total: number, round = Math.ceil): number =>

@@ -5,9 +5,8 @@ import {
   treatsFalseAsOmitted,
   emptySectionValue,
   isAmbiguousIfEmpty,
-  isZoneNumberSchema,
   QUOTED_NUMBER,
-  ZONE_NAME,
+  writtenFormsOf,
 } from '../domain/input/written-forms.ts';
 
 type JsonSchema = z.core.JSONSchema.BaseSchema;
@@ -57,7 +56,7 @@ function scalarForms(schema: z.core.$ZodType, strict: JsonSchema): JsonSchema[] 
   const forms: JsonSchema[] = [];
   if (types.has('number') || types.has('integer'))
     forms.push({ type: 'string', pattern: QUOTED_NUMBER.source });
-  if (isZoneNumberSchema(schema)) forms.push({ type: 'string', pattern: ZONE_NAME.source });
+  forms.push(...writtenFormsOf([schema]).flatMap(({ shapes = [] }) => shapes));
   if (types.has('boolean')) forms.push({ enum: ['true', 'false'] });
   for (const type of ['number', 'boolean'] as const)
     if (types.has('string') && !types.has(type) && UNQUOTED[type].some(accepts)) forms.push({ type });

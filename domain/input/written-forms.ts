@@ -7,8 +7,27 @@ import { unwrapSchema } from './known-keys.ts';
 
 type Schema = z.core.$ZodType;
 
-/** Marks the schemas that expect a zone number. For those, a file can also give the zone's name, such as `zone03`. */
-export const zoneNumberSchemas = z.registry<{ readonly isZoneNumber: true }>();
+/** Another way to write the values of one schema, such as `zone03` for the zone number 3. */
+interface WrittenForm {
+  /** Converts the form, and returns any other value unchanged. Absent if the enclosing list converts it. */
+  readonly read?: (value: unknown) => unknown;
+  /** The form as JSON Schemas, for editors. */
+  readonly shapes?: readonly z.core.JSONSchema.BaseSchema[];
+}
+
+const writtenForms = new WeakMap<object, WrittenForm>();
+
+/** Lets files use another form for a schema. Call it after the schema's last check, because each check makes a new schema. */
+export function alsoWrittenAs<S extends Schema>(schema: S, form: WrittenForm): S {
+  writtenForms.set(schema._zod.def, form);
+  return schema;
+}
+
+export const writtenFormsOf = (schemas: readonly Schema[]): WrittenForm[] =>
+  schemas.flatMap(unwrapSchema).flatMap(({ _zod }) => writtenForms.get(_zod.def) ?? []);
+
+export const readWrittenForms = (schemas: readonly Schema[], written: unknown): unknown =>
+  writtenFormsOf(schemas).reduce((value, { read }) => (read ? read(value) : value), written);
 
 /** Matches a decimal number written as text. Leading zeros are rejected, because "010" could mean eight or ten. */
 export const QUOTED_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?$/;
@@ -20,7 +39,7 @@ const NEVER_OFF = new Set(
 );
 
 /** Optional sections that `{}` turns on. Such a key without a value could mean on or off. */
-const SWITCHES = new Set(['apiServer', 'canary', 'dataVolume', 'selfReplace', 'tls']);
+const SWITCHES = new Set(['apiServer', 'canary', 'dataVolume', 'selfReplace', 'spot', 'tls']);
 
 const sourceTexts = new WeakMap<object, Map<PropertyKey, string>>();
 
@@ -62,22 +81,17 @@ export function coerceScalar(schemas: readonly Schema[], value: unknown, source:
 }
 
 function fromText(schemas: readonly Schema[], text: string): unknown {
-  const meant = otherMeaning(schemas, text);
+  const meant = otherMeaning(text);
   if (meant === undefined || parsedBy(schemas, text) !== undefined) return text;
   // A number that is out of range is refused for its range, not for its quotes.
   const isNumber = typeof meant === 'number' && expects(schemas, 'number') && !expects(schemas, 'string');
   return isNumber || parsedBy(schemas, meant) !== undefined ? meant : text;
 }
 
-function otherMeaning(schemas: readonly Schema[], text: string): number | boolean | undefined {
+function otherMeaning(text: string): number | boolean | undefined {
   if (text === 'true' || text === 'false') return text === 'true';
-  if (QUOTED_NUMBER.test(text)) return Number(text);
-  const [, index] = ZONE_NAME.exec(text) ?? [];
-  return index !== undefined && schemas.some(isZoneNumberSchema) ? Number(index) : undefined;
+  return QUOTED_NUMBER.test(text) ? Number(text) : undefined;
 }
-
-export const isZoneNumberSchema = (schema: Schema): boolean =>
-  unwrapSchema(schema).some((one) => zoneNumberSchemas.get(one)?.isZoneNumber);
 
 /** The value of a map's key, or `undefined` where an empty section or `false` means the same as leaving the key out. */
 export function coerceField(schemas: readonly Schema[], key: string, value: unknown): unknown {

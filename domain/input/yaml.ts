@@ -21,7 +21,13 @@ import { invisibleCharacterIn } from '../text/spelling.ts';
 import { childSchemas } from './known-keys.ts';
 import { USER_INPUT_LIMITS, RESERVED_KEY_MESSAGE, LIMIT_MESSAGES } from './limits.ts';
 import { rememberLines, type LineFinder } from './line-numbers.ts';
-import { coerceField, rememberYamlSourceText, coerceScalar, isAmbiguousIfEmpty } from './written-forms.ts';
+import {
+  coerceField,
+  rememberYamlSourceText,
+  coerceScalar,
+  isAmbiguousIfEmpty,
+  readWrittenForms,
+} from './written-forms.ts';
 import { tokenizeYamlWithinLimits, type ExpandedNodeSize } from './yaml-limits.ts';
 
 type Schema = z.core.$ZodType;
@@ -217,6 +223,10 @@ class Tree {
   }
 
   value(written: unknown, schemas: readonly Schema[]): unknown {
+    return readWrittenForms(schemas, this.#expand(written, schemas));
+  }
+
+  #expand(written: unknown, schemas: readonly Schema[]): unknown {
     const node = this.#resolved(written);
     if (isScalar(node)) {
       const value = coerceScalar(schemas, node.value, node.source ?? '');

@@ -18,6 +18,7 @@ import { parsePositiveDurationMs } from '../input/duration.ts';
 import { documentName, readYamlFile, type UserDocument } from '../input/yaml-file.ts';
 import { UNIT_THAT_TAKES_TOKEN_ISSUER } from '../../domain/machines/aws-roles.ts';
 import { isStoredTimeZone, isTimeZone } from '../../domain/local-time.ts';
+import { assertComponentSettingsWork } from './component-settings.ts';
 
 export interface LoadedZoneSpec {
   readonly spec: ZoneSpec;
@@ -68,6 +69,7 @@ export async function zoneSpecFromDocument(
     () => parse(schema, isAnyZone ? { ...document, zone: 0 } : document, path),
     () => assertSchedulesCanRun(document, path),
     () => findRecipeFolder(document, path),
+    () => assertComponentSettingsWork(document, path),
   ]);
   return {
     ...(isAnyZone ? { spec: { ...spec, zone: await freeIndex() }, isFirstFree: true } : { spec }),

@@ -20,6 +20,7 @@ import { parseYaml } from '../../domain/input/yaml.ts';
 import { diffTags } from '../../domain/zone/spec/tags.ts';
 import { jsonSchemas } from '../../schema/schemas.ts';
 import { runInProcess } from '../clients/cli/in-process.ts';
+import { existingZoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'written-forms-'));
 after(() => rmSync(home, { recursive: true }));
@@ -52,6 +53,16 @@ const zoneText = (lines: Lines): string =>
     ...lines,
   });
 const zone = async (lines: Lines) => (await readZoneSpec(file(zoneText(lines)))).spec;
+
+const kubernetes = (more) => ({
+  kubernetes: `{ version: 1.36.3, podCidr: 10.64.0.0/16, serviceCidr: 10.96.0.0/16, ${more} }`,
+});
+const secondPool = (more) => ({
+  workers: `[{ instanceType: t3.medium, count: 2 }, { instanceType: t3.large, count: 1, ${more} }]`,
+});
+const egress = (...rules) => ({
+  network: `{ egress: [${rules.map((rule) => `{ cidr: 10.20.0.0/16, ${rule} }`).join()}] }`,
+});
 
 const serviceText = (lines: Lines, container: Lines = {}): string =>
   `web:\n${linesOf(lines, '  ')}  containers:\n    - name: app\n${linesOf({ image: 'a:1', port: '80', ...container }, '      ')}`;
@@ -171,6 +182,20 @@ const ZONE_FORMS: readonly (readonly [written: Lines, strict: Lines])[] = [
   ],
   [{ monitoring: '"true"' }, { monitoring: 'true' }],
   [
+    secondPool('taints: [dedicated=batch:NoSchedule, gpu:NoExecute]'),
+    secondPool(
+      'taints: [{ key: dedicated, value: batch, effect: NoSchedule }, { key: gpu, effect: NoExecute }]',
+    ),
+  ],
+  [
+    egress('protocol: UDP, port: [53, 90-94]'),
+    egress('protocol: udp, port: 53', 'protocol: udp, port: 90-94'),
+  ],
+  [
+    kubernetes('kubelet: { maxPods: "60", kubeReserved: { cpu: 1 } }, apiServer: { profiling: "true" }'),
+    kubernetes('kubelet: { maxPods: 60, kubeReserved: { cpu: "1" } }, apiServer: { profiling: true }'),
+  ],
+  [
     { tags: '{ a: 4711 }', labels: '{ gpu: true }' },
     { tags: '{ a: "4711" }', labels: '{ gpu: "true" }' },
   ],
@@ -207,6 +232,16 @@ suite('a lenient form means the same as the strict form', () => {
       ),
       await service({ num_instances: '3', strategy: '{ batch: 2 }' }, { resources: '{ cpu: 0.5 }' }),
     );
+  });
+
+  test('in percentages', async () => {
+    for (const [written, steps] of Object.entries({ '[5%, 25%]': [5, 25], 10: [10], '[50, 100]': [50] })) {
+      const { strategy } = await service({
+        strategy: `{ error_threshold: 2.5%, canary: { traffic_percent: ${written} } }`,
+      });
+      assert.deepEqual([strategy.error_threshold, strategy.canary.traffic_percent], [2.5, steps]);
+    }
+    await refused(() => service({ strategy: '{ canary: { traffic_percent: 100 } }' }), /from 1 to 99/);
   });
 
   test('in a context, which may be a .yml file', () => {
@@ -311,4 +346,43 @@ test('a Temporal UI without a scheme is read as HTTP, with a warning', () => {
   assert.equal(uiOf('localhost:8233'), 'http://localhost:8233');
   assert.match(warnings.join(), /^deprecated: "temporal\.ui"/);
   assert.equal(uiOf('javascript:void(0)'), undefined);
+});
+
+suite('slips in a zone file', () => {
+  for (const [settings, message] of Object.entries({
+    'kubelet: { kubeReserved: { memory: 512m } }': /kubeReserved.memory.*"512Mi".*as 0.512/,
+    'kubelet: { evictionHard: { memory.available: 500m } }': /memory.available.*"500Mi"/,
+    'kubelet: { containerLogMaxSize: 50m }': /containerLogMaxSize.*"50Mi"/,
+    'kubelet: { featureGates: { MemoryQos: true } }': /did you mean "MemoryQoS"/,
+    'apiServer: { feature-gates: Imagevolume=true }': /did you mean "ImageVolume"/,
+  }))
+    test(`${settings} is refused, but a stored zone may have it`, async () => {
+      await refused(() => zone(kubernetes(settings)), message);
+      existingZoneSpecSchema.parse(parseYaml(zoneText(kubernetes(settings)), 'stored'));
+    });
+
+  test('an unknown feature gate and a size of a few bytes get warnings', async () => {
+    const lines = [];
+    const settings =
+      'kubeReserved: { cpu: 500m, pid: 100, memory: 512 }, featureGates: { ImageVolumes: true }';
+    await withWarningsSentTo(
+      (line) => lines.push(line),
+      () => zone(kubernetes(`kubelet: { ${settings} }`)),
+    );
+    assert.match(lines.join('\n'), /^.*only 512 bytes.*\n.*did you mean "ImageVolume"\?$/);
+  });
+
+  test('an emptied "spot" does not mean on demand, nor an empty list of ports all ports', async () => {
+    await refused(() => zone(secondPool('spot: ')), /workers\[1\].spot.*it has no value/);
+    await refused(() => zone(egress('port: []')), /a port from 1 to 65535/);
+  });
+});
+
+test('quiet hours in an ambiguous time zone get a warning', async () => {
+  const lines = [];
+  await withWarningsSentTo(
+    (line) => lines.push(line),
+    () => receivers('[zone03], quietHours: { from: 22:00, to: 7:00, timeZone: BST }'),
+  );
+  assert.match(lines.join(), /"BST" has several meanings/);
 });

@@ -3,7 +3,8 @@ import { z } from 'zod';
 import { hasUrlCredentials, redactUrls } from '../../text/url-credentials.ts';
 import { patternSchema, wholeNumber } from '../../zone/spec/fields.ts';
 import { secretName } from './secrets.ts';
-import { scaledCount, PERCENTAGE } from '../../quantities.ts';
+import { scaledCount, PERCENTAGE, ANY_PERCENTAGE, percentageValue } from '../../quantities.ts';
+import { alsoWrittenAs } from '../../input/written-forms.ts';
 
 /** The maximum number of instances of one service. */
 export const MAX_INSTANCES = 500;
@@ -91,6 +92,30 @@ export function queriesWithoutNaN(query: string): { readonly ofVector: string; r
 export const formatMetricGateThreshold = ({ below, above }: Pick<MetricGate, 'below' | 'above'>): string =>
   below === undefined ? `above ${above}` : `below ${below}`;
 
+const PERCENT_SHAPE = { type: 'string', pattern: ANY_PERCENTAGE.source } as const;
+const STEP_SHAPE = { anyOf: [{ type: 'integer', minimum: 1, maximum: 100 } as const, PERCENT_SHAPE] };
+
+const withoutPercentSign = (value: unknown): unknown =>
+  typeof value === 'string' && ANY_PERCENTAGE.test(value) ? percentageValue(value) : value;
+
+/** Takes a single step without a list, and drops a last step of 100, which is where every roll ends. */
+function readTrafficSteps(written: unknown): unknown {
+  if (written === null) return written;
+  const steps = [written].flat().map(withoutPercentSign);
+  return steps.length > 1 && steps.at(-1) === 100 ? steps.slice(0, -1) : steps;
+}
+
+const trafficSteps = alsoWrittenAs(
+  z
+    .array(wholeNumber(1, 99))
+    .min(1)
+    .max(10)
+    .refine((steps) => steps.every((one, at) => one > (steps[at - 1] ?? 0)), {
+      error: 'rising percentages, e.g. [5, 25, 50]',
+    }),
+  { read: readTrafficSteps, shapes: [STEP_SHAPE, { type: 'array', minItems: 1, items: STEP_SHAPE }] },
+);
+
 export const strategySchema = z.strictObject({
   batch: instanceCountSchema.optional().meta({
     description:
@@ -111,18 +136,10 @@ export const strategySchema = z.strictObject({
       instances: instanceCountSchema.default(1).meta({
         description: 'The number of canary instances, or a percentage that is rounded up. Default: 1.',
       }),
-      traffic_percent: z
-        .array(wholeNumber(1, 99))
-        .min(1)
-        .max(10)
-        .refine((steps) => steps.every((one, at) => one > (steps[at - 1] ?? 0)), {
-          error: 'rising percentages, e.g. [5, 25, 50]',
-        })
-        .optional()
-        .meta({
-          description:
-            "The canary's share of the traffic, in steps such as [5, 25, 50]. The roll pauses at each, with at least that share of the instances started. Default: one step, in which every instance gets the same.",
-        }),
+      traffic_percent: trafficSteps.optional().meta({
+        description:
+          "The canary's share of the traffic, in steps such as [5, 25, 50]. The roll pauses at each, with at least that share of the instances started. Default: one step, in which every instance gets the same.",
+      }),
       pause_seconds: wholeNumber(1, DAY_SECONDS).optional().meta({
         description:
           'Seconds that the canary serves before the roll continues. Default: until a user approves.',
@@ -142,9 +159,15 @@ export const strategySchema = z.strictObject({
       'Seconds that the new service instances must stay healthy with all traffic, before the roll is committed. Default: 10.',
   }),
   error_threshold: z
-    .union([z.number().min(0).max(100), z.literal('off')], {
-      error: 'percentage points from 0 to 100, or "off"',
-    })
+    .union(
+      [
+        alsoWrittenAs(z.number().min(0).max(100), { read: withoutPercentSign, shapes: [PERCENT_SHAPE] }),
+        z.literal('off'),
+      ],
+      {
+        error: 'percentage points from 0 to 100, or "off"',
+      },
+    )
     .optional()
     .meta({
       description:

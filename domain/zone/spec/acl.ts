@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { cidrSchema, wholeNumber } from './fields.ts';
+import { protocolSchema } from './outside-networks.ts';
 
 const PORTS = 'the first and the last port, e.g. [22, 22]';
 
@@ -13,10 +14,7 @@ const entry = z
       .enum(['allow', 'deny'], { error: '"allow" or "deny"' })
       .meta({ description: 'Whether to allow or deny matching traffic.' }),
     cidr: cidrSchema.meta({ description: 'Source CIDR block for ingress, destination for egress.' }),
-    protocol: z
-      .enum(['all', 'tcp', 'udp'], { error: '"all", "tcp" or "udp"' })
-      .default('all')
-      .meta({ description: 'Protocol to match. Default: "all".' }),
+    protocol: protocolSchema.default('all').meta({ description: 'Protocol to match. Default: "all".' }),
     ports: z
       .array(wholeNumber(0, 65_535), { error: PORTS })
       .refine(([first = 0, last = -1, ...more]) => first <= last && more.length === 0, { error: PORTS })

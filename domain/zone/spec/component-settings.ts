@@ -6,6 +6,11 @@
  */
 import { z } from 'zod';
 import { nearestWord } from '../../text/spelling.ts';
+import { goDurationMs } from '../../durations.ts';
+import { childSchemas } from '../../input/known-keys.ts';
+import { alsoWrittenAs, coerceScalar, sourceTextOf } from '../../input/written-forms.ts';
+import { percentageValue, quantityValue } from '../../quantities.ts';
+import { isPortRange, portRangeOf } from './outside-networks.ts';
 
 /** A type of value: its schema, and the "expected" text of its validation error. */
 type Kind = readonly [schema: z.ZodType, expected: string];
@@ -26,17 +31,17 @@ const between = (min: number, max: number): Kind => [
   `a whole number from ${min} to ${max}`,
 ];
 
-const duration = z.string().regex(/^(\d+(\.\d+)?(ns|us|ms|s|m|h))+$/);
-const quantity = z.string().regex(/^\d+(\.\d+)?([mkMGT]|[KMGT]i)?$/);
-const percentage = z.string().regex(/^(100|\d\d?(\.\d+)?)%$/);
+const duration = z.string().refine((text) => goDurationMs(text) >= 0);
+const quantity = z.string().refine((text) => Number.isFinite(quantityValue(text)));
+const percentage = z.string().refine((text) => percentageValue(text) <= 100);
 const gateName = z.string().regex(/^[A-Z][A-Za-z0-9]+$/);
 const evictionSignal = z
   .string()
   .regex(/^((memory|allocatableMemory|pid)\.available|(node|image|container)fs\.(available|inodesFree))$/);
 const section = z.record(z.string(), z.json());
 
-const BOOLEAN: Kind = [z.boolean(), 'true or false, without quotes'];
-const COUNT: Kind = [z.int32().min(0), 'a whole number that is not negative, without quotes'];
+const BOOLEAN: Kind = [z.boolean(), 'true or false'];
+const COUNT: Kind = [z.int32().min(0), 'a whole number that is not negative'];
 const DURATION: Kind = [duration, 'a duration in hours or smaller units, e.g. "90s" or "2h"'];
 
 /** https://kubernetes.io/docs/reference/config-api/kubelet-config.v1beta1/ */
@@ -86,7 +91,7 @@ const KUBELET: Component = {
     [
       [
         z.partialRecord(z.enum(['cpu', 'memory', 'ephemeral-storage', 'pid']), quantity),
-        'amounts of cpu, memory, ephemeral-storage or pid as text, e.g. { cpu: "1", memory: 1Gi }',
+        'amounts of cpu, memory, ephemeral-storage or pid, e.g. { cpu: 1, memory: 1Gi }',
       ],
       'kubeReserved systemReserved',
     ],
@@ -130,10 +135,10 @@ const gateEntry = z
   .regex(/^[A-Z][A-Za-z0-9]+=(true|false)$/)
   .refine((entry) => !NEEDED_GATES.some((gate) => entry === `${gate}=false`));
 
-const portRange = z.string().refine((text) => {
-  const [, from, to] = (/^(\d+)-(\d+)$/.exec(text) ?? []).map(Number);
-  return from !== undefined && to !== undefined && from >= 20_000 && from <= to && to <= 65_535;
-});
+const portRange = z
+  .string()
+  .includes('-')
+  .refine((text) => isPortRange(text) && portRangeOf(text)[0] >= 20_000);
 
 /** https://kubernetes.io/docs/reference/command-line-tools-reference/kube-apiserver/ */
 const API_SERVER: Component = {
@@ -217,9 +222,12 @@ const namesOf = ({ settings }: Component): string[] => settings.flatMap(([, name
 /** The flags that `kubernetes.apiServer` takes. */
 export const extraApiServerFlagNames = (): string[] => namesOf(API_SERVER);
 
+const kindOf = ({ settings }: Component, name: string): Kind | undefined =>
+  settings.find(([, names]) => words(names).includes(name))?.[0];
+
 /** Returns the "expected" text of a validation error, if the setting has one. */
 function settingProblem(component: Component, name: string, value: unknown): string | undefined {
-  const [kind] = component.settings.find(([, names]) => words(names).includes(name)) ?? [];
+  const kind = kindOf(component, name);
   if (kind !== undefined) return kind[0].safeParse(value).success ? undefined : kind[1];
   if (name.startsWith('-')) return 'a name without leading dashes';
   const isReserved = words(component.reserved).some((one) =>
@@ -241,6 +249,23 @@ const checkSettings =
     }
   };
 
+/** Converts the scalars in a map to the types that their keys expect, so that `cpu: 1` and `maxPods: "60"` are valid. */
+function withExpectedTypes(map: unknown, schemasOf: (key: string) => z.core.$ZodType[]): unknown {
+  if (typeof map !== 'object' || map === null || Array.isArray(map)) return map;
+  const entries = Object.entries(map).map(([key, value]: [string, unknown]) => {
+    const schemas = schemasOf(key);
+    if (typeof value === 'object')
+      return [key, withExpectedTypes(value, (inner) => childSchemas(schemas, inner))];
+    return [key, coerceScalar(schemas, value, sourceTextOf(map, key) ?? JSON.stringify(value))];
+  });
+  return Object.assign(map, Object.fromEntries(entries));
+}
+
+const writtenSettings = (component: Component) => ({
+  read: (settings: unknown) =>
+    withExpectedTypes(settings, (name) => [kindOf(component, name)?.[0] ?? z.unknown()]),
+});
+
 /** The common combinations with which a kubelet refuses to start. */
 function checkKubeletCombinations(settings: Settings, context: z.RefinementCtx): void {
   const refuse = (name: string, message: string): void =>
@@ -256,19 +281,20 @@ function checkKubeletCombinations(settings: Settings, context: z.RefinementCtx):
     refuse('evictionSoftGracePeriod', 'a duration for each signal of "evictionSoft"');
 }
 
-export const kubeletSettingsSchema = z
-  .record(z.string(), z.unknown())
-  .superRefine(checkSettings(KUBELET))
-  .superRefine(checkKubeletCombinations)
+export const kubeletSettingsSchema = alsoWrittenAs(
+  z.record(z.string(), z.unknown()).superRefine(checkSettings(KUBELET)).superRefine(checkKubeletCombinations),
+  writtenSettings(KUBELET),
+)
   .optional()
   .meta({
     description:
       'Extra fields of the KubeletConfiguration, e.g. "maxPods: 60". Fields that zonewright depends on are refused. Changing it replaces the worker nodes. Default: none.',
   });
 
-export const apiServerSettingsSchema = z
-  .record(z.string(), z.unknown())
-  .superRefine(checkSettings(API_SERVER))
+export const apiServerSettingsSchema = alsoWrittenAs(
+  z.record(z.string(), z.unknown()).superRefine(checkSettings(API_SERVER)),
+  writtenSettings(API_SERVER),
+)
   .optional()
   .meta({
     description:

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { cidrContains, cidrsOverlap, parseCidr } from '../../network/cidr.ts';
 import { cidrSchema, patternSchema } from './fields.ts';
+import { alsoWrittenAs } from '../../input/written-forms.ts';
 
 const PORT = 'a port from 1 to 65535, or a range such as "9092-9094"';
 
@@ -11,23 +12,37 @@ export function portRangeOf(port: number | string = '1-65535'): readonly [first:
   return [first, last];
 }
 
-function isPortRange(port: number | string): boolean {
+export function isPortRange(port: number | string): boolean {
   const [first, last] = portRangeOf(port);
   return /^\d+(-\d+)?$/.test(String(port)) && first >= 1 && first <= last && last <= 65_535;
 }
 
-export const trafficRuleSchema = z
+export const protocolSchema = alsoWrittenAs(
+  z.enum(['all', 'tcp', 'udp'], { error: '"all", "tcp" or "udp"' }),
+  {
+    read: (value) => (typeof value === 'string' ? value.toLowerCase() : value),
+    shapes: [{ enum: ['ALL', 'TCP', 'UDP'] }],
+  },
+);
+
+const portText = alsoWrittenAs(z.string(), {
+  shapes: [{ type: 'array', minItems: 1, items: { anyOf: [{ type: 'number' }, { type: 'string' }] } }],
+});
+
+const trafficRuleSchema = z
   .strictObject({
     cidr: cidrSchema.meta({ description: 'CIDR block of the other side. "0.0.0.0/0" is any address.' }),
-    protocol: z
-      .enum(['all', 'tcp', 'udp'], { error: '"all", "tcp" or "udp"' })
+    protocol: protocolSchema
       .optional()
       .meta({ description: 'Protocol to allow. Default: "tcp" with a "port", otherwise "all".' }),
     port: z
-      .union([z.number(), z.string()], { error: PORT })
+      .union([z.number(), portText], { error: PORT })
       .refine(isPortRange, { error: PORT })
       .optional()
-      .meta({ description: 'Destination port, or a range such as "9092-9094". Default: all ports.' }),
+      .meta({
+        description:
+          'Destination port, a range such as "9092-9094", or a list of them, each of which counts as a rule. Default: all ports.',
+      }),
   })
   .refine(({ protocol, port }) => protocol !== 'all' || port === undefined, {
     error: '"tcp" or "udp" when "port" is set',
@@ -35,18 +50,33 @@ export const trafficRuleSchema = z
   });
 export type EgressRule = z.output<typeof trafficRuleSchema>;
 
+/** Makes a rule of each port in a list. The added rules go last, so that errors name the others by their written positions. */
+function withOnePortPerRule(rules: unknown): unknown {
+  if (!Array.isArray(rules)) return rules;
+  const groups = rules.map((rule: { readonly port?: unknown } | null) =>
+    Array.isArray(rule?.port) && rule.port.length > 0
+      ? rule.port.map((port: unknown) => ({ ...rule, port }))
+      : [rule],
+  );
+  return [...groups.map(([first]) => first), ...groups.flatMap((group) => group.slice(1))];
+}
+
+export const trafficRulesSchema = (max: number) =>
+  alsoWrittenAs(
+    z
+      .array(trafficRuleSchema, { error: 'a list of rules, e.g. "- { cidr: 10.20.0.0/16, port: 5432 }"' })
+      .max(max, { error: `at most ${max} rules` }),
+    { read: withOnePortPerRule },
+  );
+
 export const protocolOf = ({ protocol, port }: EgressRule): 'all' | 'tcp' | 'udp' =>
   protocol ?? (port === undefined ? 'all' : 'tcp');
 
 /** AWS allows 60 outbound rules in a security group by default, and the zone needs some itself. */
-export const egressSchema = z
-  .array(trafficRuleSchema, { error: 'a list of rules, e.g. "- { cidr: 10.20.0.0/16, port: 5432 }"' })
-  .max(40, { error: 'at most 40 rules' })
-  .optional()
-  .meta({
-    description:
-      'What pods and worker nodes may connect to outside the zone, besides TCP ports 80 and 443 and NTP. At most 40 rules. Default: nothing else.',
-  });
+export const egressSchema = trafficRulesSchema(40).optional().meta({
+  description:
+    'What pods and worker nodes may connect to outside the zone, besides TCP ports 80 and 443 and NTP. At most 40 rules. Default: nothing else.',
+});
 
 const awsId = (prefix: string, noun: string) =>
   patternSchema(

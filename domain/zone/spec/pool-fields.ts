@@ -1,7 +1,8 @@
 /** The keys of the zone file that only pools of worker nodes have. */
 import { z } from 'zod';
 import { instanceType, labelKey, labelValue, patternSchema } from './fields.ts';
-import { trafficRuleSchema } from './outside-networks.ts';
+import { trafficRulesSchema } from './outside-networks.ts';
+import { alsoWrittenAs } from '../../input/written-forms.ts';
 
 const MAX_SPOT_TYPES = 10;
 
@@ -56,8 +57,19 @@ const taint = z.strictObject(
   { error: `a taint, e.g. ${TAINT}` },
 );
 
+/** `dedicated=batch:NoSchedule`, as `kubectl taint` takes it. */
+const KUBECTL_TAINT = /^([^=:]+)(?:=([^:]*))?:(\w+)$/;
+
+const writtenTaint = alsoWrittenAs(taint, {
+  read(written) {
+    const [, key, value, effect] = KUBECTL_TAINT.exec(typeof written === 'string' ? written : '') ?? [];
+    return key === undefined ? written : { key, ...(value && { value }), effect };
+  },
+  shapes: [{ type: 'string', pattern: KUBECTL_TAINT.source }],
+});
+
 export const taintsSchema = z
-  .array(taint, { error: `a list of taints, e.g. [${TAINT}]` })
+  .array(writtenTaint, { error: `a list of taints, e.g. [${TAINT}]` })
   .max(10)
   .refine((all) => areDistinct(all.map(({ key, effect }) => `${key}:${effect}`)), {
     error: 'no two taints with the same key and effect',
@@ -97,12 +109,7 @@ export const poolSecurityGroupsSchema = z
       'Up to 4 more security groups for the nodes, from "network.securityGroups". Changing the list replaces the nodes. Default: none.',
   });
 
-const rules = (description: string) =>
-  z
-    .array(trafficRuleSchema, { error: 'a list of rules, e.g. "- { cidr: 10.20.0.0/16, port: 5432 }"' })
-    .max(10)
-    .optional()
-    .meta({ description });
+const rules = (description: string) => trafficRulesSchema(10).optional().meta({ description });
 
 export const securityGroupsSchema = z
   .record(

@@ -1,6 +1,6 @@
 /** Formats and validates zone names (`zone03`) and zone numbers (3). */
 import { z } from 'zod';
-import { zoneNumberSchemas } from '../../input/written-forms.ts';
+import { alsoWrittenAs, ZONE_NAME } from '../../input/written-forms.ts';
 import { MAX_ZONES } from '../layout/addresses.ts';
 import { wholeNumber } from './fields.ts';
 
@@ -16,7 +16,10 @@ function expectedName(given: unknown): string {
 }
 
 /** The schema of a zone number. A user's file can give the zone's name (`zone03`) in place of the number. */
-export const zoneNumber = wholeNumber(0, MAX_ZONES - 1).register(zoneNumberSchemas, { isZoneNumber: true });
+export const zoneNumber = alsoWrittenAs(wholeNumber(0, MAX_ZONES - 1), {
+  read: (value) => (typeof value === 'string' && ZONE_NAME.test(value) ? Number(value.slice(-2)) : value),
+  shapes: [{ type: 'string', pattern: ZONE_NAME.source }],
+});
 
 /** Validates zone names in filters and rules, where a misspelled name would silently never match. */
 export const zoneNameSchema = z.enum(NAMES, { error: ({ input }) => expectedName(input) });
