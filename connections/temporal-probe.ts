@@ -1,16 +1,15 @@
 /** Tells whether anything listens at Temporal's address, without loading a Temporal client. */
 import { connect } from 'node:net';
 import type { ZonewrightContext } from './contexts.ts';
+import { splitHostPort } from '../domain/network/host-port.ts';
 
 /** Timeout for the TCP connection. */
 const CONNECT_TIMEOUT_MS = 5_000;
 
 /** Opens a TCP connection to fail at once if the port is closed. gRPC alone would keep retrying until its timeout. */
 export function probe(address: string): Promise<void> {
-  const at = address.lastIndexOf(':');
-  const host = address.slice(0, at).replace(/^\[|\]$/g, '');
   return new Promise((resolve, reject) => {
-    const socket = connect({ host, port: Number(address.slice(at + 1)), timeout: CONNECT_TIMEOUT_MS });
+    const socket = connect({ ...splitHostPort(address), timeout: CONNECT_TIMEOUT_MS });
     socket.once('connect', () => resolve());
     socket.once('timeout', () => reject(new Error(`no answer within ${CONNECT_TIMEOUT_MS / 1000} s`)));
     socket.once('error', reject);

@@ -11,8 +11,8 @@ import { isIP } from 'node:net';
 import { dirname } from 'node:path';
 import { DAY, HOUR } from '../domain/durations.ts';
 import { ClientError } from './errors.ts';
-import { hostOfAddress } from './served-certificate.ts';
 import * as x509 from './x509.ts';
+import { splitHostPort } from '../domain/network/host-port.ts';
 
 const CA_DAYS = 7_300;
 const CERTIFICATE_DAYS = 90;
@@ -46,7 +46,7 @@ export function createProxyCa(now: number = Date.now()): ProxyCa {
  */
 export function ensureProxyCertificate(files: ProxyCertificateFiles, now: number = Date.now()): void {
   const ca = ensureCa(files, now);
-  const host = hostOfAddress(files.address);
+  const { host } = splitHostPort(files.address);
   if (!existsSync(files.keyFile)) writeAtomically(files.keyFile, generateKey(), 0o600);
   const keyPem = readFileSync(files.keyFile, 'utf8');
   const current = readCertificate(files.certFile);

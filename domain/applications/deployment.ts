@@ -9,6 +9,7 @@ import type { PodSpec, PodTemplate } from '../services/spec/deployment.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
 import type { DeploymentTarget } from './release.ts';
 import { mapAt, valueAt } from './references.ts';
+import { scaledCount } from '../quantities.ts';
 
 type CountOrPercentage = number | string;
 
@@ -116,10 +117,8 @@ export function rollingUpdateLimits({ spec: { replicas = 1, strategy } }: Deploy
   readonly surge: number;
   readonly unavailable: number;
 } {
-  const resolve = (value: CountOrPercentage = '25%', round: (value: number) => number): number =>
-    typeof value === 'number' ? value : round((replicas * Number.parseInt(value, 10)) / 100);
-  const surge = resolve(strategy?.rollingUpdate?.maxSurge, Math.ceil);
-  const unavailable = resolve(strategy?.rollingUpdate?.maxUnavailable, Math.floor);
+  const surge = scaledCount(strategy?.rollingUpdate?.maxSurge ?? '25%', replicas);
+  const unavailable = scaledCount(strategy?.rollingUpdate?.maxUnavailable ?? '25%', replicas, Math.floor);
   return { surge, unavailable: surge + unavailable === 0 ? 1 : unavailable };
 }
 

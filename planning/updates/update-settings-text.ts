@@ -15,14 +15,33 @@ import {
   changedSettingKeys,
   manifestWithRequest,
   type SettingsPlan,
+  SETTING_KEYS,
 } from '../../domain/plans/zone/update-settings.ts';
 import type { UpdateRequest } from '../../domain/plans/zone/update.ts';
 import { httpsCertificatesFolder } from '../../domain/zone/spec/https.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
+import { differenceText, valueDifferences } from '../../domain/services/spec/difference.ts';
+import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
+
+/**
+ * One line for each changed key of the zone file: `kubernetes.kubelet.maxPods: 60 → 110`. `SETTING_KEYS` are left to
+ * `settingChangeLines`, because they can hold webhook URLs and a chart's values.
+ */
+export const specChangeLines = (before: ZoneSpec, after: ZoneSpec): string[] =>
+  valueDifferences(comparedKeys(before), comparedKeys(after)).map((one) =>
+    rewordForDisplay(differenceText(one)),
+  );
+
+const comparedKeys = ({ workers, kubernetes, ...spec }: ZoneSpec): Fields => ({
+  ...spec,
+  ...Object.fromEntries(SETTING_KEYS.map((key) => [key, undefined])),
+  ...Object.fromEntries(workers.map((pool, at) => [`workers[${at}]`, pool])),
+  kubernetes: { ...kubernetes, kubelet: kubernetes.kubelet ?? {}, apiServer: kubernetes.apiServer ?? {} },
+});
 
 /** The old and new values of the settings, and what the user has to know or do afterwards. */
 export async function settingChangeLines(
