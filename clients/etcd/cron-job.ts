@@ -73,6 +73,7 @@ export function renderCronJob(
 }
 
 const keyOfPath = (path: string): string => path.replaceAll('/', '.');
+const isLoopback = (endpoint: string): boolean => isLoopbackAddress(new URL(endpoint).host);
 
 /** On the pod network, other processes of the node cannot reach the temporary Temporal, which has no authentication. */
 const needsHostNetwork = (attachment: Attachment): boolean =>
@@ -94,7 +95,7 @@ function configFiles(
     format: 1,
     etcd: {
       endpoints: etcdOfAllMembers(attachment).endpoints.filter(
-        (one) => needsHostNetwork(attachment) || !isLoopbackAddress(new URL(one).host),
+        (one) => needsHostNetwork(attachment) || !isLoopback(one),
       ),
       caFile: '/etcd/caFile',
       certFile: '/etcd/certFile',

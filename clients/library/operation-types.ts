@@ -341,7 +341,10 @@ export interface ZoneFile {
                     /** Source CIDR block for ingress, destination for egress. */
                     readonly cidr: string;
                     /** Protocol to match. Default: "all". */
-                    readonly protocol?: 'all' | 'tcp' | 'udp' | (string & {}) | undefined;
+                    readonly protocol?:
+                      | ('all' | 'tcp' | 'udp' | (string & {}))
+                      | ('ALL' | 'TCP' | 'UDP' | (string & {}))
+                      | undefined;
                     /** First and last destination port, e.g. [22, 22]. Requires "tcp" or "udp". Default: all ports. */
                     readonly ports?: readonly (number | `${number}`)[] | undefined;
                   }[]
@@ -355,7 +358,10 @@ export interface ZoneFile {
                     /** Source CIDR block for ingress, destination for egress. */
                     readonly cidr: string;
                     /** Protocol to match. Default: "all". */
-                    readonly protocol?: 'all' | 'tcp' | 'udp' | (string & {}) | undefined;
+                    readonly protocol?:
+                      | ('all' | 'tcp' | 'udp' | (string & {}))
+                      | ('ALL' | 'TCP' | 'UDP' | (string & {}))
+                      | undefined;
                     /** First and last destination port, e.g. [22, 22]. Requires "tcp" or "udp". Default: all ports. */
                     readonly ports?: readonly (number | `${number}`)[] | undefined;
                   }[]
@@ -371,9 +377,10 @@ export interface ZoneFile {
               /** CIDR block of the other side. "0.0.0.0/0" is any address. */
               readonly cidr: string;
               /** Protocol to allow. Default: "tcp" with a "port", otherwise "all". */
-              readonly protocol?: 'all' | 'tcp' | 'udp' | (string & {}) | undefined;
-              /** Destination port, or a range such as "9092-9094". Default: all ports. */
-              readonly port?: number | string | `${number}` | undefined;
+              readonly protocol?:
+                ('all' | 'tcp' | 'udp' | (string & {})) | ('ALL' | 'TCP' | 'UDP' | (string & {})) | undefined;
+              /** Destination port, a range such as "9092-9094", or a list of them, each of which counts as a rule. Default: all ports. */
+              readonly port?: number | string | `${number}` | readonly (number | string)[] | undefined;
             }[]
           | null
           | undefined;
@@ -403,9 +410,13 @@ export interface ZoneFile {
                         /** CIDR block of the other side. "0.0.0.0/0" is any address. */
                         readonly cidr: string;
                         /** Protocol to allow. Default: "tcp" with a "port", otherwise "all". */
-                        readonly protocol?: 'all' | 'tcp' | 'udp' | (string & {}) | undefined;
-                        /** Destination port, or a range such as "9092-9094". Default: all ports. */
-                        readonly port?: number | string | `${number}` | undefined;
+                        readonly protocol?:
+                          | ('all' | 'tcp' | 'udp' | (string & {}))
+                          | ('ALL' | 'TCP' | 'UDP' | (string & {}))
+                          | undefined;
+                        /** Destination port, a range such as "9092-9094", or a list of them, each of which counts as a rule. Default: all ports. */
+                        readonly port?:
+                          number | string | `${number}` | readonly (number | string)[] | undefined;
                       }[]
                     | null
                     | undefined;
@@ -415,9 +426,13 @@ export interface ZoneFile {
                         /** CIDR block of the other side. "0.0.0.0/0" is any address. */
                         readonly cidr: string;
                         /** Protocol to allow. Default: "tcp" with a "port", otherwise "all". */
-                        readonly protocol?: 'all' | 'tcp' | 'udp' | (string & {}) | undefined;
-                        /** Destination port, or a range such as "9092-9094". Default: all ports. */
-                        readonly port?: number | string | `${number}` | undefined;
+                        readonly protocol?:
+                          | ('all' | 'tcp' | 'udp' | (string & {}))
+                          | ('ALL' | 'TCP' | 'UDP' | (string & {}))
+                          | undefined;
+                        /** Destination port, a range such as "9092-9094", or a list of them, each of which counts as a rule. Default: all ports. */
+                        readonly port?:
+                          number | string | `${number}` | readonly (number | string)[] | undefined;
                       }[]
                     | null
                     | undefined;
@@ -559,7 +574,6 @@ export interface ZoneFile {
           readonly onDemandFallback?: boolean | ('true' | 'false') | undefined;
         }
       | ('true' | 'false')
-      | null
       | false
       | undefined;
     /** A volume mounted at /srv/data that outlives the instance. "node replace" passes it to the replacement, and "node remove" deletes it. Default: none. */
@@ -586,14 +600,17 @@ export interface ZoneFile {
     readonly securityGroups?: readonly (string | boolean)[] | null | undefined;
     /** Kubernetes taints of the nodes. Services whose "scheduling_group" is in "groups" tolerate them. Changing them replaces the nodes. Default: none. */
     readonly taints?:
-      | readonly {
-          /** Key of the taint. */
-          readonly key: string | number | boolean;
-          /** Value of the taint. Default: none. */
-          readonly value?: string | number | boolean | undefined;
-          /** Effect on pods that do not tolerate the taint. */
-          readonly effect: 'NoSchedule' | 'PreferNoSchedule' | 'NoExecute' | (string & {});
-        }[]
+      | readonly (
+          | {
+              /** Key of the taint. */
+              readonly key: string | number | boolean;
+              /** Value of the taint. Default: none. */
+              readonly value?: string | number | boolean | undefined;
+              /** Effect on pods that do not tolerate the taint. */
+              readonly effect: 'NoSchedule' | 'PreferNoSchedule' | 'NoExecute' | (string & {});
+            }
+          | string
+        )[]
       | null
       | undefined;
     /** How many nodes of the pool an update replaces at a time; a wave has at most 20. Changing it replaces no machine. Default: 1. */
@@ -988,7 +1005,12 @@ export type ServicesFile = Readonly<
                   /** The number of canary instances, or a percentage that is rounded up. Default: 1. */
                   readonly instances?: number | string | `${number}` | undefined;
                   /** The canary's share of the traffic, in steps such as [5, 25, 50]. The roll pauses at each, with at least that share of the instances started. Default: one step, in which every instance gets the same. */
-                  readonly traffic_percent?: readonly (number | `${number}`)[] | undefined;
+                  readonly traffic_percent?:
+                    | readonly (number | `${number}`)[]
+                    | number
+                    | string
+                    | readonly (number | string)[]
+                    | undefined;
                   /** Seconds that the canary serves before the roll continues. Default: until a user approves. */
                   readonly pause_seconds?: number | `${number}` | undefined;
                 }
@@ -1023,7 +1045,7 @@ export type ServicesFile = Readonly<
             /** Seconds that the new service instances must stay healthy with all traffic, before the roll is committed. Default: 10. */
             readonly soak_seconds?: number | `${number}` | undefined;
             /** A roll fails if the new instances clearly fail more HTTP requests than the old ones, by over this many percentage points. "off" disables the check. Default: 2. */
-            readonly error_threshold?: number | ('off' | (string & {})) | `${number}` | undefined;
+            readonly error_threshold?: number | ('off' | (string & {})) | `${number}` | string | undefined;
             /** Keep the old instances running without traffic until the roll is committed. With false they stop before the soak, and a rollback has to start them again. Default: true. */
             readonly keep_old_instances?: boolean | ('true' | 'false') | undefined;
             /** What a failed roll does: "ask" waits for a user to decide, and "roll-back" rolls back at once. Default: ask. */

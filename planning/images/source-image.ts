@@ -16,6 +16,7 @@ import {
 import type { Tags } from '../../domain/zone/state/releases.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { kubernetesVersionMismatch } from '../../domain/zone/spec/versions.ts';
+import { AMI_ID } from '../../domain/aws/identifiers.ts';
 
 const { paginateDescribeImages } = loadEc2Sdk();
 
@@ -80,7 +81,7 @@ export async function findSourceImage(
 }
 
 function requestFor(wanted: string): DescribeImagesCommandInput {
-  if (/^ami-[0-9a-f]+$/.test(wanted)) return { Filters: [{ Name: 'image-id', Values: [wanted] }] };
+  if (AMI_ID.test(wanted)) return { Filters: [{ Name: 'image-id', Values: [wanted] }] };
   const [, owner = 'self', name = wanted] = OWNER_AND_NAME.exec(wanted) ?? [];
   return { Owners: [owner], Filters: [{ Name: 'name', Values: [name] }] };
 }

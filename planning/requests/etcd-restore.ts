@@ -18,6 +18,7 @@ import { assertBordersSupportOperation, assertZoneImageUsable } from '../zones/r
 import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { deprecatedRestoreFields } from '../compat/json-fields.ts';
+import { formatPlanTime } from '../../domain/text/time.ts';
 
 /** Plans a restore. Problems with the backup or the zone are reported before the operation starts. */
 export async function prepare(
@@ -52,7 +53,7 @@ export async function prepare(
       ...(await servicesLines(context, manifest, backup)),
     ]),
     destroys: [
-      `everything that was written to etcd after ${backup.startedAt}, and the pods that are not in the backup`,
+      `everything that was written to etcd after ${formatPlanTime(backup.startedAt)}, and the pods that are not in the backup`,
       ...(recovery?.directors ?? [plan.old]).map(({ machine }) => `machine ${machine}`),
       ...(recovery?.borders ?? []).map(({ remove }) => `machine ${remove.machine}`),
       ...(recovery?.optional ?? []).flatMap(({ machine, instanceId }) =>

@@ -31,6 +31,7 @@ import {
   hasOldKeeper,
   oldSchedules,
 } from '../compat/unversioned-workflows.ts';
+import { AMI_ID } from '../../domain/aws/identifiers.ts';
 
 /** Workflows that 0.1.0 left running for the zone. They are shown with the plan but are not part of its hash. */
 interface Findings {
@@ -97,7 +98,7 @@ async function chooseImage(
       },
     );
   const image = given ?? BUILTIN_RECIPE;
-  const isAmi = /^ami-[0-9a-f]+$/.test(image);
+  const isAmi = AMI_ID.test(image);
   const release = isAmi ? await releaseOfImage(aws, image) : undefined;
   if (release !== undefined && isOlderRelease(release, ZONEWRIGHT_VERSION))
     throw new ClientError(

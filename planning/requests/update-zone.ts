@@ -35,7 +35,7 @@ import {
   type PreparedSettings,
   assertControllersUnused,
 } from '../updates/update-settings.ts';
-import { settingsPlanLines } from '../updates/update-settings-text.ts';
+import { settingsPlanLines, specChangeLines } from '../updates/update-settings-text.ts';
 import { assertEtcdQuotaApplies } from '../updates/etcd-quota.ts';
 import {
   assertImageVersionsFit,
@@ -45,8 +45,8 @@ import {
 import { findMissingAutomation } from '../../connections/state/missing-automation.ts';
 import { assertOutsideAccessPossible } from '../zones/outside-access.ts';
 import { assertQuotaForUpdate } from '../updates/surge-quotas.ts';
-import { nextOpening, parseWindow } from '../../domain/maintenance-window.ts';
-import { formatTime } from '../../domain/text/time.ts';
+import { nextOpening, parseWindow, assertWindowIsValid } from '../../domain/maintenance-window.ts';
+import { formatPlanTime } from '../../domain/text/time.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepare(
@@ -57,7 +57,7 @@ export async function prepare(
   const zoneFile = requireDocument(input, 'spec', what);
   const healthTimeoutMs = durationMs(input, 'healthTimeout', what);
   const { window } = input;
-  if (window !== undefined) parseWindow(window, what);
+  if (window !== undefined) assertWindowIsValid(window, what);
   const read = await readExistingZoneSpec(zoneFile);
   const file = documentName(zoneFile);
   const { context, tool: resolveTool, progress: onProgress } = sources;
@@ -193,17 +193,17 @@ async function drainedBy(
   );
 }
 
-function hostVolumesLines({ spec: before }: ZoneManifest, { spec: after }: UpdateRequest): string[] {
-  const wanted = after.hostVolumes ?? [];
-  if (isEqualJson(before.hostVolumes ?? [], wanted)) return [];
-  return [`hostVolumes becomes: ${wanted.join(', ') || 'none'}`];
-}
+const unchangedResourcesText = ({ zone, domain }: ZoneManifest, changes: readonly string[]): string =>
+  changes.length === 0
+    ? `${domain} needs no changes: its stored zone manifest matches the zone file; "zonewright zone drift ${zone}" compares the zone manifest with AWS`
+    : [`${domain} needs no changes to its resources; only its stored settings change`, ...changes].join('\n');
 
 function windowLines({ window }: UpdateRequest): string[] {
   if (window === undefined) return [];
   const nowMs = Date.now();
-  const opensMs = nextOpening(parseWindow(window), nowMs);
-  const when = opensMs === nowMs ? 'is open now' : `opens at ${formatTime(new Date(opensMs).toISOString())}`;
+  const parsed = parseWindow(window);
+  const opensMs = nextOpening(parsed, nowMs);
+  const when = opensMs === nowMs ? 'is open now' : `opens on ${formatPlanTime(opensMs, parsed.timeZone)}`;
   return [`changes start only in the maintenance window (${window}), which ${when}`];
 }
 
@@ -227,9 +227,11 @@ function requestOf(
     rules.length + moves.length + plan.labels.length === 0 &&
     (plan.watch ?? plan.backups ?? plan.tags ?? plan.settings ?? plan.encryption ?? plan.outside) ===
       undefined;
+  const changes = specChangeLines(manifest.spec, wanted.spec);
   const machines = hasNoResourceChanges
-    ? `${domain} needs no changes: its stored zone manifest matches the zone file; "zonewright zone drift ${zone}" compares the zone manifest with AWS`
+    ? unchangedResourcesText(manifest, changes)
     : updatePlanText(plan, manifest, consequences, [
+        ...changes,
         ...lines,
         ...settingsPlanLines(manifest, wanted, plan.settings),
       ]);
@@ -241,7 +243,6 @@ function requestOf(
     plan: [
       machines,
       ...(consequences.lostData ?? []).map((data) => `deletes ${data}`),
-      ...hostVolumesLines(manifest, wanted),
       ...(isDone ? [] : windowLines(wanted)),
       ...(plan.uncheckedWave ? [UNCHECKED_WAVE_NOTE] : []),
       ...notes,

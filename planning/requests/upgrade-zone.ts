@@ -37,6 +37,8 @@ import {
   zoneDestructionLines,
 } from '../zones/destruction-impact.ts';
 import { assertImageRestoresObjects, objectsText } from '../zones/upgrade-objects.ts';
+import { specChangeLines } from '../updates/update-settings-text.ts';
+import { changedSettingKeys } from '../../domain/plans/zone/update-settings.ts';
 
 const SOAK_MS = 10 * 60_000;
 const VOLUME_QUERY_ATTEMPTS = 3;
@@ -127,6 +129,11 @@ function requestOf(
     question: `Replace ${domain} with ${plan.domain}?`,
     plan: [
       creation.plan.trimEnd(),
+      [
+        `Differences from ${zone}:`,
+        ...specChangeLines(old.manifest.spec, given.spec),
+        ...changedSettingKeys(old.manifest.spec, given.spec).map((key) => `${key}: changed`),
+      ].join('\n  '),
       changesText(plan, environment, old),
       objectsText(plan, old.objects),
       carryOverLines(zone, carried, given.spec).join('\n'),

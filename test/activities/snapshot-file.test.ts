@@ -46,10 +46,12 @@ for (const [format, pack, program = 'sh'] of [
   ['bzip2', () => sh('bzip2 -c a.db'), 'bzip2'],
   ['zip', () => sh('python3 -m zipfile -c a.zip a.db server.crt && cat a.zip'), 'python3'],
   ['zip -r', () => zip('ZIP_DEFLATED', 'backup', 'backup/snapshot.db'), 'python3'],
+  ['zip with a certificate first', () => zip('ZIP_DEFLATED', 'server.crt', 'a.db'), 'python3'],
   ['zip -0', () => zip('ZIP_STORED', 'server.crt', 'a.db'), 'python3'],
   ['zip in a tar', () => (zip('ZIP_DEFLATED', 'a.db'), sh('tar c b.zip')), 'python3'],
   ['gzip in a tar', () => sh('tar cz server.crt a.db.gz')],
   ['Kubespray folder', () => sh('tar cz backup/member backup/snapshot.db')],
+  ['OpenShift', () => sh('tar czf static.tar.gz server.crt && tar cz a.db static.tar.gz')],
   ['tar', () => sh('tar c a.db')],
   ['tar.gz', () => sh('tar cz server.crt a.db server.key')],
 ] as const) {

@@ -16,6 +16,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { nodeFacts } from '../agents/machine-fixture.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
+import { specChangeLines } from '../../planning/updates/update-settings-text.ts';
 
 const specWith = (more: object) => zoneSpec({ kubernetes: { ...zoneSpec().kubernetes, ...more } });
 const planWith = (more: object) => planZone(specWith(more), zoneFacts(), nodeUserData);
@@ -120,6 +121,21 @@ test('a change replaces only the machines that it concerns', () => {
   assert.equal(replaced({ kubelet: { maxPods: 60 } }, {}), 'worker');
   assert.equal(replaced({ apiServer: { v: 1 } }, { apiServer: { v: 2 } }), 'director');
   assert.equal(replaced({}, { kubelet: {}, apiServer: {} }), '');
+});
+
+test('a plan shows the old and the new value of each setting', () => {
+  const before = specWith({ kubelet: { maxPods: 60, podsPerCore: 10 } });
+  const after = specWith({
+    kubelet: { maxPods: 80, podsPerCore: 10 },
+    apiServer: { 'feature-gates': 'ImageVolume=true' },
+  });
+  assert.deepEqual(
+    specChangeLines(before, { ...after, alerts: [{ webhook: 'https://example.com/secret' }] }),
+    [
+      'kubernetes.kubelet.maxPods: 60 → 80',
+      'kubernetes.apiServer.feature-gates: (not set) → "ImageVolume=true"',
+    ],
+  );
 });
 
 test('the order of settings does not change the plan', () => {

@@ -18,6 +18,7 @@ import {
 } from '../services/manifest-fixtures.ts';
 import { withWarningsSentTo } from '../../connections/deprecation.ts';
 import { withApplications, withServiceNames } from '../../planning/applications/in-zone.ts';
+import { formatReleasePlan } from '../../domain/plans/application/plan-text.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'manifests-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -97,6 +98,19 @@ test('a services file that mentions apiVersion is still a services file', async 
       (await readServices(file('services.yml', text))).web.containers[0].environment.apiVersion,
       'v1',
     );
+});
+
+test('keys that are indented too little are all named', async () => {
+  const path = file('outdented.yaml', `${asYaml([deployment('orders')])}namespace: shop\nreplicas: 5\n`);
+  await assert.rejects(readServices(path), /namespace: .*replicas: /s);
+});
+
+test('a line break in a name adds no line to a plan', async () => {
+  const role = object('ClusterRole', 'reader\n\nweb: no change', {}, 'rbac.authorization.k8s.io/v1');
+  const [release] = plan(await read([deployment('orders'), role]), { recorded: {} }).releases;
+  const deletions = [{ ...role, name: role.metadata.name }];
+  const lines = formatReleasePlan(release, { deployments: [], changes: [], hooks: {}, deletions });
+  assert.match(lines.join('\n'), /delete +ClusterRole reader\\n\\nweb: no change$/m);
 });
 
 test('manifests have one size limit, and a bad --namespace is named', async () => {

@@ -141,6 +141,15 @@ const [web, db] = [
   { name: 'db', path: 'db.yaml' },
 ];
 
+test('a plan shows a changed value, and when its window opens', async () => {
+  const workers = [{ instanceType: 't3.medium', count: 1, maxSurge: 2 }];
+  const day = new Date().getUTCDay() === 3 ? 'Sat' : 'Wed';
+  const { plan: text } = await plan({ workers }, { window: `${day} 12:00-13:00 Asia/Tokyo` });
+  assert.match(text, /^workers\[0\].maxSurge: \(not set\) → 2$/m);
+  assert.match(text, /opens on (Sat|Wed) \S+ 12:00:00 Asia\/Tokyo \(\1 \S+ 03:00:00 UTC\)$/m);
+  await assert.rejects(plan({ workers }, { window: 'Sat 02:00-06:00 BST' }), /several meanings/);
+});
+
 test('the plan of turning on https shows the permissions, the record and the one machine that is replaced', async () => {
   const { plan: text, destroys } = await plan({ https });
   assert.match(text, /^https is turned on\nborders are replaced to change their configuration: https$/m);
