@@ -33,7 +33,7 @@ import { MAX_LARGE_OBJECT_BYTES, putObject, readObject } from '../cloud/store/ob
 import { caObjectNames, encryptionContextOf, sealedKeySchema } from '../pki/authority-store.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { bundleKey } from '../../domain/services/spec/deployment.ts';
-import { kmsEncryptedTextSchema } from '../../connections/sealed-text.ts';
+import { kmsEncryptedTextSchema } from '../../connections/backups/sealed-text.ts';
 
 /** The number of missing documents that are named in a workflow history. The set itself names all of them. */
 const MAX_NAMED = 10;

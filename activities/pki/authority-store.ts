@@ -11,7 +11,7 @@ import { validateKeyPair, type KeyPair } from './certificate.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readObject, type S3ObjectLocation, type StoredObject } from '../cloud/store/objects.ts';
 import { decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
-import { kmsEncryptedTextSchema, type KmsEncryptedText } from '../../connections/sealed-text.ts';
+import { kmsEncryptedTextSchema, type KmsEncryptedText } from '../../connections/backups/sealed-text.ts';
 
 /** Location of a CA in the zone store: `<prefix>/<profile>/certificate.pem`, next to its encrypted key. */
 export interface CaLocation {

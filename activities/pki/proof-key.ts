@@ -23,7 +23,7 @@ import {
   sealCreatingFirstKey,
 } from '../cloud/store/sealing.ts';
 import { encryptionContextOf } from './authority-store.ts';
-import { kmsEncryptedTextSchema } from '../../connections/sealed-text.ts';
+import { kmsEncryptedTextSchema } from '../../connections/backups/sealed-text.ts';
 
 type Clients = Pick<WorkerAwsClients, 's3' | 'kms'>;
 

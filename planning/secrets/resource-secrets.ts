@@ -4,7 +4,11 @@ import type { AwsClients } from '../../connections/aws.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import { resourceSecretsKey } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import { encryptWithKms } from './store.ts';
-import { kmsEncryptedTextSchema, openWithDataKey, sealWithDataKey } from '../../connections/sealed-text.ts';
+import {
+  kmsEncryptedTextSchema,
+  openWithDataKey,
+  sealWithDataKey,
+} from '../../connections/backups/sealed-text.ts';
 
 /**
  * Encrypts and uploads the secret objects among a zone's initial Kubernetes resources, for the PKI worker to decrypt.

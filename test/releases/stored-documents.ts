@@ -33,7 +33,7 @@ import { storedSecretSchema } from '../../domain/services/state/secret-versions.
 import { zoneManifestSchema } from '../../domain/zone/state/zone-manifest.ts';
 import { storedZoneWatchInputSchema } from '../../domain/zone/automation/watch.ts';
 import { attachedClusterSchema, attachmentSchema } from '../../domain/attached-cluster.ts';
-import { kmsEncryptedTextSchema } from '../../connections/sealed-text.ts';
+import { kmsEncryptedTextSchema } from '../../connections/backups/sealed-text.ts';
 
 /** By the name of the format: the paths of its samples, and its schema. */
 export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.ZodType]>> = {

@@ -23,7 +23,7 @@ import {
   openWithDataKey,
   sealWithDataKey,
   type KmsEncryptedText,
-} from '../../../connections/sealed-text.ts';
+} from '../../../connections/backups/sealed-text.ts';
 
 /** Encrypts a text with a new KMS data key. Decrypting requires the same `place`, the location where it is stored. */
 export async function encryptWithKmsDataKey(
