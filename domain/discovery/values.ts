@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { SERVICE_NAME } from './keys.ts';
 import type { TrafficSplit } from './traffic.ts';
+import { DNS_NAME } from '../objects/names.ts';
 
 /** The TTL of registrations and router reports. */
 export const DISCOVERY_LEASE_TTL_SECONDS = 60;
@@ -17,12 +18,7 @@ export const STATIC_ROUTING_LABEL = 'zonewright.dev/static';
 export const DEREGISTERED_ANNOTATION = 'zonewright.dev/withdrawn';
 
 const port = z.number().int().min(1).max(65_535);
-const hostName = z
-  .string()
-  .regex(
-    /^(?=.{1,253}$)([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/,
-    'a host name',
-  );
+const hostName = z.string().regex(DNS_NAME, 'a host name');
 const IP_AND_PORT_PATTERN = /^\d{1,3}(\.\d{1,3}){3}:\d{1,5}$/;
 export const ipAndPortSchema = z
   .string()
