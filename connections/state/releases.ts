@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { AGENTS } from '../../domain/agents.ts';
 import { chunksOf, BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
-import { AGENTS_TAG, RELEASE_TAG } from '../../domain/plans/image/bake.ts';
+import { AGENTS_TAG, RELEASE_TAG } from '../../domain/image/tags.ts';
 import {
   zoneStoreKeysOfMachine,
   machineSoftwareSchema,

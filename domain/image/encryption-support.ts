@@ -1,6 +1,6 @@
 /** Whether the directors that boot from an image can encrypt Secrets. That takes both its agents and its recipe. */
 import { API_SERVER_ENCRYPTION_FLAGS } from '../pki/secrets-encryption.ts';
-import { BAKE_TAG, ENCRYPTION_TAG } from '../plans/image/bake.ts';
+import { BAKE_TAG, ENCRYPTION_TAG } from './tags.ts';
 
 type Tags = Readonly<Record<string, string>>;
 

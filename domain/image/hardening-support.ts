@@ -1,6 +1,6 @@
 /** Whether an image supports `kubernetes.hardened` and `signIn.apiServer`. That takes both its agents and its recipe. */
 import { UNIT_THAT_TAKES_ZONE_FLAGS } from '../machines/api-server.ts';
-import { BAKE_TAG, HARDENING_TAG } from '../plans/image/bake.ts';
+import { BAKE_TAG, HARDENING_TAG } from './tags.ts';
 import { componentsWithSettings, type ComponentSettings } from '../machines/component-settings.ts';
 
 type Tags = Readonly<Record<string, string>>;

@@ -1,6 +1,6 @@
 /** Whether the worker nodes that boot from an image can enforce NetworkPolicies. That takes only its agents. */
 import { NETWORK_POLICY_AGENT } from '../machines/network-policy.ts';
-import { AGENTS_TAG, BAKE_TAG } from '../plans/image/bake.ts';
+import { AGENTS_TAG, BAKE_TAG } from './tags.ts';
 
 type Tags = Readonly<Record<string, string>>;
 

@@ -1,6 +1,6 @@
 /** Lists and removes baked images, which are identified by their tags, and finds what uses them. */
 import type { Image } from '@aws-sdk/client-ec2';
-import { SECURITY_UPDATES_TAG } from '../../domain/plans/image/bake.ts';
+import { SECURITY_UPDATES_TAG } from '../../domain/image/tags.ts';
 import { collectPages } from '../../connections/pagination.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';

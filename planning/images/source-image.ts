@@ -4,7 +4,7 @@ import { AGENTS } from '../../domain/agents.ts';
 import { imageEncryptionProblem } from '../../domain/image/encryption-support.ts';
 import { imageHardeningProblem } from '../../domain/image/hardening-support.ts';
 import { imageNetworkPolicyProblem } from '../../domain/image/network-policy-support.ts';
-import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/plans/image/bake.ts';
+import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/image/tags.ts';
 import type { Agent } from '../../domain/machines/agent.ts';
 import { collectPages } from '../../connections/pagination.ts';
 import {

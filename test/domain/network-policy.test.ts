@@ -5,7 +5,7 @@ import {
   imageEnforcesPolicies,
   imageNetworkPolicyProblem,
 } from '../../domain/image/network-policy-support.ts';
-import { AGENTS_TAG, BAKE_TAG } from '../../domain/plans/image/bake.ts';
+import { AGENTS_TAG, BAKE_TAG } from '../../domain/image/tags.ts';
 import { networkPolicySchema, policyPodSchema } from '../../domain/network-policy/objects.ts';
 import { renderPolicyRuleset } from '../../domain/network-policy/ruleset.ts';
 import { withSettings } from '../../domain/zone/layout/former-settings.ts';

@@ -1,7 +1,7 @@
 /** Tests the plans of `zone create --from-backup` and `etcd drill`. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { RELEASE_TAG } from '../../domain/plans/image/bake.ts';
+import { RELEASE_TAG } from '../../domain/image/tags.ts';
 import { planDrill, type DrillRequest, type KnownZone } from '../../domain/plans/recovery/drill.ts';
 import { planRecovery } from '../../domain/plans/recovery/recover.ts';
 import { readRecoverySource } from '../../connections/backups/recovery-source.ts';

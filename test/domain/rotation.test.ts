@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { unitsToRestartOnRotation } from '../../agents/join/units.ts';
-import { AGENTS_TAG } from '../../domain/plans/image/bake.ts';
+import { AGENTS_TAG } from '../../domain/image/tags.ts';
 import { orderOf, type Rotation } from '../../domain/pki/rotation.ts';
 import { ROTATION_TARGETS } from '../../domain/pki/rotation-names.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';

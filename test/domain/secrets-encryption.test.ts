@@ -11,7 +11,7 @@ import { apiServerCommandOfRecipe } from '../../planning/recipes/api-server-comm
 import { updatePlanText } from '../../planning/updates/update-plan.ts';
 import type { Costs } from '../../domain/costs.ts';
 import { createsEncryptingDirector } from '../../domain/image/encryption-support.ts';
-import { BAKE_TAG, ENCRYPTION_TAG, RELEASE_TAG } from '../../domain/plans/image/bake.ts';
+import { BAKE_TAG, ENCRYPTION_TAG, RELEASE_TAG } from '../../domain/image/tags.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { hasEncryptionFlags } from '../../domain/pki/secrets-encryption.ts';
 import { planZone } from '../../domain/plans/zone/create.ts';

@@ -11,7 +11,7 @@ import { prepareCreateZoneFromSpec } from '../../planning/requests/create-zone.t
 import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { readAuditLog } from '../../clients/zones/audit-log.ts';
-import { BAKE_TAG, HARDENING_TAG, RELEASE_TAG } from '../../domain/plans/image/bake.ts';
+import { BAKE_TAG, HARDENING_TAG, RELEASE_TAG } from '../../domain/image/tags.ts';
 import { auditLogPrefix, auditObjectSuffix, auditObjectTime } from '../../domain/store/audit-log.ts';
 import type { UpdatePlan } from '../../domain/plans/zone/update.ts';
 import { withKubernetesSettings } from '../../domain/zone/spec/new-zone-defaults.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
 import { CreateTagsCommand, CreateTransitGatewayCommand } from '@aws-sdk/client-ec2';
 import { writeObjectText } from '../../connections/zone-store.ts';
-import { BAKE_TAG, HARDENING_TAG, RELEASE_TAG } from '../../domain/plans/image/bake.ts';
+import { BAKE_TAG, HARDENING_TAG, RELEASE_TAG } from '../../domain/image/tags.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';

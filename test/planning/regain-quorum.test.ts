@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CreateTagsCommand, CreateVolumeCommand } from '@aws-sdk/client-ec2';
 import { writeObjectText } from '../../connections/zone-store.ts';
-import { BAKE_TAG, RELEASE_TAG } from '../../domain/plans/image/bake.ts';
+import { BAKE_TAG, RELEASE_TAG } from '../../domain/image/tags.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { operations } from '../../domain/operations.ts';
 import { planNodeReplace } from '../../domain/plans/node/regain-quorum.ts';

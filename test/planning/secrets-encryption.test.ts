@@ -9,7 +9,7 @@ import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { prepareCreateZoneFromSpec } from '../../planning/requests/create-zone.ts';
 import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
-import { BAKE_TAG, ENCRYPTION_TAG, RELEASE_TAG } from '../../domain/plans/image/bake.ts';
+import { BAKE_TAG, ENCRYPTION_TAG, RELEASE_TAG } from '../../domain/image/tags.ts';
 import { withEncryptSecrets } from '../../domain/plans/zone/encrypt-secrets.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';

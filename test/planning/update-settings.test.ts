@@ -12,7 +12,7 @@ import type { RequestDependencies } from '../../planning/sources.ts';
 import { prepareSettingsUpdate, type SettingsOptions } from '../../planning/updates/update-settings.ts';
 import { readObjectText, writeObjectText } from '../../connections/zone-store.ts';
 import { AGENTS } from '../../domain/agents.ts';
-import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../domain/plans/image/bake.ts';
+import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../domain/image/tags.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { operations } from '../../domain/operations.ts';
 import { assertServicesAllowSettings } from '../../domain/plans/service/needed-settings.ts';

@@ -8,7 +8,7 @@ import { ScheduleNotFoundError, type Client } from '@temporalio/client';
 import { toRecordSet } from '../../activities/cloud/aws/record-sets.ts';
 import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
-import { RELEASE_TAG } from '../../domain/plans/image/bake.ts';
+import { RELEASE_TAG } from '../../domain/image/tags.ts';
 import { servicesRecordKey } from '../../domain/services/state/record.ts';
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';

@@ -1,7 +1,7 @@
 /** The part of a zone update that changes `kubernetes.version`: what is refused, its plan, and the way back. */
 import { InvalidInput, type InputIssue } from '../../errors.ts';
 import { isEqualJson } from '../../hash.ts';
-import { ETCD_TAG, KUBERNETES_PATCH_TAG, KUBERNETES_TAG } from '../image/bake.ts';
+import { ETCD_TAG, KUBERNETES_PATCH_TAG, KUBERNETES_TAG } from '../../image/tags.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import {
   isSupportedKubernetes,

@@ -1,5 +1,5 @@
 /** The zonewright release of an image or a machine. */
-import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../plans/image/bake.ts';
+import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../image/tags.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { activitiesServedByBorder } from './border-activities.ts';
 import { parseMachineName } from '../layout/machine-names.ts';

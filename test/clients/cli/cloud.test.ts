@@ -38,7 +38,7 @@ import { readZoneSpec } from '../../../planning/zones/read-spec.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 import { AGENTS } from '../../../domain/agents.ts';
 import { recipeArchiveKey } from '../../../domain/image/archive.ts';
-import { AGENTS_TAG } from '../../../domain/plans/image/bake.ts';
+import { AGENTS_TAG } from '../../../domain/image/tags.ts';
 import { LOG_AGENTS } from '../../../domain/machines/logs.ts';
 import { MONITORING_AGENTS } from '../../../domain/machines/monitoring.ts';
 import { VERIFIED_TAG } from '../../../domain/resources/image-verification.ts';

@@ -1,4 +1,4 @@
-import { KUBERNETES_TAG } from '../../../domain/plans/image/bake.ts';
+import { KUBERNETES_TAG } from '../../../domain/image/tags.ts';
 import type { Tags } from '../../../domain/zone/state/releases.ts';
 import type { PlanSources } from '../../../domain/plans/planners.ts';
 import { readRecoverySource } from '../../../connections/backups/recovery-source.ts';
