@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { serviceName } from '../services/spec/attributes.ts';
-import { rollOptionsSchema } from '../plans/service/roll.ts';
+import { rollOptionsSchema } from '../services/spec/roll-options.ts';
 import { serviceSchema } from '../services/spec/service.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';

@@ -1,6 +1,7 @@
 import { parse } from '../../domain/input/parse.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import { rollOptionsSchema, type RollOptions } from '../../domain/plans/service/roll.ts';
+import type { RollOptions } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { parseDurationOrZeroMs } from '../input/duration.ts';
 import { defined, durationMs } from '../input/short-input.ts';
 

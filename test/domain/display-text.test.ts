@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { formatServicesApplyPlan, planApply } from '../../domain/plans/service/apply.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { planLabels } from '../../domain/plans/node/label.ts';

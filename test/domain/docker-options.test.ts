@@ -10,7 +10,7 @@ import {
   planServiceChangeOrThrow,
   serviceChangeText,
 } from '../../domain/plans/service/change.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { assertDockerOptionsTranslate } from '../../domain/compat/deprecated-services.ts';
 import { translateDockerOptions } from '../../domain/services/spec/docker-options.ts';

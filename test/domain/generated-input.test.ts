@@ -17,7 +17,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { recipeSchema, recipeSources } from '../../domain/recipe.ts';
 import { formatServicesApplyPlan, planApply } from '../../domain/plans/service/apply.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { planZone } from '../../domain/plans/zone/create.ts';

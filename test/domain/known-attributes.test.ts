@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { planServiceChange } from '../../domain/plans/service/change.ts';
 import { borderVersionDependentAttributes } from '../../domain/plans/service/border-support.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 

@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
 import { planServiceChange } from '../../domain/plans/service/change.ts';
-import { planRoll, rollOptionsSchema, type RollRequest } from '../../domain/plans/service/roll.ts';
+import { planRoll, type RollRequest } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import {
   servicePodSettingsOf,
   serviceVersionOf,

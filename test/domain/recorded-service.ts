@@ -1,6 +1,7 @@
 import { parse } from '../../domain/input/parse.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import { planRoll, rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { planRoll } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { someWorkers } from './workers.ts';
 

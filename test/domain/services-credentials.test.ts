@@ -16,7 +16,8 @@ import {
   placeService,
   placementAfterNodeRemoval,
 } from '../../domain/services/spec/placement.ts';
-import { planRoll, rollOptionsSchema, formatRollPlan } from '../../domain/plans/service/roll.ts';
+import { planRoll, formatRollPlan } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { servicePodSettingsOf, serviceVersionOf } from '../../domain/services/kubernetes/shape.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';

@@ -18,10 +18,10 @@ import type { Generation } from '../../domain/services/state/record.ts';
 import {
   highestInstanceNumber,
   planRoll,
-  rollOptionsSchema,
   formatRollPlan,
   type RollRequest,
 } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { someWorkers } from './workers.ts';
 import { servicesSchema, serializeServicesSpec } from '../../domain/services/spec/spec.ts';
 import { AS_ROOT } from '../as-root.ts';

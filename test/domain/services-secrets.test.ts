@@ -9,7 +9,8 @@ import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
-import { planRoll, rollOptionsSchema, formatRollPlan } from '../../domain/plans/service/roll.ts';
+import { planRoll, formatRollPlan } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import {
   secretNamesInKeys,
   withSecretVersion,

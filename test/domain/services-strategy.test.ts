@@ -6,12 +6,8 @@ import { planServiceChange } from '../../domain/plans/service/change.ts';
 import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
 import { planSurgeSteps } from '../../domain/plans/service/rollout-settings.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import {
-  planRoll,
-  rollOptionsSchema,
-  formatRollPlan,
-  type RollRequest,
-} from '../../domain/plans/service/roll.ts';
+import { planRoll, formatRollPlan, type RollRequest } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { parseStoredDocument } from '../../domain/store/formats.ts';

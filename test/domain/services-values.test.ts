@@ -15,7 +15,7 @@ import {
   type ServiceChange,
 } from '../../domain/plans/service/change.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { serviceSchema, type ServiceSpec } from '../../domain/services/spec/service.ts';
 import {
   servicePodSettingsOf,

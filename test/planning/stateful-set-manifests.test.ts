@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { formatServicesApplyPlan, planApply } from '../../domain/plans/service/apply.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { readServices as readFile, withContainerImages } from '../../planning/services/read-services.ts';
 import {
   application,

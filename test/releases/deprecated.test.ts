@@ -36,7 +36,7 @@ import {
 } from '../../domain/plans/service/change.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/compat/deprecated-services.ts';
 import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { withImpliedLockManagerQueue } from '../../workers/compat/deprecated-hosts.ts';

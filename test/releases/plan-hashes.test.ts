@@ -6,7 +6,7 @@ import { hashPlan } from '../../domain/plans/hash.ts';
 import { withDeprecatedServiceChangeFields } from '../../planning/compat/json-fields.ts';
 import { type PlannerDependencies, planners } from '../../domain/plans/planners.ts';
 import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';

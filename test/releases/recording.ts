@@ -1,7 +1,7 @@
 import { servicesRecordMutations } from '../../activities/service/record-mutations.ts';
 import { planApply } from '../../domain/plans/service/apply.ts';
 import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { MemoryCloud } from './memory-cloud.ts';
 import type { RecordedRun } from './recorded-run.ts';

@@ -31,7 +31,7 @@ import { machineCertificatesSchema } from '../../domain/machine-config.ts';
 import { machineCertificates } from '../../domain/resources/machine-certificates.ts';
 import { formatServicesApplyPlan, planApply, type ApplyPlan } from '../../domain/plans/service/apply.ts';
 import type { RunningService } from '../../domain/services/state/record.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { isJsonObject, parseStoredJsonText } from '../../domain/store/formats.ts';
 import { instanceProfileStep } from '../../domain/zone/steps/access-steps.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { withContainerImages } from '../../planning/services/read-services.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { until } from '../waiting.ts';

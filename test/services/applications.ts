@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { planServiceRelease } from '../../domain/plans/application/plan.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { formatServicesApplyPlan, planApply } from '../../domain/plans/service/apply.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { serializeServicesSpec, servicesSchema } from '../../domain/services/spec/spec.ts';
 import { withApplications, withServiceNames } from '../../planning/applications/in-zone.ts';
 import { compareWithZone } from '../../planning/applications/live-plan.ts';

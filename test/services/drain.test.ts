@@ -9,7 +9,7 @@ import { nodeQueries } from '../../activities/node/node-queries.ts';
 import { stopAbandonedSurgePods } from '../../activities/service/stop-surge-pods.ts';
 import { listSurgePods, serves } from '../../activities/service/surge-pod-sets.ts';
 import { servicesWithoutSurge, withPlannedSurgePods } from '../../domain/services/kubernetes/surge-pods.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import {
   handlerRunner,

@@ -2,7 +2,7 @@
 import type { WorkflowHandle } from '@temporalio/client';
 import type { OperationProgress } from '../../domain/explain.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import type { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { startHttpLoadGenerator, type LoadGenerator } from '../../sandbox/load/load.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import type { RollResult } from '../../workflows/service/roll.ts';

@@ -4,7 +4,7 @@ import { after, before, suite, test } from 'node:test';
 import { WorkflowFailedError, type WorkflowHandle } from '@temporalio/client';
 import type { Explanation, OperationProgress } from '../../domain/explain.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { credentialsOf } from '../../domain/services/state/record.ts';
 import type { ApplyServicesResult } from '../../workflows/service/apply-services.ts';

@@ -8,7 +8,7 @@ import { listServicePods, summarizePod } from '../../activities/cloud/kubernetes
 import { readLiveObject } from '../../activities/compat/stateful-set-manifests/applied-objects.ts';
 import { readServiceRouting } from '../../activities/service/routing.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { until, deadlineMs } from '../waiting.ts';
 import { control, waitForQuestion } from '../workflows/toy-runtime.ts';

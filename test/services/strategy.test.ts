@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
-import { rollOptionsSchema } from '../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { waitForQuestion, control, explain, refusal, type Run } from '../workflows/toy-runtime.ts';
 import { ServiceHarness } from './harness.ts';

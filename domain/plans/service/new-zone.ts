@@ -5,7 +5,7 @@ import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import { newManifest, type ManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import type { ServicesSpec } from '../../services/spec/spec.ts';
 import { planApply, type ApplyPlan } from './apply.ts';
-import { rollOptionsSchema } from './roll.ts';
+import { rollOptionsSchema } from '../../services/spec/roll-options.ts';
 import { zoneStateOf } from '../../services/state/zone-state.ts';
 
 /** The manifest that the zone will have, with each step's name in place of its resource's id. */

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import type { z } from 'zod';
 import { InvalidInput } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
@@ -32,7 +32,7 @@ import {
   type ServicePodSettings,
   serviceContainersOf,
 } from '../../services/kubernetes/shape.ts';
-import { resolveInstanceCount, DAY_SECONDS, instanceCountSchema } from '../../services/spec/strategy.ts';
+import { resolveInstanceCount } from '../../services/spec/strategy.ts';
 import { assertZoneAllows, type ZoneRules } from '../../services/spec/zone-rules.ts';
 import { autoscalerOf } from '../../services/spec/deployment.ts';
 import {
@@ -41,22 +41,8 @@ import {
   type FormerObjects,
 } from '../../compat/stateful-set-manifests.ts';
 import type { DeploymentName } from '../../applications/release.ts';
+import type { rollOptionsSchema } from '../../services/spec/roll-options.ts';
 
-/** The options given when a roll is started. They override the service's `strategy`. */
-export const rollOptionsSchema = z.strictObject({
-  /** How many new instances to start at a time: a number or a percentage. */
-  batch: instanceCountSchema.optional(),
-  /** How long the new instances must stay healthy with all traffic, before the commit point. */
-  soakSeconds: z.number().int().min(0).max(DAY_SECONDS).optional(),
-  /** Leaves out the service's metric gate, for a zone that has no traffic yet. */
-  skipGate: z.literal(true).optional(),
-  /** Returns to a version that has served before: no canary, metric gate or error check, and no soak unless given. */
-  rollback: z.literal(true).optional(),
-  /** Users are notified if the roll waits for one step for longer than this many seconds. */
-  progressSeconds: z.number().int().min(1).default(120),
-  /** A step of the roll fails after waiting this many seconds. A user, or the default answer, decides what follows. */
-  giveUpSeconds: z.number().int().min(1).default(600),
-});
 export type RollOptions = z.output<typeof rollOptionsSchema>;
 
 export interface RollRequest extends FormerlyIgnoredChoice, ZoneRules {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { queuedChangeHash, specHash } from '../../../domain/plans/service/change.ts';
-import { rollOptionsSchema } from '../../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../../domain/services/spec/roll-options.ts';
 import type { ServiceSpec } from '../../../domain/services/spec/service.ts';
 import { fails, inSequence, DEFAULT_REPLY } from './cloud.ts';
 import { decisionTable, type Case } from './decisions.ts';

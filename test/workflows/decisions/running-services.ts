@@ -1,6 +1,7 @@
 import { parse } from '../../../domain/input/parse.ts';
 import { zoneStateOf } from '../../../domain/services/state/zone-state.ts';
-import { planRoll, rollOptionsSchema } from '../../../domain/plans/service/roll.ts';
+import { planRoll } from '../../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../../domain/services/spec/roll-options.ts';
 import {
   servicesSchema,
   serializeServicesSpec,

@@ -1,6 +1,6 @@
 /** Records the rolls that the demo does not have, in a zone without machines. */
 import assert from 'node:assert/strict';
-import { rollOptionsSchema } from '../../../domain/plans/service/roll.ts';
+import { rollOptionsSchema } from '../../../domain/services/spec/roll-options.ts';
 import { HollowZone } from '../../../sandbox/hollow-zone/zone.ts';
 import { ServiceHarness } from '../../services/harness.ts';
 import { HollowService } from '../../services/hollow-service.ts';
