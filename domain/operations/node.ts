@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { MINUTE } from '../durations.ts';
-import { JOINING_ROLES } from '../plans/node/join.ts';
+import { JOINING_ROLES } from '../pki/facts.ts';
 import { labelChangesSchema } from '../plans/node/label.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';

@@ -5,6 +5,10 @@ import { INSTANCE_ID } from '../aws/identifiers.ts';
 export const MACHINE_ROLES = ['border', 'director', 'worker'] as const;
 export type MachineRole = (typeof MACHINE_ROLES)[number];
 
+/** The roles of machines that can be added to an existing zone. */
+export const JOINING_ROLES = ['worker', 'director', 'border'] as const satisfies readonly MachineRole[];
+export type JoiningRole = (typeof JOINING_ROLES)[number];
+
 /**
  * The machine details that go into its certificates. They come from the plan and from EC2, never from the machine
  * itself.

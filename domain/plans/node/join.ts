@@ -1,7 +1,7 @@
 import { InvalidInput, ZonewrightError } from '../../errors.ts';
 import type { ExternalHost } from '../../hosts.ts';
 import { cidrContains, parseCidr } from '../../network/cidr.ts';
-import type { MachineRole } from '../../pki/facts.ts';
+import type { JoiningRole } from '../../pki/facts.ts';
 import { hashPlan } from '../hash.ts';
 import { dependenciesOf, type PlannedStep } from '../../plan.ts';
 import { asWorkerHost } from '../../zone/steps/host-steps.ts';
@@ -32,10 +32,6 @@ import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
 import { softwareOfJoiningMachine } from '../../zone/state/kubernetes-versions.ts';
 import { requireExistingResources } from '../../zone/state/used-by.ts';
 import type { ClientRelease } from '../../compat/older-clients.ts';
-
-/** The roles of machines that can be added to an existing zone. */
-export const JOINING_ROLES = ['worker', 'director', 'border'] as const satisfies readonly MachineRole[];
-export type JoiningRole = (typeof JOINING_ROLES)[number];
 
 export interface JoinRequest {
   readonly role: JoiningRole;
