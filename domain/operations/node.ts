@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { MINUTE } from '../durations.ts';
 import { JOINING_ROLES } from '../pki/facts.ts';
-import { labelChangesSchema } from '../plans/node/label.ts';
+import { labelChangesSchema } from '../zone/spec/label-changes.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
 import { externalHostSchema } from '../hosts.ts';

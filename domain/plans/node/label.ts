@@ -1,25 +1,13 @@
-import { z } from 'zod';
 import { ZonewrightError } from '../../errors.ts';
 import { hashPlan } from '../hash.ts';
 import type { PlannedStep } from '../../plan.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import type { Placement } from '../../resources/service-placement.ts';
-import { labelKey, labelValue } from '../../zone/spec/fields.ts';
 import { nodeAdmissionStepId } from '../../zone/steps/machine-steps.ts';
 import { assertZoneActive, type ManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
-import { GROUP_LABEL_PREFIX, schedulingGroupsInLabels } from '../../zone/spec/node-labels.ts';
+import { schedulingGroupsInLabels } from '../../zone/spec/node-labels.ts';
 import { ownProperty } from '../../input/parse.ts';
-
-/** The label keys that a user can set: any unreserved key, and the keys of scheduling groups. */
-const wantedKey = labelKey(
-  (key) => key.startsWith(GROUP_LABEL_PREFIX),
-  `, except for groups: "${GROUP_LABEL_PREFIX}<group>"`,
-);
-/** Requested label changes. `null` removes a label. */
-export const labelChangesSchema = z
-  .record(wantedKey, labelValue.nullable())
-  .refine((labels) => Object.keys(labels).length > 0, { error: 'at least one label' });
-type WantedLabels = z.output<typeof labelChangesSchema>;
+import { settableLabelKey, type WantedLabels } from '../../zone/spec/label-changes.ts';
 
 /** The placement of each service, by service name. */
 type Placements = Readonly<Record<string, { readonly placement?: Placement | undefined }>>;
@@ -133,7 +121,7 @@ export const inheritLabels = (
   old: Readonly<Record<string, string>>,
   own: Readonly<Record<string, string>> = {},
 ): Record<string, string> => {
-  const isWanted = ([key]: readonly [string, string]) => wantedKey.safeParse(key).success;
+  const isWanted = ([key]: readonly [string, string]) => settableLabelKey.safeParse(key).success;
   const kept = Object.entries(own).filter((label) => !isWanted(label));
   return Object.fromEntries([...kept, ...Object.entries(old).filter(isWanted)]);
 };
