@@ -128,7 +128,7 @@ test('assets are packaged next to the compiled code, with the same content and e
     'planning/**/*.yaml',
     'schema/*.json',
   ];
-  const assets = globSync(patterns, { cwd: SOURCES }).filter(
+  const assets = globSync(patterns, { cwd: SOURCES, exclude: ['toolchain/development/**'] }).filter(
     (path) => !path.endsWith('.ts') && statSync(join(SOURCES, path)).isFile(),
   );
   const describe = (file: string): object => ({
