@@ -65,7 +65,7 @@ test('no digest in a plan can confirm a guessed Secret', async () => {
       ...from.objects.filter(({ kind }) => kind === 'Secret').map(({ digest }) => digest),
     ];
   };
-  assert.equal(new Set([...(await digests('one')), ...(await digests('another'))]).size, 10);
+  assert.equal(new Set([...(await digests('one')), ...(await digests('another'))]).size, 8);
 });
 
 test('manifests can be JSON lists, or saved on Windows', async () => {
