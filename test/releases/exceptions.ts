@@ -13,6 +13,12 @@ export interface Exception {
 
 export const EXCEPTIONS: readonly Exception[] = [
   {
+    releases: ['0.4.0'],
+    section: 'json-fields',
+    lines: /^plan of charts\.ts /,
+    reason: "No command printed these. The recorder took a chart's YAML document for the document of a plan.",
+  },
+  {
     releases: ['0.3.0'],
     section: 'file-keys',
     lines: /^zone \.(backups\.keep|certificates): choice false$/,
