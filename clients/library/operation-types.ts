@@ -137,7 +137,7 @@ export interface OperationInputs {
     readonly zone?: string | undefined;
     /** The path of a services file, or of Kubernetes manifests. */
     readonly file?: string | undefined;
-    /** The namespace of the objects in manifests that name none (default: `default`). */
+    /** The namespace for Kubernetes objects that specify no namespace (default: `default`). */
     readonly namespace?: string | undefined;
     /** The contents of a services file. */
     readonly services?: InlineDocument | undefined;
@@ -165,7 +165,7 @@ export interface OperationInputs {
     readonly image?: string | readonly string[] | undefined;
     /** The path of a services file, or of Kubernetes manifests. */
     readonly file?: string | undefined;
-    /** The namespace of the objects in manifests that name none (default: `default`). */
+    /** The namespace for Kubernetes objects that specify no namespace (default: `default`). */
     readonly namespace?: string | undefined;
     /** The contents of a services file. */
     readonly services?: InlineDocument | undefined;
@@ -1004,7 +1004,7 @@ export type ServicesFile = Readonly<
               | {
                   /** The number of canary instances, or a percentage that is rounded up. Default: 1. */
                   readonly instances?: number | string | `${number}` | undefined;
-                  /** The canary's share of the traffic, in steps such as [5, 25, 50]. The roll pauses at each, with at least that share of the instances started. Default: one step, in which every instance gets the same. */
+                  /** The canary's share of the traffic, in steps such as [5, 25, 50]. The roll pauses at each, with at least that share of the instances started. Default: one step, in which every instance gets an equal share. */
                   readonly traffic_percent?:
                     | readonly (number | `${number}`)[]
                     | number

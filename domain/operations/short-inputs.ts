@@ -29,7 +29,7 @@ export const zoneDocument = {
 export const servicesDocument = {
   file: text('The path of a services file, or of Kubernetes manifests.').optional(),
   namespace: text(
-    'The namespace of the objects in manifests that name none (default: `default`).',
+    'The namespace for Kubernetes objects that specify no namespace (default: `default`).',
   ).optional(),
   services: inline('The contents of a services file.'),
 };

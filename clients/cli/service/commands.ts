@@ -30,7 +30,7 @@ const withRollOptions = (command: CliCommand): CliCommand =>
 
 const NAMESPACE_OPTION = [
   '--namespace <name>',
-  'namespace of the objects in manifests that name none (default: default)',
+  'namespace for Kubernetes objects that specify no namespace (default: default)',
 ] as const;
 
 const withApplyOptions = (command: CliCommand): CliCommand =>

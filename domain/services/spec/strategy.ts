@@ -138,7 +138,7 @@ export const strategySchema = z.strictObject({
       }),
       traffic_percent: trafficSteps.optional().meta({
         description:
-          "The canary's share of the traffic, in steps such as [5, 25, 50]. The roll pauses at each, with at least that share of the instances started. Default: one step, in which every instance gets the same.",
+          "The canary's share of the traffic, in steps such as [5, 25, 50]. The roll pauses at each, with at least that share of the instances started. Default: one step, in which every instance gets an equal share.",
       }),
       pause_seconds: wholeNumber(1, DAY_SECONDS).optional().meta({
         description:
