@@ -145,7 +145,7 @@ const sourceImage = (image: Image): SourceImage => ({
   ...systemWithoutApt(image),
 });
 
-/** A name counts only for Amazon's own images. The builder checks the others before it installs anything. */
+/** The image name is trusted only for Amazon's images. The builder checks other images before it installs anything. */
 export function systemWithoutApt({
   PlatformDetails = '',
   ImageOwnerAlias,
