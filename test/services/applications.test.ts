@@ -198,6 +198,10 @@ suite('the rollout of a Deployment', { concurrency: 4 }, () => {
       (await app.plan(version('2'))).text,
       /without a trial, because its pods cannot share a node/,
     );
+    await app.apply(version('2'));
+    assert.deepEqual(await app.serving(), ['2', '2']);
+    // The scheduler takes minutes to retry a pod that only another pod's anti-affinity has kept out, so start afresh.
+    await app.kubectl('delete', 'deployment', 'room', '--cascade=foreground');
     // The nodes have 100 CPUs each, which no plan looks at.
     const large = (tag) => [
       deployment('room', { tag, container: { resources: { requests: { cpu: 60 } } }, spec: limits(1, 1) }),
