@@ -28,6 +28,7 @@ import { createTestUser, useTemporal } from '../clients/cli/cli.ts';
 import { CHECKOUT, copyCheckout, pack } from './checkout-copy.ts';
 import { unpack } from './installed-package.ts';
 import { assertLinksWork } from './links.ts';
+import { DEVELOPMENT_TOOLS } from '../../toolchain/development/index.ts';
 
 const home = realpathSync(mkdtempSync(join(tmpdir(), 'zonewright-package-')));
 /** A project that depends on the package. */
@@ -139,6 +140,20 @@ test('assets are packaged next to the compiled code, with the same content and e
     assert.deepEqual(describe(join(LOCAL, 'dist', path)), describe(join(SOURCES, path)), path);
   assert.ok(assets.includes('examples/images/zone/recipe.yaml'));
   assert.ok(statSync(join(LOCAL, 'dist/examples/images/zone/files/container-runtime')).mode & 0o100);
+});
+
+test("the package has users' tools, and neither has nor names those of tests and benchmarks", () => {
+  const options = { cwd: home, env: ENV, encoding: 'utf8' } as const;
+  const status = execFileSync(join(LOCAL, project.bin.zonewright), ['toolchain', 'status'], options);
+  for (const name of ['temporal', 'etcd', 'kubelet', 'moto']) assert.match(status, RegExp(`^${name} `, 'm'));
+  const unwanted = /packer|maven|chromium|ministack|argo-rollouts|zlint/;
+  assert.doesNotMatch(status, unwanted);
+  assert.doesNotMatch(files.join('\n'), unwanted);
+  const quotedName = RegExp(`"(${Object.keys(DEVELOPMENT_TOOLS).join('|')})"`);
+  for (const path of files.filter((file) => file.endsWith('.js'))) {
+    const code = readFileSync(join(LOCAL, path), 'utf8');
+    if (/\b(obtain\w+|tool)\(/.test(code)) assert.equal(quotedName.exec(code)?.[1], undefined, path);
+  }
 });
 
 test('no compiled module builds the path of a TypeScript file, except through modulePath', () => {
