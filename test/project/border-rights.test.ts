@@ -35,9 +35,11 @@ const HAND_WRITTEN_REQUESTS: Readonly<Record<string, readonly Permission[]>> = {
   // `/readyz` is open to all, and the other request is meant to be refused.
   'activities/node/control-plane-queries.ts': [],
   'activities/zone/admin-access.ts': [],
-  // Only activities that run as cluster-admin use it.
-  'activities/service/manifests/applied-objects.ts': [],
-  'activities/service/manifests/dry-run-queries.ts': ['create pods default', 'get deployments *'],
+  // Only activities that run as cluster-admin use these three.
+  'activities/application/cluster.ts': [],
+  'activities/cloud/kubernetes/installer.ts': [],
+  'activities/compat/stateful-set-manifests/applied-objects.ts': [],
+  'activities/compat/stateful-set-manifests/dry-run-queries.ts': ['create pods default', 'get deployments *'],
   'activities/service/host-groups.ts': ['watch nodes *'],
   'activities/service/instance-pods.ts': [
     'get services default',
