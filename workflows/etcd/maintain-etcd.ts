@@ -10,12 +10,18 @@
  */
 import { ZonewrightError } from '../../domain/errors.ts';
 import { ETCD_CLUSTERS, type EtcdCluster } from '../../domain/etcd/clusters.ts';
-import { corruptionRemedy, hasAlarm, whyStillFull, type EtcdAlarm, type EtcdUsage } from '../../domain/etcd/upkeep.ts';
+import {
+  corruptionRemedy,
+  hasAlarm,
+  whyStillFull,
+  type EtcdAlarm,
+  type EtcdUsage,
+} from '../../domain/etcd/upkeep.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { defragmentEtcd, type DefragmentedMember } from './defragment.ts';
+import { defragmentEtcd, type DefragmentedMember } from '../shared/defragment.ts';
 
 export interface MaintainEtcdResult {
   readonly zone: string;

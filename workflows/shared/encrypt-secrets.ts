@@ -11,7 +11,7 @@ import { ApplicationFailure } from '@temporalio/workflow';
 import type { RewrittenSecrets } from '../../activities/etcd/secret-mutations.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { SecretsEncryptionPlan } from '../../domain/plans/zone/encrypt-secrets.ts';
-import { defragmentEtcd } from '../etcd/defragment.ts';
+import { defragmentEtcd } from './defragment.ts';
 import { createManifestEditor } from './zone-manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
