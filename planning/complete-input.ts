@@ -59,7 +59,7 @@ async function prepare(
     () => planOperation(sources, type, shortInput),
   );
   const request =
-    (baked === undefined ? undefined : first.needs?.then(baked as OperationResult<'BakeAmi'>)) ?? first;
+    (baked === undefined ? undefined : await first.needs?.then(baked as OperationResult<'BakeAmi'>)) ?? first;
   const bake = request.needs?.bake;
   const common = {
     actor,

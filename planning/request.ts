@@ -45,7 +45,7 @@ export interface OperationRequest<T extends OperationType = OperationType> {
   /** Set if an image must be baked first. `then` builds the final request from the bake's result. */
   readonly needs?: {
     readonly bake: OperationRequest<'BakeAmi'>;
-    readonly then: (baked: OperationResult<'BakeAmi'>) => OperationRequest<T>;
+    readonly then: (baked: OperationResult<'BakeAmi'>) => Promise<OperationRequest<T>>;
   };
   /** Uploads what the operation reads from the zone store. Runs just before the workflow starts. */
   provide?(): Promise<void>;

@@ -17,12 +17,12 @@ import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import {
   changeDnsRecords,
-  listHostedZoneRecords,
   dnsChangeWaitReason,
   dnsRecordKey,
   sortedRecordValues,
   toRecordSet,
 } from '../cloud/aws/record-sets.ts';
+import { listHostedZoneRecords } from '../../connections/route53-readers.ts';
 import {
   describeDifferences,
   isInSweepScope,

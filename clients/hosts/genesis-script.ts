@@ -73,18 +73,18 @@ async function assertImageSupportsGenesis(
   await findRecipe(aws, facts.bucket, { zone: zoneName(spec.zone), imageId });
 }
 
-function genesisRequest(
+async function genesisRequest(
   sources: RequestDependencies,
   prepared: PricedZone,
   options: Required<HostScriptOptions>,
-): Request {
+): Promise<Request> {
   const { context, progress } = sources;
   const { address, out: folder, expires } = options;
   const { token, ...invited } = newInvitation(expires);
   const genesis = { ...invited, address };
   const { spec, imageId = '' } = prepared;
   const facts = { ...prepared.facts, genesis };
-  const creation = createZoneRequest(sources, { ...prepared, facts });
+  const creation = await createZoneRequest(sources, { ...prepared, facts });
   const plan = `${creation.plan}\n${genesisText(spec, address, genesis.expiresAt)}\n`;
   if (creation.needs !== undefined) {
     // A new token, so that the bake does not use up its lifetime.

@@ -4,7 +4,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { formatPlanTime } from '../../domain/text/time.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { externalHostSchema } from '../../domain/hosts.ts';
-import { joinSteps, planJoin } from '../../domain/plans/node/join.ts';
+import { joinSteps, type JoinPlan } from '../../domain/plans/node/join.ts';
 import { zoneOverview } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { formatTable } from '../../planning/text/table.ts';
@@ -23,6 +23,7 @@ import {
 import { formatNodeJoinResult } from '../../planning/requests/node-join.ts';
 import type { OperationRequest } from '../../planning/request.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
+import { computePlan } from '../../planning/compute-plan.ts';
 
 export interface JoinScriptOptions extends HostScriptOptions {
   readonly via?: string;
@@ -39,9 +40,13 @@ export async function prepareJoinScript(
   const host = parse(externalHostSchema, { ...invited, address, via }, 'the options');
   const manifest = await findActiveZone(zone, context);
   await assertBordersSupportOperation(context, manifest, { type: 'NodeJoin' });
-  const request = { role: 'worker', machine, host } as const;
-  const plan = planJoin(manifest, request, nodeUserData);
-  const { name, podCidr } = plan.machine;
+  const { environment } = manifest;
+  const { bucket } = context.store;
+  const wanted = { environment, zone: manifest.zone, bucket, role: 'worker', machine, host } as const;
+  const known = { manifest: async () => manifest };
+  const { name, podCidr } = (await computePlan(context, 'NodeJoin', wanted, known)).machine;
+  const input = { ...wanted, machine: name };
+  const plan: JoinPlan = await computePlan(context, 'NodeJoin', input, known);
   const folder = out ?? `join-${plan.zone}-${name}`;
   validateScriptOptions(folder, expires);
   await assertZoneImageUsable(context, manifest);
@@ -66,15 +71,9 @@ export async function prepareJoinScript(
     ].join('\n'),
     document: plan,
     hash: plan.hash,
-    input: {
-      ...request,
-      machine: name,
-      zone: plan.zone,
-      environment: plan.environment,
-      bucket: context.store.bucket,
-    },
+    input,
     provide: async () => {
-      const { layout } = joinSteps(zoneOverview(manifest), request, nodeUserData);
+      const { layout } = joinSteps(zoneOverview(manifest), input, nodeUserData);
       await withAws(context, async (aws) => {
         const authority = await readKubernetesCa(aws, layout);
         if (authority === undefined)

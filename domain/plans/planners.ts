@@ -11,7 +11,7 @@ import { planDrill, type KnownZone } from './recovery/drill.ts';
 import { assertNamesZone, planRecovery } from './recovery/recover.ts';
 import type { RecoverySource, RecoverySourceName } from '../recovery/source.ts';
 import { summarizeApplyPlan, planApply } from './service/apply.ts';
-import { buildChangeRequest, planServiceChangeOrThrow } from './service/change.ts';
+import { buildChangeRequest, planServiceChangeOrThrow, type DesiredService } from './service/change.ts';
 import { assertServicesAllowSettings } from './service/needed-settings.ts';
 import { planLikeTheClient } from '../compat/unfinished-rolls.ts';
 import { computePlanMatchingApproval } from '../compat/deprecated-services.ts';
@@ -20,7 +20,7 @@ import type { RunningService } from '../services/state/record.ts';
 import type { ServicesSpec } from '../services/spec/spec.ts';
 import { signInSecretName } from '../zone/spec/sign-in.ts';
 import type { MachineZonewrightVersion, Tags } from '../zone/state/releases.ts';
-import { planJoin } from './node/join.ts';
+import { planJoin, type JoinRequest } from './node/join.ts';
 import { selectorForMachineResources } from '../zone/layout/machine-names.ts';
 import { planLabels } from './node/label.ts';
 import type { RenderUserData } from '../zone/steps/machine-steps.ts';
@@ -88,12 +88,11 @@ export interface PlannerDependencies {
 }
 
 /** The input for planning a rolling update. The caller first queries the zone for what is `running`. */
-type RollInput = Pick<
-  InputOf<'RollingServiceUpdate'>,
-  'zone' | 'service' | 'spec' | 'options' | 'restart' | 'together' | 'approvedPlan'
-> & {
-  readonly running: RunningService;
-};
+type RollInput = DesiredService &
+  Pick<InputOf<'RollingServiceUpdate'>, 'zone' | 'approvedPlan'> & {
+    readonly running: RunningService | undefined;
+  };
+type JoinInput = JoinRequest & Pick<InputOf<'NodeJoin'>, 'zone' | 'interrupted' | 'approvedPlan'>;
 type ApplyInput = Pick<
   InputOf<'ApplyServices'>,
   'zone' | 'services' | 'options' | 'prune' | 'only' | 'inheritedCounts' | 'approvedPlan'
@@ -175,7 +174,7 @@ export const planners = {
   },
 
   NodeJoin: async (
-    { zone, ...request }: InputOf<'NodeJoin'>,
+    { zone, ...request }: JoinInput,
     { userData, sources }: PlannerDependencies,
   ): Promise<JoinsPlan> => {
     const manifest = await sources.manifest(zone);
@@ -268,7 +267,7 @@ export const planners = {
       return planServiceRelease(zoneState, request);
     return planLikeTheClient(
       request,
-      { ground: zoneState, running: { [request.service]: running } },
+      { ground: zoneState, running: running ? { [request.service]: running } : {} },
       (state) =>
         computePlanMatchingApproval(
           request,

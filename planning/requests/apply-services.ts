@@ -3,8 +3,6 @@ import {
   formatServicesApplyPlan,
   changedServices,
   hasChangesToApply,
-  summarizeApplyPlan,
-  planApply,
 } from '../../domain/plans/service/apply.ts';
 import { withAws } from '../../connections/aws.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
@@ -28,6 +26,7 @@ import { compareWithZone } from '../applications/live-plan.ts';
 import { applicationOf } from '../../domain/services/spec/deployment.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { servicesNamed, type ZoneState } from '../../domain/services/state/zone-state.ts';
+import { computePlan } from '../compute-plan.ts';
 
 interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
@@ -125,17 +124,12 @@ async function requestApply(
   const options = parseRollFlags(flags);
   const { zone, environment } = zoneState;
   const { bucket } = context.store;
-  const plan = planApply({
-    ...(await withRunningServices(
-      sources,
-      zoneState,
-      only ?? Object.keys({ ...zoneState.recorded, ...services }),
-    )),
-    services,
-    options,
-    prune,
-    only,
-  });
+  const { digest } = serializeServicesSpec(services);
+  const input = { environment, zone, bucket, services: digest, prune, only, options };
+  const names = only ?? Object.keys({ ...zoneState.recorded, ...services });
+  const { ground, running } = await withRunningServices(sources, zoneState, names);
+  const known = { ground: async () => ground, services: async () => services };
+  const { outline, ...plan } = await computePlan(context, 'ApplyServices', { ...input, running }, known);
   const compared = await compareWithZone(sources, plan, bundles);
   const [{ hash }, releases] = [compared, plan.releases ?? []];
   const locked = new Set([
@@ -150,7 +144,7 @@ async function requestApply(
   const converted = released.filter(
     (service) => zoneState.recorded[service] && !applicationOf(zoneState.recorded[service].spec),
   );
-  const changes = [...changedServices(summarizeApplyPlan(plan), prune), ...converted];
+  const changes = [...changedServices(outline, prune), ...converted];
   const noChangeResult = {
     zone,
     unchanged: [...plan.unchanged, ...released],
@@ -176,13 +170,7 @@ async function requestApply(
     hash,
     already: hasChangesToApply(plan) || compared.hasChanges ? undefined : noChangeResult,
     input: {
-      environment,
-      zone,
-      bucket,
-      services: serializeServicesSpec(services).digest,
-      prune,
-      only,
-      options,
+      ...input,
       ...(changes.length > 0 ? { changes } : {}),
       ...(locked.size > 0 && { applications: [...locked] }),
     },

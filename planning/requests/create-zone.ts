@@ -1,7 +1,7 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
-import { monthlyCosts, type PriceList } from '../../domain/costs.ts';
+import { monthlyCosts, type PriceList, type Costs } from '../../domain/costs.ts';
 import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { formatZonePlan, type PlanPrintContext } from '../../domain/plans/zone/print-plan.ts';
@@ -17,7 +17,6 @@ import { uploadInitialResources } from '../zones/initial-resources.ts';
 import { listZoneManifests, readZoneManifest } from '../zones/zone-manifests.ts';
 import { assertNoCidrOverlap } from '../zones/placement.ts';
 import {
-  planPreparedZone,
   prepareZone,
   assertSpecMatchesContext,
   UNBAKED_IMAGE_ID,
@@ -30,6 +29,8 @@ import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { outsideAccessLines, inheritOutsideAccess } from '../../domain/plans/zone/outside-access.ts';
 import { assertOutsideAccessPossible } from '../zones/outside-access.ts';
+import type { ZonePlan } from '../../domain/plans/zone/create.ts';
+import { computePlan } from '../compute-plan.ts';
 
 /** Plans the creation of a zone from a zone file. @throws {InvalidInput} if the file is invalid */
 export async function prepare(
@@ -100,14 +101,6 @@ export async function prepareNewZone(
   });
 }
 
-export const createZoneRequest = (
-  sources: RequestDependencies,
-  prepared: PricedZone,
-): OperationRequest<'CreateZone'> =>
-  prepared.imageId === undefined
-    ? requestBeforeBake(sources, prepared)
-    : requestOf(sources.context, prepared, prepared.imageId);
-
 export interface PricedZone extends PreparedZone {
   readonly prices: PriceList;
   /** True if the zone file has no zone number, so the first free number was chosen. */
@@ -133,20 +126,19 @@ const surroundingsOf = ({ naming, quotas, spec, facts }: PricedZone): PlanPrintC
   quotas: formatQuotaUsage(quotas),
 });
 
-function pricedPlan(prepared: PricedZone, imageId: string) {
-  const plan = planPreparedZone(prepared, imageId);
-  return { plan, costs: monthlyCosts(plan.steps, plan.region, prepared.prices) };
-}
-
-function requestOf(
-  context: ZonewrightContext,
+/** If the zone's image is not baked yet, the request is provisional: its plan can be approved only after the bake. */
+export async function createZoneRequest(
+  sources: RequestDependencies,
   prepared: PricedZone,
-  imageId: string,
-): OperationRequest<'CreateZone'> {
-  const { spec, facts, naming, quotas } = prepared;
-  const { plan, costs } = pricedPlan(prepared, imageId);
-  const { zone, domain, environment, hash } = plan;
-  return {
+): Promise<OperationRequest<'CreateZone'>> {
+  const { context } = sources;
+  const { spec, facts, naming, quotas, imageId = UNBAKED_IMAGE_ID } = prepared;
+  const zone = zoneName(spec.zone);
+  const input = { environment: spec.environment.domain, zone, spec, facts: { ...facts, imageId } };
+  const { outline: _outline, waves: _waves, ...plan } = await computePlan(context, 'CreateZone', input);
+  const costs = monthlyCosts(plan.steps, plan.region, prepared.prices);
+  const { domain, hash } = plan;
+  const request: OperationRequest<'CreateZone'> = {
     type: 'CreateZone',
     id: `create-${zone}`,
     question: `Create zone ${domain}?`,
@@ -154,7 +146,7 @@ function requestOf(
     document: { plan, hash, costs, naming, quotas, bake: null },
     drawing: { spec, machines: plan.machines.map((machine) => [machine, 'created']) },
     hash,
-    input: { environment, zone, spec, facts: { ...facts, imageId } },
+    input,
     provide: async () => {
       await withAws(context, async (aws) => {
         await uploadResourceSecrets(aws, context.store.bucket, zone, prepared.resources);
@@ -164,21 +156,25 @@ function requestOf(
     },
     done: createdText,
   };
+  return prepared.imageId === undefined
+    ? requestBeforeBake(sources, prepared, request, plan, costs)
+    : request;
 }
 
-/** A provisional request for a zone whose image is not baked yet. The plan can be approved only after the bake. */
 function requestBeforeBake(
   sources: RequestDependencies,
   prepared: PricedZone,
+  request: OperationRequest<'CreateZone'>,
+  plan: ZonePlan,
+  costs: Costs,
 ): OperationRequest<'CreateZone'> {
   if (prepared.bake === undefined) throw new Error('Cannot bake: the zone has neither an image nor a recipe');
   const bake = buildBakeOperationRequest(sources, prepared.bake);
-  const { plan, costs } = pricedPlan(prepared, UNBAKED_IMAGE_ID);
   const text = formatZonePlan(plan, costs, surroundingsOf(prepared))
     .replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`)
     .replace(`, plan ${plan.hash.slice(0, 12)}`, '; the plan can be approved once the image is baked');
   return {
-    ...requestOf(sources.context, prepared, UNBAKED_IMAGE_ID),
+    ...request,
     question: `Bake the image of this zone first (${bake.id})?`,
     plan: `${text}${notesOn(prepared)}`,
     document: {
@@ -189,7 +185,7 @@ function requestBeforeBake(
       quotas: prepared.quotas,
       bake: bake.id,
     },
-    needs: { bake, then: ({ imageId }) => requestOf(sources.context, prepared, imageId) },
+    needs: { bake, then: ({ imageId }) => createZoneRequest(sources, { ...prepared, imageId }) },
   };
 }
 

@@ -3,10 +3,9 @@ import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { planRestore, type RestorePlan } from '../../domain/plans/etcd/restore.ts';
-import type { RecoveryPlan } from '../../domain/plans/etcd/restore-recovery.ts';
+import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
+import { type RecoveryPlan, needsRecovery } from '../../domain/plans/etcd/restore-recovery.ts';
 import { withNamedOutages, type ObservedMachine } from '../../domain/zone/state/control-plane.ts';
-import { nodeUserData } from '../../machine/node-user-data.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
@@ -19,6 +18,7 @@ import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { deprecatedRestoreFields } from '../compat/json-fields.ts';
 import { formatPlanTime } from '../../domain/text/time.ts';
+import { computePlan } from '../compute-plan.ts';
 
 /** Plans a restore. Problems with the backup or the zone are reported before the operation starts. */
 export async function prepare(
@@ -37,12 +37,20 @@ export async function prepare(
     throw new ClientError('refused', message, { expectation });
   }
   await assertZoneImageUsable(context, manifest);
-  const observed = withNamedOutages(
-    await withAws(context, (aws) => describeControlPlane(aws, manifest)),
-    manifest,
-    avoid,
-  );
-  const plan = planRestore(manifest, backup, nodeUserData, observed);
+  const observed = await withAws(context, (aws) => describeControlPlane(aws, manifest));
+  const input = {
+    zone,
+    environment,
+    backup: backup.backup,
+    bucket: context.store.bucket,
+    ...(needsRecovery(manifest, withNamedOutages(observed, manifest, avoid)) && { recover: true as const }),
+    ...(avoid !== undefined && { avoid }),
+  };
+  const { seen: _seen, ...plan } = await computePlan(context, 'EtcdRestore', input, {
+    manifest: async () => manifest,
+    backup: async () => ({ ...backup, seen: [] }),
+    controlPlane: async () => observed,
+  });
   const { steps, recovery, ...shown } = plan;
   return {
     type: 'EtcdRestore',
@@ -67,14 +75,7 @@ export async function prepare(
       steps: steps.map(({ step, kind, summary }) => ({ step, kind, summary })),
     },
     hash: plan.hash,
-    input: {
-      zone,
-      environment,
-      backup: plan.backup,
-      bucket: context.store.bucket,
-      ...(recovery && { recover: true }),
-      ...(avoid !== undefined && { avoid }),
-    },
+    input,
     done: restoredText,
   };
 }

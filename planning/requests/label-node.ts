@@ -1,16 +1,15 @@
-import { withAws } from '../../connections/aws.ts';
 import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { parse } from '../../domain/input/parse.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import { labelsText, planLabels, type LabelPlan } from '../../domain/plans/node/label.ts';
+import { labelsText, type LabelPlan } from '../../domain/plans/node/label.ts';
 import { labelChangesSchema } from '../../domain/zone/spec/label-changes.ts';
-import { readZoneStateForManifest } from '../zones/zone-state.ts';
 import { formatTable } from '../text/table.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { findMachine } from '../zones/machines.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
+import { computePlan } from '../compute-plan.ts';
 
 /** Plans a change of node labels. @throws {InvalidInput} for labels that Kubernetes rejects or that are reserved */
 export async function prepare(
@@ -22,8 +21,8 @@ export async function prepare(
   await assertBordersSupportOperation(context, manifest, { type: 'LabelNode' });
   const { bucket } = context.store;
   const { machine } = findMachine(manifest, name);
-  const zoneState = await withAws(context, (aws) => readZoneStateForManifest(aws, bucket, manifest));
-  const plan = planLabels(manifest, zoneState, { machine, labels });
+  const input = { environment: manifest.environment, zone: manifest.zone, bucket, machine, labels };
+  const plan = await computePlan(context, 'LabelNode', input, { manifest: async () => manifest });
   const { environment, domain, hash, admission: _, ...document } = plan;
   return {
     type: 'LabelNode',
@@ -32,7 +31,7 @@ export async function prepare(
     plan: planText(plan),
     document: { ...document, environment, domain, hash },
     hash,
-    input: { environment, zone: plan.zone, bucket, machine, labels },
+    input,
     done: () => `${machine} is labelled: ${labelsText(labels)}`,
   };
 }

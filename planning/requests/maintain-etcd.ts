@@ -12,11 +12,7 @@ import {
   type EtcdUsage,
 } from '../../domain/etcd/upkeep.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import {
-  etcdMaintenanceId,
-  planEtcdMaintenance,
-  type EtcdMaintenanceRequest,
-} from '../../domain/plans/etcd/maintain-etcd.ts';
+import { etcdMaintenanceId, type EtcdMaintenanceRequest } from '../../domain/plans/etcd/maintain-etcd.ts';
 import { queryEtcdUsage } from '../etcd/usage.ts';
 import { invalidKey } from '../input/short-input.ts';
 import { formatTable } from '../text/table.ts';
@@ -24,6 +20,7 @@ import { findActiveZone } from '../zones/find-zone.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
 import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
+import { computePlan } from '../compute-plan.ts';
 
 /** Plans defragmenting a zone's etcd, or clearing its alarms. @throws {ClientError} if that is not safe now */
 export async function prepare(
@@ -32,13 +29,14 @@ export async function prepare(
   { what }: PlanningOptions,
 ): Promise<OperationRequest<'MaintainEtcd'>> {
   if (corrupt && task !== 'disarm') throw invalidKey(what, 'corrupt', corrupt, 'only with the task "disarm"');
-  const request = { task, force, corrupt };
   const manifest = await findActiveZone(name, context);
   await assertBordersSupportOperation(context, manifest, { type: 'MaintainEtcd' });
-  const plan = planEtcdMaintenance(manifest, request);
-  const { zone, domain, hash } = plan;
+  const { zone, domain, environment } = manifest;
+  const input = { environment, zone, bucket: context.store.bucket, task, force, corrupt };
+  const plan = await computePlan(context, 'MaintainEtcd', input, { manifest: async () => manifest });
+  const { hash } = plan;
   const usages = await queryEtcdUsage(await temporal(), zone);
-  const { text, hasWork } = previewEtcdMaintenance(zone, request, usages);
+  const { text, hasWork } = previewEtcdMaintenance(zone, input, usages);
   const nothingToDo =
     task === 'disarm'
       ? `the etcd of ${domain} has no alarms`
@@ -51,7 +49,7 @@ export async function prepare(
     plan: `${hasWork ? `${title}, plan ${hash.slice(0, 12)}` : nothingToDo}\n${text}`,
     document: { ...plan, etcd: usages },
     hash,
-    input: { environment: manifest.environment, zone, bucket: context.store.bucket, ...request },
+    input,
     ...(hasWork ? {} : { already: { zone, defragmented: [], cleared: [] } }),
     done: (result) => resultLines(result).join('\n') || nothingToDo,
   };

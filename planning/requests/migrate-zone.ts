@@ -8,9 +8,8 @@ import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
 import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { planMigration, type MigratePlan, type MigrateRequest } from '../../domain/plans/zone/migrate.ts';
+import type { MigratePlan, MigrateRequest } from '../../domain/plans/zone/migrate.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
-import { nodeUserData } from '../../machine/node-user-data.ts';
 import { uploadRecipeForExternalHosts } from '../images/request-bake.ts';
 import { recipeFolderOf } from '../recipes/read-recipe.ts';
 import { assertTemporalTlsTrusted } from '../account/temporal-identity.ts';
@@ -21,7 +20,7 @@ import { resolveZoneImage, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { buildBakeOperationRequest } from './bake-ami.ts';
 import { assertImageAndInstanceTypesAvailable } from './node-join.ts';
 import { machineDestructionLines } from './node-remove.ts';
-import type { OperationRequest } from '../request.ts';
+import type { OperationRequest, OperationSpecificInput } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { sameAddressReplacementText } from '../updates/update-plan.ts';
 import {
@@ -32,6 +31,7 @@ import {
   oldSchedules,
 } from '../compat/unversioned-workflows.ts';
 import { AMI_ID } from '../../domain/aws/identifiers.ts';
+import { computePlan } from '../compute-plan.ts';
 
 /** Workflows that 0.1.0 left running for the zone. They are shown with the plan but are not part of its hash. */
 interface Findings {
@@ -50,7 +50,7 @@ export async function prepare(
 ): Promise<OperationRequest<'MigrateZone'>> {
   const { context } = sources;
   const manifest = await findActiveZone(name, context);
-  const { zone } = manifest;
+  const { zone, environment } = manifest;
   const client = await sources.temporal();
   const findings = {
     oldKeeper: await hasOldKeeper(client, zone),
@@ -65,18 +65,24 @@ export async function prepare(
       directorsDown: options.directorsDown || (await areDirectorsDown(aws, manifest)),
     };
     const provide = () => uploadRecipeForExternalHosts(context, manifest.spec, image?.bake);
-    const request = (imageId: string) =>
-      requestOf(sources, manifest, { ...wanted, imageId }, findings, provide);
+    const planWith = async (imageId: string) => {
+      const input = { environment, zone, bucket: context.store.bucket, ...wanted, imageId };
+      const migration = await computePlan(context, 'MigrateZone', input, { manifest: async () => manifest });
+      return { migration, request: requestOf(manifest, input, migration, findings, provide) };
+    };
     const imageId = image === undefined ? manifest.imageId : (image.imageId ?? UNBAKED_IMAGE_ID);
-    const { borders } = planMigration(manifest, { ...wanted, imageId }, nodeUserData);
-    const joins = borders.map(({ join }) => join);
+    const { migration, request: initial } = await planWith(imageId);
+    const joins = migration.borders.map(({ join }) => join);
     if (joins.length > 0)
       await assertImageAndInstanceTypesAvailable(aws, { ...manifest, imageId }, joins, image);
-    const initial = request(imageId);
     if (image?.bake === undefined || image.imageId !== undefined) return initial;
     const bake = buildBakeOperationRequest(sources, image.bake);
     const plan = initial.plan.replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`);
-    return { ...initial, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
+    return {
+      ...initial,
+      plan,
+      needs: { bake, then: async (baked) => (await planWith(baked.imageId)).request },
+    };
   });
 }
 
@@ -125,20 +131,20 @@ async function areDirectorsDown(aws: AwsClients, manifest: ZoneManifest): Promis
 }
 
 function requestOf(
-  { context }: RequestDependencies,
   manifest: ZoneManifest,
-  wanted: MigrateRequest,
+  input: OperationSpecificInput<'MigrateZone'> & MigrateRequest,
+  plan: MigratePlan,
   findings: Findings,
   provide: () => Promise<void>,
 ): OperationRequest<'MigrateZone'> {
-  const { zone, environment, domain } = manifest;
-  const plan = planMigration(manifest, wanted, nodeUserData);
+  const { zone, domain } = manifest;
+  const { imageId, temporal, schedules, directorsDown }: MigrateRequest = input;
+  const wanted = { temporal, schedules, directorsDown, imageId };
   const changes = changeLines(manifest, wanted, plan, findings);
   const summary =
     changes.length === 0
       ? [`${domain} needs no migration`]
       : [`${domain}, plan ${plan.hash.slice(0, 12)}`, ...changes];
-  const schedules = [...wanted.schedules];
   return {
     type: 'MigrateZone',
     id: `migrate-${zone}`,
@@ -147,7 +153,7 @@ function requestOf(
     destroys: plan.borders.flatMap(({ remove }) => machineDestructionLines(remove)),
     document: { ...wanted, ...plan, ...findings },
     hash: plan.hash,
-    input: { environment, zone, bucket: context.store.bucket, ...wanted, schedules },
+    input,
     provide,
     ...(changes.length === 0 ? { already: { zone, authorities: [], schedules: [], borders: [] } } : {}),
     done: ({ borders }) =>

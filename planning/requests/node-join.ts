@@ -2,9 +2,8 @@ import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { costsText, monthlyCosts, type Costs } from '../../domain/costs.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
-import { planJoin, type JoinPlan, type JoinRequest } from '../../domain/plans/node/join.ts';
+import type { JoinPlan } from '../../domain/plans/node/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { nodeUserData } from '../../machine/node-user-data.ts';
 import { findZoneImage, type ImageArchAndVersion } from '../images/source-image.ts';
 import { chooseAvailabilityZones } from '../account/offers.ts';
 import { readPrices } from '../account/prices.ts';
@@ -14,10 +13,11 @@ import { invalidKey } from '../input/short-input.ts';
 import { formatTable } from '../text/table.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest, OperationResult, OperationSpecificInput } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { recheckVersionSkew, assertVersionSkew } from '../zones/skew.ts';
 import { poolSettingPhrases } from '../../domain/resources/instance-pool-settings.ts';
+import { computePlan } from '../compute-plan.ts';
 
 /**
  * Plans one independent join operation per new machine. Each machine gets the next free number and address.
@@ -33,18 +33,31 @@ export async function prepare(
   if (count < 1) throw invalidKey(what, '--count', count, 'a whole number from 1');
   if (machine !== undefined && count !== 1)
     throw invalidKey(what, '--count', count, '1 when --machine is given');
-  const request = { role, machine, pool };
   const prices = await readPrices(sources.context.prices);
   const manifest = await findZone(zone, sources.context);
   await assertBordersSupportOperation(sources.context, manifest, { type: 'NodeJoin' });
-  const plans = plansOf(manifest, request, count);
+  const { bucket } = sources.context.store;
+  const wanted = { zone: manifest.zone, environment: manifest.environment, bucket, role, pool };
+  const plans: JoinPlan[] = [];
+  while (plans.length < count) {
+    const joiningFirst = plans.map((plan) => plan.machine.name);
+    const planAs = (name: string | undefined): Promise<JoinPlan> =>
+      computePlan(
+        sources.context,
+        'NodeJoin',
+        { ...wanted, machine: name, joiningFirst },
+        { manifest: async () => manifest },
+      );
+    // The input names the machine. Without a name from the user, a first plan chooses the name.
+    plans.push(await planAs(machine ?? (await planAs(undefined)).machine.name));
+  }
   await withAws(sources.context, async (aws) => {
     await assertImageAndInstanceTypesAvailable(aws, manifest, plans);
     await assertQuotaForJoins(aws, sources, manifest, plans);
   });
   return plans.map((plan) => {
     const costs = monthlyCosts(plan.steps, manifest.region, prices);
-    return requestOf(plan, costs, request, sources.context.store.bucket);
+    return requestOf(plan, costs, { ...wanted, machine: plan.machine.name });
   });
 }
 
@@ -96,22 +109,12 @@ export async function assertQuotaForJoins(
   return assertWithinQuotas(aws, context, `zone "${zone}"`, quotaNeedsOf(steps, staying));
 }
 
-function plansOf(manifest: ZoneManifest, request: JoinRequest, count: number): JoinPlan[] {
-  const plans: JoinPlan[] = [];
-  while (plans.length < count) {
-    const joiningFirst = plans.map(({ machine }) => machine.name);
-    plans.push(planJoin(manifest, { ...request, joiningFirst }, nodeUserData));
-  }
-  return plans;
-}
-
 function requestOf(
   plan: JoinPlan,
   costs: Costs,
-  { role, pool }: JoinRequest,
-  bucket: string,
+  input: OperationSpecificInput<'NodeJoin'>,
 ): OperationRequest<'NodeJoin'> {
-  const { zone, environment, domain, machine, hash } = plan;
+  const { zone, domain, machine, hash } = plan;
   return {
     type: 'NodeJoin',
     id: `join-${zone}-${machine.name}`,
@@ -119,7 +122,7 @@ function requestOf(
     plan: formatNodeJoinPlan(plan, costs),
     document: { ...plan, costs },
     hash,
-    input: { zone, environment, bucket, role, machine: machine.name, pool },
+    input,
     done: formatNodeJoinResult,
   };
 }

@@ -2,9 +2,7 @@ import { withAws } from '../../connections/aws.ts';
 import { ClientError } from '../../connections/errors.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import type { NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
-import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
-import { zoneOverview, selectManifestEntries } from '../../domain/zone/state/zone-manifest.ts';
-import { planMachineRemoval, type RemovePlan } from '../../domain/plans/node/remove.ts';
+import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import { durationMs } from '../input/short-input.ts';
 import { findZone } from '../zones/find-zone.ts';
 import {
@@ -22,17 +20,40 @@ import { withDisruptionBudgetNames } from '../compat/json-fields.ts';
 import type { queryNodeLoad } from '../zones/inspect.ts';
 import { readZoneStateForManifest } from '../zones/zone-state.ts';
 import { servicesWithoutSurge, withPlannedSurgePods } from '../../domain/services/kubernetes/surge-pods.ts';
+import { computePlan } from '../compute-plan.ts';
 
 /** Plans the removal of a node. @throws {ClientError} if the operation would be refused */
 export async function prepare(
   sources: RequestDependencies,
-  { zone, node: name, ...options }: ParsedShortInput<'NodeRemove'>,
+  { zone, node: name, force = false, last = false, ...options }: ParsedShortInput<'NodeRemove'>,
   { what }: PlanningOptions,
 ): Promise<OperationRequest<'NodeRemove'>> {
   const drainDeadlineMs = durationMs(options, 'drainDeadline', what);
-  const { plan, state } = await planRemoval(sources, zone, name, options);
+  const { context } = sources;
+  const manifest = await findZone(zone, context);
+  await assertBordersSupportOperation(context, manifest, { type: 'NodeRemove' });
+  const found = findMachine(manifest, name);
+  const { machine, role, instanceId } = found;
+  if (!last && listZoneMachines(manifest).filter((other) => other.role === role).length === 1) {
+    const message = `Cannot remove ${machine}: it is the last ${role} of "${manifest.zone}"`;
+    throw new ClientError('refused', message, { expectation: '--last to confirm' });
+  }
+  const { environment, domain } = manifest;
+  const { bucket } = context.store;
+  const input = {
+    environment,
+    zone: manifest.zone,
+    bucket,
+    machine,
+    instanceId,
+    force,
+    last,
+    drainDeadlineMs,
+  };
+  const plan = await computePlan(context, 'NodeRemove', input, { manifest: async () => manifest });
+  const [state] = await withAws(context, (aws) => describeMachineStates(aws, [found]));
+  if (state === undefined) throw new Error(`Cannot get the state of ${machine}`);
   const load = await previewDrain(sources, plan);
-  const { environment, domain, machine, instanceId, force, last, hash } = plan;
   return {
     type: 'NodeRemove',
     id: `remove-${plan.zone}-${machine}`,
@@ -40,17 +61,8 @@ export async function prepare(
     plan: formatNodeRemovalPlan(plan, state, load),
     destroys: machineDestructionLines(plan, load),
     document: { ...plan, state: state.state, load: load ? withDisruptionBudgetNames(load) : null },
-    hash,
-    input: {
-      environment,
-      machine,
-      force,
-      last,
-      zone: plan.zone,
-      bucket: sources.context.store.bucket,
-      instanceId: instanceId === '' ? undefined : instanceId,
-      drainDeadlineMs,
-    },
+    hash: plan.hash,
+    input,
     done: formatNodeRemovalResult,
   };
 }
@@ -71,28 +83,6 @@ export async function previewDrain(
     readZoneStateForManifest(aws, context.store.bucket, manifest),
   );
   return withPlannedSurgePods(load, servicesWithoutSurge(recorded));
-}
-
-async function planRemoval(
-  { context }: RequestDependencies,
-  zone: string,
-  name: string,
-  { force = false, last = false }: Pick<ParsedShortInput<'NodeRemove'>, 'force' | 'last'>,
-): Promise<{ readonly plan: RemovePlan; readonly state: MachineState }> {
-  const manifest = await findZone(zone, context);
-  await assertBordersSupportOperation(context, manifest, { type: 'NodeRemove' });
-  const { machine, role, instanceId } = findMachine(manifest, name);
-  const ofRole = listZoneMachines(manifest).filter((other) => other.role === role);
-  if (ofRole.length === 1 && !last) {
-    const message = `Cannot remove ${machine}: it is the last ${role} of "${manifest.zone}"`;
-    throw new ClientError('refused', message, { expectation: '--last to confirm' });
-  }
-  const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
-  const plan = planMachineRemoval(zoneOverview(manifest), parts, { machine, instanceId, force, last });
-  const wanted = ofRole.filter((one) => one.machine === machine);
-  const [state] = await withAws(context, (aws) => describeMachineStates(aws, wanted));
-  if (state === undefined) throw new Error(`Cannot get the state of ${machine}`);
-  return { plan, state };
 }
 
 /** Everything that is lost with a machine, for the `destroys` of a request. */

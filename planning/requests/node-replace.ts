@@ -2,12 +2,7 @@ import { withAws } from '../../connections/aws.ts';
 import { monthlyCosts } from '../../domain/costs.ts';
 import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
 import type { PlannerResult } from '../../domain/plans/planners.ts';
-import {
-  directorsNeededForQuorum,
-  planNodeReplace,
-  type NodeReplacePlan,
-} from '../../domain/plans/node/regain-quorum.ts';
-import { nodeUserData } from '../../machine/node-user-data.ts';
+import { directorsNeededForQuorum, type NodeReplacePlan } from '../../domain/plans/node/regain-quorum.ts';
 import { describeControlPlane } from '../../connections/ec2-readers.ts';
 import { readPrices } from '../account/prices.ts';
 import { durationMs } from '../input/short-input.ts';
@@ -30,6 +25,7 @@ import {
 import { sameAddressReplacementText } from '../updates/update-plan.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
+import { computePlan } from '../compute-plan.ts';
 
 /**
  * Plans the replacement of a machine: a join and a removal in one operation.
@@ -38,10 +34,10 @@ import type { RequestDependencies, PlanningOptions } from '../sources.ts';
  */
 export async function prepare(
   sources: RequestDependencies,
-  { zone, node: name, pool, force = false, ...input }: ParsedShortInput<'NodeReplace'>,
+  { zone, node: name, pool, force = false, ...options }: ParsedShortInput<'NodeReplace'>,
   { what }: PlanningOptions,
 ): Promise<OperationRequest<'NodeReplace'>> {
-  const drainDeadlineMs = durationMs(input, 'drainDeadline', what);
+  const drainDeadlineMs = durationMs(options, 'drainDeadline', what);
   const { context } = sources;
   const [manifest, prices] = [await findActiveZone(zone, context), await readPrices(context.prices)];
   const found = findMachine(manifest, name);
@@ -50,7 +46,22 @@ export async function prepare(
   const together = machine.startsWith('director-')
     ? directorsNeededForQuorum(await withAws(context, (aws) => describeControlPlane(aws, manifest)), machine)
     : [];
-  const plan = planNodeReplace(manifest, { machine, instanceId, force, pool, together }, nodeUserData);
+  const wanted = {
+    environment: manifest.environment,
+    zone: manifest.zone,
+    bucket: context.store.bucket,
+    machine,
+    instanceId,
+    force,
+    pool,
+    drainDeadlineMs,
+    ...(together.length > 0 && { together }),
+  };
+  const known = { manifest: async () => manifest };
+  // A first plan chooses the name of the new machine.
+  const draft = await computePlan(context, 'NodeReplace', wanted, known);
+  const input = { ...wanted, joining: draft.join.machine.name };
+  const plan = await computePlan(context, 'NodeReplace', input, known);
   const names = [machine, ...together.map((one) => one.machine)].join(', ');
   const { join, remove, inSlot, hash } = plan;
   const state = await withAws(context, async (aws) => {
@@ -86,19 +97,7 @@ export async function prepare(
     ],
     document: { ...plan, costs, state, load: load ?? null },
     hash,
-    input: {
-      environment: manifest.environment,
-      zone: manifest.zone,
-      bucket: context.store.bucket,
-      machine,
-      instanceId,
-      force,
-      joining: join.machine.name,
-      pool,
-      drainDeadlineMs,
-      ...(plan.together && { together }),
-      ...((state !== 'running' || load?.ready === false) && { urgent: true }),
-    },
+    input: { ...input, ...((state !== 'running' || load?.ready === false) && { urgent: true }) },
     done: ({ joined, removed }) =>
       plan.together
         ? `${names} are replaced, and etcd accepts writes again; replace any other failed director next`

@@ -1,18 +1,13 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import { areDnsRecordsUnchanged } from '../../domain/zone/dns/environment-records.ts';
-import {
-  oldRecordsTtlSeconds,
-  requireEnvironmentHostedZoneId,
-  promotionText,
-  planPromotion,
-  type PromotePlan,
-} from '../../domain/plans/zone/promote.ts';
+import { oldRecordsTtlSeconds, promotionText, type PromotePlan } from '../../domain/plans/zone/promote.ts';
 import { formatTable } from '../text/table.ts';
-import { readEnvironmentRecord, listRecordSets } from '../zones/environment.ts';
+import { readEnvironmentRecord } from '../zones/environment.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
+import { computePlan } from '../compute-plan.ts';
 
 /**
  * Plans pointing the environment's DNS records at a zone, and shows their current targets.
@@ -26,15 +21,11 @@ export async function prepare(
   const { bucket } = context.store;
   const { names = [] } = context.environment;
   const manifest = await findActiveZone(name, context);
-  const { plan, record } = await withAws(context, async (aws) => ({
-    plan: planPromotion(
-      manifest,
-      { names, withdraw, share },
-      await listRecordSets(aws, requireEnvironmentHostedZoneId(manifest)),
-    ),
-    record: await readEnvironmentRecord(aws, bucket),
-  }));
-  const { zone, environment, from, to, hash } = plan;
+  const { zone, environment } = manifest;
+  const input = { environment, zone, bucket, names, withdraw, ...(share === undefined ? {} : { share }) };
+  const plan = await computePlan(context, 'PromoteZone', input, { manifest: async () => manifest });
+  const record = await withAws(context, (aws) => readEnvironmentRecord(aws, bucket));
+  const { from, to, hash } = plan;
   const isDone = areDnsRecordsUnchanged(plan) && record?.promoted === to && record?.promotion === undefined;
   const already = { zone, ...(from === undefined ? {} : { from }), ...(to === undefined ? {} : { to }) };
   return {
@@ -47,7 +38,7 @@ export async function prepare(
     destroys: withdraw ? [...new Set(plan.before.map((one) => `DNS records of ${one.name}`))] : [],
     document: { ...plan },
     hash,
-    input: { environment, zone, bucket, names, withdraw, ...(share === undefined ? {} : { share }) },
+    input,
     ...(isDone ? { already } : {}),
     done: (result) => promotedText(environment, result),
   };

@@ -2,7 +2,7 @@ import { withAws } from '../../connections/aws.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { ACTIVE_AT_ONCE_NOTE, OTHER_ZONE_NOTES } from '../../domain/objects/summary.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import { planRecovery, type RecoveryOutline } from '../../domain/plans/recovery/recover.ts';
+import type { RecoveryOutline } from '../../domain/plans/recovery/recover.ts';
 import {
   recoveredContentLines,
   recoveryTimeText,
@@ -15,12 +15,10 @@ import { planZone } from '../../domain/plans/zone/create.ts';
 import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
 import { zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName, zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
-import type { Tags } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { LATEST_BACKUP_ALIAS } from '../etcd/backups.ts';
 import { findRecoverySource, recoveryPlanLines } from '../etcd/recovery-source.ts';
 import { requireDocument } from '../input/short-input.ts';
-import { describeImageTags } from '../../connections/ec2-readers.ts';
 import { findDnsNamesPointingAtZone } from '../zones/environment.ts';
 import { readZoneSpec } from '../zones/read-spec.ts';
 import { firstFreeZoneIndex } from '../zones/zone-index.ts';
@@ -28,6 +26,7 @@ import { documentName } from '../input/yaml-file.ts';
 import { prepareCreateZoneFromSpec } from './create-zone.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
+import { computePlan } from '../compute-plan.ts';
 
 /**
  * Plans the creation of a zone from a zone file and a backup.
@@ -48,20 +47,15 @@ export async function prepare(
   const creation = await prepareCreateZoneFromSpec(sources, read, documentName(file), source.manifest);
   const { spec, facts } = newZoneOf(creation);
   const manifest = plannedManifest(planZone(spec, facts, nodeUserData), spec, facts);
-  const [images, { names }] = await withAws(context, (aws) =>
-    Promise.all([
-      describeImageTags(aws, [facts.imageId]),
-      findDnsNamesPointingAtZone(aws, context, manifest),
-    ]),
-  );
-  const state = { source, image: images.get(facts.imageId), names };
-  const request = requestOf(state, creation);
+  const { names } = await withAws(context, (aws) => findDnsNamesPointingAtZone(aws, context, manifest));
+  const state = { source, names };
+  const request = await requestOf(sources, state, creation);
   if (creation.needs === undefined) return request;
   const { bake, then } = creation.needs;
   return {
     ...request,
     question: creation.question,
-    needs: { bake, then: (baked) => requestOf(state, then(baked)) },
+    needs: { bake, then: async (baked) => requestOf(sources, state, await then(baked)) },
   };
 }
 
@@ -81,19 +75,24 @@ const newZoneOf = ({ input }: OperationRequest<'CreateZone'>) => ({
 
 interface RecoveryState {
   readonly source: RecoverySource;
-  readonly image: Tags | undefined;
   /** DNS names that still point at a lost zone with the new zone's name. */
   readonly names: readonly string[];
 }
 
-function requestOf(
+async function requestOf(
+  { context }: RequestDependencies,
   state: RecoveryState,
   creation: OperationRequest<'CreateZone'>,
-): OperationRequest<'RecoverZone'> {
-  const { source, image, names } = state;
+): Promise<OperationRequest<'RecoverZone'>> {
+  const { source, names } = state;
   const { spec, facts } = newZoneOf(creation);
-  const { outline } = planRecovery(source, { spec, facts, image }, nodeUserData);
-  const { zone, domain, sourceZone, backup, hash } = outline;
+  const { environment, zone } = creation.input;
+  const { backup } = source.backup;
+  const input = { environment, zone, bucket: facts.bucket, spec, facts, sourceZone: source.set.zone, backup };
+  const { outline } = await computePlan(context, 'RecoverZone', input, {
+    recoverySource: async () => source,
+  });
+  const { domain, hash } = outline;
   const approval = creation.needs === undefined ? [`${backup} → ${domain}, plan ${hash.slice(0, 12)}`] : [];
   return {
     type: 'RecoverZone',
@@ -108,15 +107,7 @@ function requestOf(
     },
     ...(creation.drawing && { drawing: creation.drawing }),
     hash,
-    input: {
-      environment: creation.input.environment,
-      zone,
-      bucket: facts.bucket,
-      spec,
-      facts,
-      sourceZone,
-      backup,
-    },
+    input,
     provide: async () => creation.provide?.(),
     done: recoveredText,
   };

@@ -4,7 +4,7 @@ import { HOURS_PER_MONTH, monthlyCosts, type Costs } from '../../domain/costs.ts
 import { DAY, formatDuration, MINUTE } from '../../domain/durations.ts';
 import { ISOLATION_NOTES } from '../../domain/objects/summary.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import { planDrill, type DrillOutline } from '../../domain/plans/recovery/drill.ts';
+import type { DrillOutline } from '../../domain/plans/recovery/drill.ts';
 import {
   recoveredContentLines,
   recoveryTimeText,
@@ -17,10 +17,8 @@ import {
 } from '../../domain/etcd/drill-settings.ts';
 import type { Cadence } from '../../domain/schedules.ts';
 import { zoneNumbersOfAccount } from '../../domain/zone/dns/delegation.ts';
-import { planZone } from '../../domain/plans/zone/create.ts';
 import { formatZonePlan } from '../../domain/plans/zone/print-plan.ts';
 import { zoneName, zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
-import { nodeUserData } from '../../machine/node-user-data.ts';
 import { LATEST_BACKUP_ALIAS } from '../etcd/backups.ts';
 import { findRecoverySource, recoveryPlanLines } from '../etcd/recovery-source.ts';
 import { readPrices } from '../account/prices.ts';
@@ -32,6 +30,7 @@ import { listZoneManifests } from '../zones/zone-manifests.ts';
 import { checkZoneDomain } from '../zones/naming.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
+import { computePlan } from '../compute-plan.ts';
 
 interface DrillOptions {
   /** A backup's name, a unique part of it, or `latest` (default). */
@@ -46,10 +45,10 @@ interface DrillOptions {
 /** @throws {ClientError} or {ZonewrightError} if the temporary zone could not be built */
 export async function prepare(
   { context }: RequestDependencies,
-  { zone: name, ...input }: ParsedShortInput<'RecoveryDrill'>,
+  { zone: name, ...given }: ParsedShortInput<'RecoveryDrill'>,
   { what, cadence }: PlanningOptions,
 ): Promise<OperationRequest<'RecoveryDrill'>> {
-  const options = { ...input, cadence, timeoutMs: durationMs(input, 'timeout', what) };
+  const options = { ...given, cadence, timeoutMs: durationMs(given, 'timeout', what) };
   assertValidOptions(options);
   const { timeoutMs = DEFAULT_DRILL_TIMEOUT_MS } = options;
   const { bucket } = context.store;
@@ -60,13 +59,18 @@ export async function prepare(
   const [zones, images] = await withAws(context, (aws) =>
     Promise.all([listZoneManifests(aws, bucket), describeImageTags(aws, [imageId])]),
   );
-  const { outline } = planDrill(
-    { source, zones, image: images.get(imageId) },
-    { bucket, into },
-    nodeUserData,
-  );
+  const known = {
+    recoverySource: async () => source,
+    zones: async () => zones,
+    imageTags: async (id: string) => images.get(id),
+  };
+  const wanted = { environment, zone, bucket, timeoutMs, into };
+  // A first plan chooses the temporary zone. A scheduled drill chooses again at each run.
+  const { outline: draft } = await computePlan(context, 'RecoveryDrill', wanted, known);
+  const input = cadence ? wanted : { ...wanted, backup: draft.backup, into: [draft.spec.zone] };
+  const { outline } = await computePlan(context, 'RecoveryDrill', input, known);
   const { spec, facts, domain, backup, hash } = outline;
-  const creation = planZone(spec, facts, nodeUserData);
+  const creation = await computePlan(context, 'CreateZone', { zone: outline.zone, spec, facts });
   const where = `the temporary copy of ${zone}`;
   const [naming, quotas] = await withAws(context, (aws) =>
     Promise.all([
@@ -90,7 +94,7 @@ export async function prepare(
     ...(cadence && { takesAway: isolation }),
     document: { ...outline, costs, timeoutMs, isolation: ISOLATION_NOTES },
     hash,
-    input: { environment, zone, bucket, timeoutMs, ...(cadence ? { into } : { backup, into: [spec.zone] }) },
+    input,
     done: drilledText,
   };
 }

@@ -1,15 +1,13 @@
-import { withAws } from '../../connections/aws.ts';
 import { ClientError } from '../../connections/errors.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import { resumeCommandLine } from '../../domain/pki/rotation.ts';
 import { phasesOf, type RotationPhase, type RotationTarget } from '../../domain/pki/rotation-names.ts';
-import { planRotation, rotationWorkflowId, type RotationPlan } from '../../domain/plans/pki/rotate-keys.ts';
-import { readZoneStateForManifest } from '../zones/zone-state.ts';
-import { describeImageTags } from '../../connections/ec2-readers.ts';
+import { rotationWorkflowId, type RotationPlan } from '../../domain/plans/pki/rotate-keys.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import type { OperationRequest, OperationResult } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { assertBordersSupportOperation, findMachineReleaseVersions } from '../zones/releases.ts';
+import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { computePlan } from '../compute-plan.ts';
 
 /** Plans a rotation, or the rest of the one that is under way. */
 export async function prepare(
@@ -22,23 +20,18 @@ export async function prepare(
     });
   const manifest = await findActiveZone(name, context);
   const request = { targets: [...targets], restartPods, ...(until && { until }) };
-  const plan = await withAws(context, async (aws) =>
-    planRotation(manifest, request, {
-      releases: await findMachineReleaseVersions(aws, manifest),
-      imageTags: (await describeImageTags(aws, [manifest.imageId])).get(manifest.imageId),
-      services: (await readZoneStateForManifest(aws, context.store.bucket, manifest)).recorded,
-    }),
-  );
+  const { zone, domain, environment } = manifest;
+  const input = { environment, zone, bucket: context.store.bucket, ...request };
+  const plan = await computePlan(context, 'RotateKeys', input, { manifest: async () => manifest });
   await assertBordersSupportOperation(context, manifest, { type: 'RotateKeys' });
-  const { zone, domain, hash } = plan;
   return {
     type: 'RotateKeys',
     id: rotationWorkflowId(zone),
     question: `Rotate ${plan.targets.join(', ')} of ${domain}?`,
     plan: rotationPlanText(plan),
     document: plan,
-    hash,
-    input: { environment: manifest.environment, zone, bucket: context.store.bucket, ...request },
+    hash: plan.hash,
+    input,
     done: (result) => resultText(result, plan.services),
   };
 }

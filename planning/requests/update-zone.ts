@@ -1,4 +1,4 @@
-import { withAws, type AwsClients } from '../../connections/aws.ts';
+import { withAws } from '../../connections/aws.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
@@ -6,9 +6,8 @@ import { withKubernetesDefaults } from '../../domain/zone/spec/new-zone-defaults
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
-import { planUpdate, type UpdatePlan, type UpdateRequest } from '../../domain/plans/zone/update.ts';
+import type { UpdatePlan, UpdateRequest } from '../../domain/plans/zone/update.ts';
 import { keepInheritedAccess } from '../../domain/plans/zone/outside-access.ts';
-import { nodeUserData } from '../../machine/node-user-data.ts';
 import { requireDocument, durationMs } from '../input/short-input.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { resolveZoneImage, assertSpecMatchesContext, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
@@ -38,15 +37,19 @@ import {
 import { settingsPlanLines, specChangeLines } from '../updates/update-settings-text.ts';
 import { assertEtcdQuotaApplies } from '../updates/etcd-quota.ts';
 import {
-  assertImageVersionsFit,
   assertVersionCanChange,
   findRemovedApiUses,
+  imageTagsWithBake,
 } from '../updates/kubernetes-upgrade.ts';
 import { findMissingAutomation } from '../../connections/state/missing-automation.ts';
 import { assertOutsideAccessPossible } from '../zones/outside-access.ts';
 import { assertQuotaForUpdate } from '../updates/surge-quotas.ts';
 import { nextOpening, parseWindow, assertWindowIsValid } from '../../domain/maintenance-window.ts';
 import { formatPlanTime } from '../../domain/text/time.ts';
+import { assertImageFitsUpdate } from '../../domain/plans/zone/upgrade-kubernetes.ts';
+import type { StoredUpdatePlan } from '../../domain/plans/zone/replan-update.ts';
+import type { BakeResult } from '../../domain/image/bake.ts';
+import { computePlan } from '../compute-plan.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepare(
@@ -83,6 +86,9 @@ export async function prepare(
   const { spec } = settings;
   const { missing, warnings } = await findMissingAutomation(sources.temporal, manifest);
   const wanted = {
+    environment: manifest.environment,
+    zone: manifest.zone,
+    bucket: context.store.bucket,
     ...settings.request,
     spec,
     ...(missing.length > 0 && { missing }),
@@ -100,8 +106,11 @@ export async function prepare(
             securityUpdates,
           });
     const imageId = found === undefined ? manifest.imageId : (found.imageId ?? UNBAKED_IMAGE_ID);
-    const planned = (id: string) => planUpdate(manifest, { ...wanted, imageId: id }, nodeUserData);
-    const update = planned(imageId);
+    const imageTags = imageTagsWithBake(context, imageId, found?.bake);
+    const known = { manifest: async () => manifest, ground: settings.zoneState, imageTags };
+    const planned = async (id: string) =>
+      withoutWorkflowSections(await computePlan(context, 'UpdateZone', { ...wanted, imageId: id }, known));
+    const update = await planned(imageId);
     if (update.outside?.create.length)
       await assertOutsideAccessPossible(aws, {
         file,
@@ -109,7 +118,8 @@ export async function prepare(
         bucket: context.store.bucket,
         made: manifest.made,
       });
-    if (found !== undefined) await assertImageVersionsFit(aws, manifest, { spec, imageId }, found.bake);
+    // The planner checks the image only if the Kubernetes version changes.
+    if (found && !update.kubernetes) await assertImageFitsUpdate(manifest, { spec, imageId }, imageTags);
     await assertEtcdQuotaApplies(sources, manifest, { spec, imageId }, file);
     const joins = update.moves.flatMap(({ join = [] }) => join);
     const kubernetes = { ...spec.kubernetes, version: manifest.spec.kubernetes.version };
@@ -124,7 +134,7 @@ export async function prepare(
       quotas: await assertQuotaForUpdate(update, file, (added) =>
         assertQuotaForJoins(aws, sources, manifest, added, update.outside),
       ),
-      services: await drainedBy(update, aws, context.store.bucket, manifest),
+      services: await drainedBy(update, settings),
       removedApis: await findRemovedApiUses(sources, aws, manifest, update),
       ...(update.moves.some(({ remove }) => remove?.role === 'worker') && {
         lostData: await (
@@ -136,8 +146,8 @@ export async function prepare(
       await settings.provide();
       await uploadRecipeForExternalHosts(context, spec, found?.bake);
     };
-    const request = (id: string, plan = planned(id)) =>
-      requestOf(manifest, { ...wanted, imageId: id }, plan, context.store.bucket, consequences, {
+    const request = (id: string, plan: UpdatePlan) =>
+      requestOf(manifest, { ...wanted, imageId: id }, plan, consequences, {
         ...settings,
         provide,
         notes: [...settings.notes, ...[...kept.notes, ...warnings].map((text) => `note: ${text}`)],
@@ -146,7 +156,8 @@ export async function prepare(
     if (found?.bake === undefined || found.imageId !== undefined) return initial;
     const bake = buildBakeOperationRequest(sources, found.bake);
     const plan = `${initial.plan}\nthe image is baked by ${bake.id}`;
-    return { ...initial, plan, needs: { bake, then: (baked) => request(baked.imageId) } };
+    const then = async (baked: BakeResult) => request(baked.imageId, await planned(baked.imageId));
+    return { ...initial, plan, needs: { bake, then } };
   });
 }
 
@@ -166,6 +177,11 @@ export async function recheck(
   );
 }
 
+function withoutWorkflowSections(stored: StoredUpdatePlan): UpdatePlan {
+  const { outline: _outline, waveJoins: _joins, waveRemovals: _removals, ...plan } = stored;
+  return plan;
+}
+
 /** A recipe yields another image for each Kubernetes version. */
 const namesSameImage = (one: ZoneSpec, other: ZoneSpec): boolean =>
   isEqualJson(one.image, other.image) && one.kubernetes.version === other.kubernetes.version;
@@ -178,16 +194,10 @@ function assertImageIsFromRecipe({ image }: ZoneSpec, file: string): void {
 }
 
 /** Services on worker nodes that will be removed. A service without a recorded placement may be on any node. */
-async function drainedBy(
-  { moves }: UpdatePlan,
-  aws: AwsClients,
-  bucket: string,
-  manifest: ZoneManifest,
-): Promise<string[]> {
+async function drainedBy({ moves }: UpdatePlan, { zoneState }: PreparedSettings): Promise<string[]> {
   const removedWorkers = moves.flatMap(({ remove }) => (remove?.role === 'worker' ? [remove.machine] : []));
   if (removedWorkers.length === 0) return [];
-  const { readZoneStateForManifest } = await import('../zones/zone-state.ts');
-  const { recorded } = await readZoneStateForManifest(aws, bucket, manifest);
+  const { recorded } = await zoneState();
   return Object.entries(recorded).flatMap(([service, { placement }]) =>
     placement === undefined || removedWorkers.some((machine) => machine in placement.nodes) ? [service] : [],
   );
@@ -215,13 +225,12 @@ const NOT_ENCRYPTED_NOTE =
 
 function requestOf(
   manifest: ZoneManifest,
-  wanted: UpdateRequest,
+  wanted: UpdateRequest & Pick<InputOf<'UpdateZone'>, 'environment' | 'zone' | 'bucket'>,
   plan: UpdatePlan,
-  bucket: string,
   consequences: UpdateImpact,
   { provide, lines, notes }: Pick<PreparedSettings, 'provide' | 'lines' | 'notes'>,
 ): OperationRequest<'UpdateZone'> {
-  const { zone, environment, domain } = manifest;
+  const { zone, domain } = manifest;
   const { rules, moves, hash } = plan;
   const hasNoResourceChanges =
     rules.length + moves.length + plan.labels.length === 0 &&
@@ -255,7 +264,7 @@ function requestOf(
     drawing: { spec: wanted.spec, machines: machineChangesInUpdate(plan, manifest) },
     document: { ...plan, ...consequences },
     hash,
-    input: { environment, zone, bucket, ...wanted },
+    input: wanted,
     provide,
     ...(isDone ? { already: { zone, joined: [], removed: [] } } : {}),
     done: ({ joined, removed }) =>

@@ -4,8 +4,8 @@ import { formatDuration } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import type { UserObjects } from '../../domain/objects/summary.ts';
-import type { ParsedShortInput } from '../../domain/operations.ts';
-import { planUpgrade, type UpgradeState, type UpgradePlan } from '../../domain/plans/zone/upgrade.ts';
+import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
+import type { UpgradePlan } from '../../domain/plans/zone/upgrade.ts';
 import {
   assertVolumesRecreatable,
   type ClusterResources,
@@ -15,13 +15,11 @@ import { planCarryOver, type ZoneAutomation } from '../../domain/plans/zone/carr
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
 import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
-import { nodeUserData } from '../../machine/node-user-data.ts';
 import { parseDurationOrZeroMs } from '../input/duration.ts';
 import { documentOf, durationMs } from '../input/short-input.ts';
 import { documentName, type UserDocument } from '../input/yaml-file.ts';
 import { carryOverLines, deletedSchedulesText, readZoneAutomation } from '../runs/zone-schedules.ts';
-import { readZoneStateForManifest } from '../zones/zone-state.ts';
-import { findDnsNamesPointingAtZone, listRecordSets } from '../zones/environment.ts';
+import { findDnsNamesPointingAtZone } from '../zones/environment.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { firstFreeZoneIndex } from '../zones/zone-index.ts';
 import { queryClusterResources } from '../zones/inspect.ts';
@@ -39,6 +37,7 @@ import {
 import { assertImageRestoresObjects, objectsText } from '../zones/upgrade-objects.ts';
 import { specChangeLines } from '../updates/update-settings-text.ts';
 import { changedSettingKeys } from '../../domain/plans/zone/update-settings.ts';
+import { computePlan } from '../compute-plan.ts';
 
 const SOAK_MS = 10 * 60_000;
 const VOLUME_QUERY_ATTEMPTS = 3;
@@ -77,49 +76,36 @@ export async function prepare(
     readZoneAutomation(sources, manifest.zone),
     sources.temporal().then((client) => queryUserObjects(client, manifest.zone)),
   ]);
-  const old = await withAws(context, async (aws): Promise<UpgradeState & OldZoneLiveState> => {
-    const hostedZoneId = manifest.facts?.environmentHostedZoneId;
-    const sets = hostedZoneId === undefined ? [] : await listRecordSets(aws, hostedZoneId);
-    const dnsRecords = await findDnsNamesPointingAtZone(aws, context, manifest);
-    return {
-      manifest,
-      ground: await readZoneStateForManifest(aws, bucket, manifest),
-      sets,
-      led: dnsRecords,
-      inCluster,
-      automation,
-      objects,
-    };
-  });
+  const led = await withAws(context, (aws) => findDnsNamesPointingAtZone(aws, context, manifest));
+  const old = { manifest, led, inCluster, automation, objects };
   const { names = [] } = context.environment;
   const settings = { bucket, names, soakMs: soak, loseVolumes, ...(carryObjects && { carryObjects }) };
-  const request = requestOf(old, creation, settings);
+  const request = await requestOf(sources, old, creation, settings);
   if (creation.needs === undefined) return request;
   const { bake, then } = creation.needs;
   return {
     ...request,
     question: creation.question,
-    needs: { bake, then: (baked) => requestOf(old, then(baked), settings) },
+    needs: { bake, then: async (baked) => requestOf(sources, old, await then(baked), settings) },
   };
 }
 
 type UpgradeSettings = Pick<
-  OperationRequest<'UpgradeZone'>['input'],
-  'bucket' | 'loseVolumes' | 'carryObjects'
-> & {
-  readonly names: readonly string[];
-  readonly soakMs: number;
-};
+  InputOf<'UpgradeZone'>,
+  'bucket' | 'loseVolumes' | 'carryObjects' | 'names' | 'soakMs'
+>;
 
-function requestOf(
-  old: UpgradeState & OldZoneLiveState,
+async function requestOf(
+  { context }: RequestDependencies,
+  old: OldZoneLiveState & { readonly manifest: ZoneManifest },
   creation: OperationRequest<'CreateZone'>,
   settings: UpgradeSettings,
-): OperationRequest<'UpgradeZone'> {
+): Promise<OperationRequest<'UpgradeZone'>> {
   const { zone, domain, environment } = old.manifest;
   const { spec, facts } = creation.input;
   const given = { spec: zoneSpecSchema.parse(spec), facts: zoneFactsSchema.parse(facts) };
-  const plan = planUpgrade(old, { ...given, ...settings }, nodeUserData);
+  const input = { environment, zone, ...given, ...settings };
+  const plan = await computePlan(context, 'UpgradeZone', input, { manifest: async () => old.manifest });
   const deletions = zoneDeletionBatches(old.manifest);
   const carried = planCarryOver(old.manifest, old.automation, given.spec);
   const schedules = old.automation.schedules.map(({ id }) => id);
@@ -163,7 +149,7 @@ function requestOf(
     },
     ...(creation.drawing && { drawing: creation.drawing }),
     hash: plan.hash,
-    input: { environment, zone, ...given, ...settings, names: [...settings.names] },
+    input,
     provide: async () => creation.provide?.(),
     done: upgradedText,
   };

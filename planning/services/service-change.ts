@@ -1,12 +1,11 @@
 /** Shared by `service roll`, `restart`, `scale` and `rollback`: plans the change of one service to a given spec. */
 import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import {
-  buildChangeRequest,
   serviceChangeText,
-  planServiceChangeOrThrow,
   queuedChangeHash,
   specHash,
   type DesiredService,
+  type ServiceChange,
 } from '../../domain/plans/service/change.ts';
 import { displayedSpecDifferences } from '../../domain/services/spec/difference.ts';
 import {
@@ -27,9 +26,10 @@ import { withDeprecatedServiceChangeFields, releasedServiceFields } from '../com
 import { olderBorderNotes } from '../../domain/plans/service/border-support.ts';
 import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
 import { compareWithZone, type ComparedRelease } from '../applications/live-plan.ts';
-import { isReleased, planServiceRelease } from '../../domain/plans/application/plan.ts';
+import type { ServiceReleasePlan } from '../../domain/plans/application/plan.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { PendingBundles } from '../secrets/bundles.ts';
+import { computePlan } from '../compute-plan.ts';
 
 type Request = OperationRequest<'RollingServiceUpdate'>;
 
@@ -55,9 +55,17 @@ export async function prepareServiceChange(
   const desired = { ...wanted, options, spec: await versioned(wanted.spec) };
   const notes = serviceSpecWarnings(service, desired.spec);
   const isQueued = flags.queue === true || flags.supersede === true;
-  const { lines, hash, plan, applications } = isReleased(desired.spec, recorded[service])
-    ? await planRelease(sources, zoneState, desired, { bundles, isQueued })
-    : await planNumberedChange(sources, { ground: zoneState, running }, desired);
+  const input = { environment, zone, bucket: context.store.bucket, ...desired };
+  const planned = await computePlan(
+    context,
+    'RollingServiceUpdate',
+    { ...input, running: running[service] },
+    { ground: async () => zoneState },
+  );
+  const { lines, hash, plan, applications } =
+    'releases' in planned
+      ? await describeRelease(sources, zoneState, planned, { service, bundles, isQueued })
+      : await describeNumberedChange(sources, zoneState, planned);
   const request: Request = {
     type: 'RollingServiceUpdate',
     id: `roll-${zone}-${service}`,
@@ -65,13 +73,7 @@ export async function prepareServiceChange(
     plan: [lines[0], ...notes.map((line) => `note: ${rewordForDisplay(line)}`), ...lines.slice(1)].join('\n'),
     document: { plan, notes, hash },
     hash,
-    input: {
-      environment,
-      zone,
-      bucket: context.store.bucket,
-      ...desired,
-      ...(applications && { applications }),
-    },
+    input: { ...input, ...(applications && { applications }) },
     done: rolledText,
   };
   if (!isQueued) return request;
@@ -96,13 +98,12 @@ interface PlannedChange {
   readonly applications?: string[] | undefined;
 }
 
-async function planNumberedChange(
+async function describeNumberedChange(
   sources: RequestDependencies,
-  { ground, running }: PlanningState,
-  desired: DesiredService,
+  ground: ZoneState,
+  plan: ServiceChange,
 ): Promise<PlannedChange> {
-  const [{ zone, recorded }, { service }] = [ground, desired];
-  const plan = planServiceChangeOrThrow(buildChangeRequest(ground, desired, running[service]));
+  const [{ zone, recorded }, { service }] = [ground, plan];
   assertNamesAndPortsFree(zone, { [service]: plan.definition }, routingClaimsByService(recorded));
   const lines = [
     serviceChangeText(plan, committedSpecOf(ground, service)),
@@ -114,14 +115,12 @@ async function planNumberedChange(
 }
 
 /** @throws {ZonewrightError} `Conflict` if the Deployment already matches its spec */
-async function planRelease(
+async function describeRelease(
   sources: RequestDependencies,
-  zoneState: ZoneState,
-  desired: DesiredService,
-  { bundles, isQueued }: Pick<WantedChange, 'bundles'> & { readonly isQueued: boolean },
+  { zone, recorded }: ZoneState,
+  planned: ServiceReleasePlan,
+  { service, bundles, isQueued }: Pick<WantedChange, 'service' | 'bundles'> & { readonly isQueued: boolean },
 ): Promise<PlannedChange> {
-  const [{ zone, recorded }, { service }] = [zoneState, desired];
-  const planned = planServiceRelease(zoneState, desired);
   const claims = planned.releases.flatMap(({ services }) =>
     services.map((one) => [one.service, one.definition] as const),
   );

@@ -1,5 +1,5 @@
 /** The checks and the plan text of a zone update that changes `kubernetes.version`. */
-import type { AwsClients } from '../../connections/aws.ts';
+import { type AwsClients, withAws } from '../../connections/aws.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -10,12 +10,8 @@ import { objectListOf } from '../../domain/objects/summary.ts';
 import { renderedResourcesKey } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { isAmongKinds, kindsRemovedBy, type RemovedApiUses } from '../../domain/objects/removed-apis.ts';
 import type { RenderedManifestOrChart } from '../../domain/zone/kubernetes/resource-stages.ts';
-import type { UpdatePlan, UpdateRequest } from '../../domain/plans/zone/update.ts';
-import {
-  assertImageFitsUpdate,
-  versionChangeIssues,
-  wayBackAfterUpgrade,
-} from '../../domain/plans/zone/upgrade-kubernetes.ts';
+import type { UpdatePlan } from '../../domain/plans/zone/update.ts';
+import { versionChangeIssues, wayBackAfterUpgrade } from '../../domain/plans/zone/upgrade-kubernetes.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { minorVersionOf } from '../../domain/zone/spec/versions.ts';
 import { machineKubernetesVersions } from '../../domain/zone/state/kubernetes-versions.ts';
@@ -24,6 +20,8 @@ import { directorsInZoneManifest } from '../../domain/zone/state/witnesses.ts';
 import type { BakeRequest } from '../images/request-bake.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { describeImageTags } from '../../connections/ec2-readers.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import type { PlanSources } from '../../domain/plans/planners.ts';
 
 /** Refuses a version before its programs are downloaded for the image. @throws {InvalidInput} */
 export function assertVersionCanChange(manifest: ZoneManifest, spec: ZoneSpec, file: string): void {
@@ -31,18 +29,13 @@ export function assertVersionCanChange(manifest: ZoneManifest, spec: ZoneSpec, f
   if (issues.length > 0) throw new InvalidInput(file, issues);
 }
 
-/** Checks the Kubernetes and etcd versions of an update's image, which `bake` might have yet to build. */
-export const assertImageVersionsFit = (
-  aws: AwsClients,
-  manifest: ZoneManifest,
-  request: Pick<UpdateRequest, 'spec' | 'imageId'>,
-  bake: BakeRequest | undefined,
-): Promise<void> =>
-  assertImageFitsUpdate(manifest, request, async (id) =>
-    bake !== undefined && id === request.imageId
+/** Reads the tags of images. The versions of `imageId` come from `bake`, which might have yet to build that image. */
+export const imageTagsWithBake =
+  (context: ZonewrightContext, imageId: string, bake: BakeRequest | undefined): PlanSources['imageTags'] =>
+  async (id) =>
+    bake !== undefined && id === imageId
       ? versionTags(bake.input.content.recipe)
-      : (await describeImageTags(aws, [id])).get(id),
-  );
+      : (await withAws(context, (aws) => describeImageTags(aws, [id]))).get(id);
 
 export interface RemovedApiReport extends RemovedApiUses {
   /** The objects of the zone file's `resources` that name a removed API. */

@@ -18,6 +18,7 @@ import type { RequestDependencies } from '../sources.ts';
 import { prepareResourcesUpdate, type UpdatedZoneFile } from './update-resources.ts';
 import { settingChangeLines } from './update-settings-text.ts';
 import { oldBorderProblem } from '../../domain/compat/outdated-images.ts';
+import { readZoneStateForManifest } from '../zones/zone-state.ts';
 
 export interface SettingsOptions {
   /** Connect the borders to the context's zone proxy. */
@@ -32,6 +33,8 @@ export interface PreparedSettings {
   readonly request: SettingsRequest;
   /** True if the settings need an image from the zone's recipe, although the update would otherwise keep the image. */
   readonly needsImage: boolean;
+  /** Reads the zone's recorded services, at most once. */
+  readonly zoneState: () => Promise<ZoneState>;
   /** Lines of the plan that describe the changes. */
   readonly lines: readonly string[];
   /** Lines that are shown even if nothing changes. */
@@ -50,7 +53,9 @@ export async function prepareSettingsUpdate(
   { zoneProxy = false, reapply = [], keepsImage }: SettingsOptions & { readonly keepsImage: boolean },
 ): Promise<PreparedSettings> {
   const { context } = sources;
-  const zoneState = () => readZoneState(context, manifest);
+  let state: Promise<ZoneState> | undefined;
+  const zoneState = () =>
+    (state ??= withAws(context, (aws) => readZoneStateForManifest(aws, context.store.bucket, manifest)));
   await assertServicesAllowSettings(manifest, zoneFile.spec, zoneState);
   await assertControllersUnused(sources, manifest, zoneFile);
   const resources = await prepareResourcesUpdate(sources, manifest, zoneFile, reapply);
@@ -71,6 +76,7 @@ export async function prepareSettingsUpdate(
       ...(resources && { resources: resources.change }),
     },
     needsImage,
+    zoneState,
     lines: [
       ...(await settingChangeLines(manifest, spec, temporal, zoneState)),
       ...(resources?.lines ?? []),
@@ -81,11 +87,6 @@ export async function prepareSettingsUpdate(
     notes: zoneProxy ? [] : otherZoneProxyNotes(context, manifest),
     provide: async () => resources?.provide(),
   };
-}
-
-async function readZoneState(context: ZonewrightContext, manifest: ZoneManifest): Promise<ZoneState> {
-  const { readZoneStateForManifest } = await import('../zones/zone-state.ts');
-  return withAws(context, (aws) => readZoneStateForManifest(aws, context.store.bucket, manifest));
 }
 
 /** @throws {InvalidInput} if the borders would not trust the certificate of the context's zone proxy */

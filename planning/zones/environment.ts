@@ -1,9 +1,5 @@
 /** Reads which zone the environment's DNS records point at, from the zone store and Route 53. */
-import {
-  ListResourceRecordSetsCommand,
-  NoSuchHostedZone,
-  type ResourceRecordSet,
-} from '@aws-sdk/client-route-53';
+import { NoSuchHostedZone } from '@aws-sdk/client-route-53';
 import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
@@ -13,10 +9,10 @@ import {
   environmentRecordSchema,
   type EnvironmentRecord,
 } from '../../domain/environment.ts';
-import { allPages } from '../../connections/pagination.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { findLiveRecords } from '../../connections/state/dns.ts';
 import type { LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
+import { listHostedZoneRecords } from '../../connections/route53-readers.ts';
 
 /** Reads the record of which zone the environment's DNS points at. Returns `undefined` if none was ever promoted. */
 export const readEnvironmentRecord = (
@@ -30,25 +26,14 @@ export const readEnvironmentRecord = (
     'record of the environment in the zone store',
   );
 
-/** Lists all record sets of a hosted zone. */
-export const listRecordSets = ({ route53 }: Pick<AwsClients, 'route53'>, HostedZoneId: string) =>
-  allPages<ResourceRecordSet, object>(async (from) => {
-    const page = await route53.send(new ListResourceRecordSetsCommand({ HostedZoneId, ...from }));
-    const next = {
-      StartRecordName: page.NextRecordName,
-      StartRecordType: page.NextRecordType,
-      StartRecordIdentifier: page.NextRecordIdentifier,
-    };
-    return { items: page.ResourceRecordSets ?? [], next: page.IsTruncated ? next : undefined };
-  });
-
 /** Finds the environment's DNS names that currently point at a zone. */
 export function findDnsNamesPointingAtZone(
   aws: Pick<AwsClients, 'route53'>,
   { dns, environment }: ZonewrightContext,
   manifest: ZoneManifest,
 ): Promise<LiveDnsRecords> {
-  const recordSets = (hostedZoneId: string) => listRecordSets(aws, hostedZoneId).catch(emptyIfZoneMissing);
+  const recordSets = (hostedZoneId: string) =>
+    listHostedZoneRecords(aws.route53, hostedZoneId).catch(emptyIfZoneMissing);
   // This signal is never aborted, because each DNS lookup has its own timeout of a few seconds.
   const { signal } = new AbortController();
   return findLiveRecords(manifest, { recordSets, dns: new DnsLookup(dns), signal }, environment.names);

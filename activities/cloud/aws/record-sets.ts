@@ -1,35 +1,15 @@
 import {
   ChangeResourceRecordSetsCommand,
   GetChangeCommand,
-  ListResourceRecordSetsCommand,
   type Change,
-  type ListResourceRecordSetsCommandInput,
   type ResourceRecordSet,
   type Route53Client,
 } from '@aws-sdk/client-route-53';
 import { normalizeDnsName } from '../../../domain/network/dns.ts';
-import { allPages } from '../../../connections/pagination.ts';
 import type { DnsRecord } from '../../../domain/resources/dns-records.ts';
 import type { PlanOf } from '../../../domain/resources/index.ts';
 import { undefinedIfNotFound } from './errors.ts';
-
-type PageStart = Pick<
-  ListResourceRecordSetsCommandInput,
-  'StartRecordName' | 'StartRecordType' | 'StartRecordIdentifier'
->;
-
-/** Lists all record sets of a hosted zone. Weighted sets share a name and type, so paging also needs the identifier. */
-export const listHostedZoneRecords = (route53: Route53Client, HostedZoneId: string, signal: AbortSignal) =>
-  allPages<ResourceRecordSet, PageStart>(async (from) => {
-    const command = new ListResourceRecordSetsCommand({ HostedZoneId, ...from });
-    const page = await route53.send(command, { abortSignal: signal });
-    const next = {
-      StartRecordName: page.NextRecordName,
-      StartRecordType: page.NextRecordType,
-      StartRecordIdentifier: page.NextRecordIdentifier,
-    };
-    return { items: page.ResourceRecordSets ?? [], next: page.IsTruncated ? next : undefined };
-  });
+import { listHostedZoneRecords } from '../../../connections/route53-readers.ts';
 
 /** Applies changes to a hosted zone as one atomic batch. Returns the change id. */
 export async function changeDnsRecords(

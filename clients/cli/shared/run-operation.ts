@@ -48,7 +48,7 @@ export async function startAndFollowOperation<T extends OperationType>(
       bake,
     );
     if (baked.state !== 'done') return baked;
-    const next = then(baked.result);
+    const next = await then(baked.result);
     await approvePlans(invocation, [next]);
     return startAndFollowOperation(invocation, next);
   }

@@ -3,7 +3,6 @@ import { withAws } from '../../../connections/aws.ts';
 import { listBackups } from '../../../planning/etcd/backups.ts';
 import { queryObjectRestorePlan } from '../../../planning/requests/restore-objects.ts';
 import { readZoneStateForManifest } from '../../../planning/zones/zone-state.ts';
-import { listRecordSets } from '../../../planning/zones/environment.ts';
 import { queryAdoptionPlan } from '../../../planning/zones/inspect.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
 import { borderTemporalEndpoint } from '../../../connections/contexts.ts';
@@ -33,6 +32,7 @@ import { applyService, removeService, rollService } from './service-steps.ts';
 import { manifestOf, startOn, type ZoneStep } from './zone-start.ts';
 import { planRotation } from '../../../domain/plans/pki/rotate-keys.ts';
 import { planEtcdMaintenance } from '../../../domain/plans/etcd/maintain-etcd.ts';
+import { listHostedZoneRecords } from '../../../connections/route53-readers.ts';
 
 export interface ZoneRow {
   readonly name: string;
@@ -261,7 +261,11 @@ const promote = (withdraw: boolean): ZoneStep => ({
     const manifest = await manifestOf(lab, zone);
     const request = { names: [], withdraw };
     const { hash } = await withAws(lab.context, async (aws) =>
-      planPromotion(manifest, request, await listRecordSets(aws, requireEnvironmentHostedZoneId(manifest))),
+      planPromotion(
+        manifest,
+        request,
+        await listHostedZoneRecords(aws.route53, requireEnvironmentHostedZoneId(manifest)),
+      ),
     );
     const verb = withdraw ? 'withdraw' : 'promote';
     return startOn(manifest, run, verb, { ...request, bucket, approvedPlan: hash });
