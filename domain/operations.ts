@@ -1,14 +1,14 @@
 import type { z } from 'zod';
-import { environmentOperations } from './operations/environment.ts';
-import { etcdOperations } from './operations/etcd.ts';
-import { imageOperations } from './operations/image.ts';
-import { nodeOperations } from './operations/node.ts';
-import { objectOperations } from './operations/objects.ts';
+import { environmentOperations, type EnvironmentResults } from './operations/environment.ts';
+import { etcdOperations, type EtcdResults } from './operations/etcd.ts';
+import { imageOperations, type ImageResults } from './operations/image.ts';
+import { nodeOperations, type NodeResults } from './operations/node.ts';
+import { objectOperations, type ObjectResults } from './operations/objects.ts';
 import type { OperationInput } from './operations/definition.ts';
-import { pkiOperations } from './operations/pki.ts';
-import { recoveryOperations } from './operations/recovery.ts';
-import { servicesOperations } from './operations/services.ts';
-import { zoneOperations } from './operations/zone.ts';
+import { pkiOperations, type PkiResults } from './operations/pki.ts';
+import { recoveryOperations, type RecoveryResults } from './operations/recovery.ts';
+import { servicesOperations, type ServicesResults } from './operations/services.ts';
+import { zoneOperations, type ZoneResults } from './operations/zone.ts';
 
 /** Every operation, by its workflow type. */
 export const operations = {
@@ -29,6 +29,18 @@ export type OperationType = keyof typeof operations;
 export type StartInput<T extends OperationType> = z.input<(typeof operations)[T]['input']>;
 /** The parsed input, as the workflow sees it. */
 export type InputOf<T extends OperationType> = z.output<(typeof operations)[T]['input']>;
+
+type Results = ImageResults &
+  ZoneResults &
+  NodeResults &
+  ServicesResults &
+  EtcdResults &
+  ObjectResults &
+  PkiResults &
+  RecoveryResults &
+  EnvironmentResults;
+/** What an operation's workflow returns. */
+export type OperationResult<T extends OperationType> = Results[T];
 
 /** The short input, as a user writes it. */
 export type ShortInput<T extends OperationType> = z.input<(typeof operations)[T]['shortInput']>;

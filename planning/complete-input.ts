@@ -8,7 +8,8 @@ import {
 } from '../domain/operations/hand-written-inputs.ts';
 import { durationMs } from './input/short-input.ts';
 import { planOperation } from './plan-operation.ts';
-import type { OperationRequest, OperationResult } from './request.ts';
+import type { OperationRequest } from './request.ts';
+import type { OperationResult } from '../domain/operations.ts';
 import { findRunningOperation, refuseDuplicate } from './running-operation.ts';
 import { planTextForApprover } from './plan-text.ts';
 import type { RequestDependencies } from './sources.ts';

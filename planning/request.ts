@@ -1,12 +1,8 @@
 /** An operation request: the plan and input of an operation that is prepared but not yet started. */
-import type { OperationType, StartInput } from '../domain/operations.ts';
+import type { OperationType, StartInput, OperationResult } from '../domain/operations.ts';
 import type { OperationInput } from '../domain/operations/definition.ts';
 import type { MachinePlan } from '../domain/zone/layout/layout.ts';
 import type { ZoneSpec } from '../domain/zone/spec/spec.ts';
-import type * as workflows from '../workflows/index.ts';
-
-/** What an operation returns. */
-export type OperationResult<T extends OperationType> = Awaited<ReturnType<(typeof workflows)[T]>>;
 
 /** The workflow input fields that are specific to an operation. The common ones, such as the actor, come at start. */
 export type OperationSpecificInput<T extends OperationType> = T extends OperationType

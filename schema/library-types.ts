@@ -5,8 +5,7 @@
 import { join } from 'node:path';
 import { generateSchema, getProgramFromFiles } from 'typescript-json-schema';
 import { z } from 'zod';
-import type { OperationResult } from '../planning/request.ts';
-import { operations, type OperationType } from '../domain/operations.ts';
+import { operations, type OperationType, type OperationResult } from '../domain/operations.ts';
 import { QUOTED_NUMBER, ZONE_NAME } from '../domain/input/written-forms.ts';
 import { jsonSchemas } from './schemas.ts';
 

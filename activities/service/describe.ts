@@ -1,12 +1,11 @@
 import type { V1Service, V2HorizontalPodAutoscaler } from '@kubernetes/client-node';
-import { type RoutingDefinition, SERVICE_LABEL } from '../../domain/discovery/values.ts';
+import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
 import { MACHINE_NAMES_RESERVED } from '../../domain/compat/deprecated-services.ts';
 import {
   borderVersionDependentAttributes,
   needsCurrentRouters,
 } from '../../domain/plans/service/border-support.ts';
-import type { Generation } from '../../domain/services/state/record.ts';
 import type { ChangeTraces } from '../../domain/services/state/leftovers.ts';
 import { isPausedTarget } from '../compat/stateful-set-manifests/autoscaler.ts';
 import type { ServicesAccess } from './access.ts';
@@ -23,19 +22,7 @@ import { routersWithoutSplits } from './routing.ts';
 import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 import { deploymentGenerations } from '../application/describe.ts';
 import { RELEASES_APPLICATIONS } from '../../domain/applications/release.ts';
-
-/** The current state of a service, as read from Kubernetes and discovery. */
-export interface ServiceDescription extends ChangeTraces {
-  readonly generations: readonly (Generation & { readonly announced: number; readonly up: number })[];
-  readonly definition?: RoutingDefinition;
-  /** Names of the HorizontalPodAutoscalers that target the service's StatefulSets, but are not from its manifests. */
-  readonly autoscalers: readonly string[];
-  readonly frozenSince?: string;
-  /** Set if a Kubernetes Service selects the pods, so that some of their traffic does not pass the routers. */
-  readonly hasKubernetesService?: true;
-  /** Names of the recently added `services.yml` features that this Temporal worker supports. Older ones omit this. */
-  readonly known?: readonly string[];
-}
+import type { ServiceDescription } from '../../domain/services/state/description.ts';
 
 /** @param listed the service's pods, if the caller has just listed them */
 export async function describeService(

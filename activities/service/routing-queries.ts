@@ -7,7 +7,8 @@ import { sendHeartbeat, lastHeartbeatDetails } from '../runtime/heartbeat.ts';
 import type { ServicesAccess } from './access.ts';
 import type { ServiceInstanceRange } from './instances.ts';
 import { checkDrainProgress } from './draining.ts';
-import { describeService, type ServiceDescription } from './describe.ts';
+import { describeService } from './describe.ts';
+import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import {
   outdatedRouters,
   registeredAddressMatchesPodIp,

@@ -3,7 +3,7 @@ import { chunksOf } from '../../domain/pagination.ts';
 import { truncate, truncateLines } from '../../domain/text/truncate.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { PKI_KINDS, resources, KINDS_HANDLED_ON_BORDER, type Kind } from '../../domain/resources/index.ts';
-import type { ResourceDrift } from '../../domain/plans/zone/drift.ts';
+import type { ResourceDrift } from '../../domain/operations/zone.ts';
 import { manifestKey, assertZoneActive, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';

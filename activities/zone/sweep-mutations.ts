@@ -18,9 +18,9 @@ import {
   toRemainingResource,
   type AnyResourceHandler,
   type SweepItem,
-  type RemainingResource,
   type SweepInput,
 } from './sweep-queries.ts';
+import type { RemainingResource } from '../../domain/operations/environment.ts';
 import type { ActivitySettings } from '../settings.ts';
 
 /** How long cleanup keeps trying, since instances and gateways are slow to delete. What remains is then reported. */

@@ -9,6 +9,7 @@ import { readManifest } from '../cloud/store/zone-manifests.ts';
 import type { ResourceHandler, ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
+import type { RemainingResource } from '../../domain/operations/environment.ts';
 
 export interface SweepInput {
   readonly scope: SweepScope;
@@ -20,16 +21,6 @@ export interface SweepInput {
   readonly steps?: readonly string[] | undefined;
   /** Resource kinds to search. Default: all. */
   readonly kinds?: readonly Kind[];
-}
-
-export interface RemainingResource {
-  readonly kind: Kind;
-  readonly id: string;
-  /** The step and operation that created the resource, according to its tags. */
-  readonly step?: string;
-  readonly operation?: string;
-  /** Why it could not be removed. */
-  readonly because?: string;
 }
 
 export interface SweepResult {

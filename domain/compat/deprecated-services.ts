@@ -2,7 +2,7 @@
 import { isMachineName } from '../discovery/names.ts';
 import { InvalidInput } from '../errors.ts';
 import { defaultSoakSeconds } from '../plans/service/rollout-settings.ts';
-import type { RollOptions } from '../plans/service/roll.ts';
+import type { RollOptions } from '../services/spec/roll-options.ts';
 import { serviceSchema, type ServiceSpec } from '../services/spec/service.ts';
 import { unitPort } from '../services/kubernetes/unit.ts';
 import { refusedDockerOptionNotes, translateDockerOptions } from '../services/spec/docker-options.ts';

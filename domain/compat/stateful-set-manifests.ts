@@ -115,3 +115,9 @@ export function objectChangeLines(
     ),
   ];
 }
+
+export interface PodCheck {
+  readonly refusal?: string | undefined;
+  /** True if the cluster has a Deployment with this name. */
+  readonly exists: boolean;
+}

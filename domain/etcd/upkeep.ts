@@ -147,3 +147,10 @@ export function whyQuotaIsTooSmall({ cluster, members }: EtcdUsage, quotaBytes: 
 
 const fillText = ({ sizeBytes, quotaBytes }: EtcdDatabaseSize): string =>
   `${formatDatabaseSize(sizeBytes)} of its quota of ${formatDatabaseSize(quotaBytes)}`;
+
+export interface DefragmentedMember {
+  readonly cluster: EtcdCluster;
+  readonly member: string;
+  readonly beforeBytes: number;
+  readonly afterBytes: number;
+}

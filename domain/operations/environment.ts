@@ -1,6 +1,8 @@
 import { z } from 'zod';
 import { HOUR } from '../durations.ts';
 import { timeLimitMsSchema, operationInput, type OperationDefinition } from './definition.ts';
+import type { Kind } from '../resources/index.ts';
+import type { InterruptedOperation } from './terminated.ts';
 import * as short from './short-inputs.ts';
 
 export const environmentOperations = {
@@ -24,3 +26,25 @@ export const environmentOperations = {
     }),
   },
 } as const satisfies Record<string, OperationDefinition>;
+
+export interface RemainingResource {
+  readonly kind: Kind;
+  readonly id: string;
+  /** The step and operation that created the resource, according to its tags. */
+  readonly step?: string;
+  readonly operation?: string;
+  /** Why it could not be removed. */
+  readonly because?: string;
+}
+
+export interface CleanUpResult {
+  /** Operations that were terminated or timed out and now have a record, and those that Temporal no longer knows. */
+  readonly cutOff: readonly Pick<InterruptedOperation, 'operation' | 'outcome' | 'zone'>[];
+  /** Resources that the interrupted operations left behind, except a zone's, which are deleted with the zone or node. */
+  readonly left: readonly RemainingResource[];
+  readonly removed: number;
+}
+
+export interface EnvironmentResults {
+  readonly CleanUp: CleanUpResult;
+}

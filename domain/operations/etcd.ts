@@ -3,7 +3,9 @@ import { HOUR } from '../durations.ts';
 import { deprecatedBackupFields } from '../compat/deprecated-inputs.ts';
 import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
-import { ETCD_CLUSTERS } from '../etcd/clusters.ts';
+import { ETCD_CLUSTERS, type EtcdCluster } from '../etcd/clusters.ts';
+import type { ProofRecord, SnapshotRecord } from '../etcd/backup.ts';
+import type { EtcdAlarm, DefragmentedMember } from '../etcd/upkeep.ts';
 
 export const etcdOperations = {
   EtcdBackupRestore: {
@@ -115,3 +117,63 @@ export const etcdOperations = {
     }),
   },
 } as const satisfies Record<string, OperationDefinition>;
+
+export interface Remains {
+  /** The directors that joined the restored one. Absent if there are none. */
+  readonly joined?: readonly string[];
+  /** The borders that have a new machine. Absent if there are none. */
+  readonly borders?: readonly string[];
+  /** The machines that are stopped, not ready or missing. Absent if there are none. */
+  readonly down?: readonly string[];
+  /** Why machines are missing, and which services have no instance up. Absent if all is well. */
+  readonly problems?: readonly string[];
+}
+
+export interface EtcdBackupResult {
+  readonly backup: string;
+  readonly verdict: ProofRecord['verdict'];
+  /** The checks that could not be made, as text. Empty if the backup is fully proven. */
+  readonly notCompared: string;
+  /** Why the proof read no canary Secret through an API server. */
+  readonly secretNotRead?: string;
+  /** The first few zone store documents that the recovery set should hold but lacks. Absent if it is complete. */
+  readonly missingFromRecoverySet?: readonly string[];
+  readonly snapshot: Pick<SnapshotRecord, 'key' | 'versionId' | 'bytes' | 'sha256' | 'keys' | 'lastRevision'>;
+  /** Backups that retention deleted. If retention failed, `notRemoved` says why; the new backup is still valid. */
+  readonly removed: readonly string[];
+  readonly notRemoved?: string;
+  /** The number of expired backups that Object Lock still protects. */
+  readonly locked?: number;
+  /** Present if the cluster has lost much of its content. It names the backup that is kept. */
+  readonly contentLoss?: string;
+  /** Why the outside monitor was not told about this backup. */
+  readonly notPinged?: string;
+  /** The replica bucket that the backup was copied to. Absent if the context has none. */
+  readonly replica?: string;
+}
+
+export interface MaintainEtcdResult {
+  readonly zone: string;
+  readonly defragmented: readonly DefragmentedMember[];
+  readonly cleared: readonly (EtcdAlarm & { readonly cluster: EtcdCluster })[];
+}
+
+export interface EtcdRestoreResult extends Remains {
+  readonly zone: string;
+  readonly backup: string;
+  /** The director that the backup was restored on. */
+  readonly director: { readonly machine: string; readonly instanceId: string };
+  /** The instance of the first old director. Empty if the manifest listed none. */
+  readonly replaced: string;
+  /** The safety backup taken before the restore. Absent if etcd was down, or the user skipped it. */
+  readonly safety?: string;
+  /** The restored etcd's revision at the time of the health check. */
+  readonly revision: string;
+}
+
+export interface EtcdResults {
+  readonly EtcdBackupRestore: EtcdBackupResult;
+  readonly ProveBackup: ProofRecord;
+  readonly MaintainEtcd: MaintainEtcdResult;
+  readonly EtcdRestore: EtcdRestoreResult;
+}

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { bakeInputsSchema } from '../image/bake.ts';
+import { bakeInputsSchema, type BakeResult } from '../image/bake.ts';
 import { operationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
 
@@ -34,3 +34,7 @@ export const imageOperations = {
     }),
   },
 } as const satisfies Record<string, OperationDefinition>;
+
+export interface ImageResults {
+  readonly BakeAmi: BakeResult;
+}

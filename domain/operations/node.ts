@@ -141,3 +141,44 @@ export const nodeOperations = {
     input: zoneOperationInput.extend({ machine: z.string().min(1), labels: labelChangesSchema }),
   },
 } as const satisfies Record<string, OperationDefinition>;
+
+export interface NodeJoinResult {
+  readonly zone: string;
+  readonly machine: string;
+  readonly instanceId: string;
+  readonly privateIp: string;
+  /** The response of the test pod on the new node. Only workers have one. */
+  readonly answered?: { readonly pod: string; readonly node: string; readonly address: string };
+}
+
+export interface NodeRemoveResult {
+  readonly zone: string;
+  readonly machine: string;
+  /** Empty if the machine had no known instance. */
+  readonly instanceId: string;
+  /** Number of resources deleted. */
+  readonly removed: number;
+  /** Number of pods evicted. */
+  readonly evicted: number;
+  /** Which services have not recovered their instance count, and why. Absent if all have. */
+  readonly notBack?: string;
+}
+
+export interface NodeReplaceResult {
+  readonly zone: string;
+  readonly joined: NodeJoinResult;
+  readonly removed: NodeRemoveResult;
+}
+
+export interface LabelNodeResult {
+  readonly zone: string;
+  readonly machine: string;
+  readonly labels: Readonly<Record<string, string | null>>;
+}
+
+export interface NodeResults {
+  readonly NodeJoin: NodeJoinResult;
+  readonly NodeRemove: NodeRemoveResult;
+  readonly NodeReplace: NodeReplaceResult;
+  readonly LabelNode: LabelNodeResult;
+}

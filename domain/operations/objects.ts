@@ -3,6 +3,7 @@ import { HOUR } from '../durations.ts';
 import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
 import { DNS_LABEL } from '../objects/names.ts';
+import type { RestoreObjectsResult } from '../objects/summary.ts';
 
 export const namespaceNameSchema = z.string().regex(DNS_LABEL, 'the name of a namespace, e.g. "shop"');
 
@@ -56,3 +57,7 @@ export const objectOperations = {
     }),
   },
 } as const satisfies Record<string, OperationDefinition>;
+
+export interface ObjectResults {
+  readonly RestoreObjects: RestoreObjectsResult;
+}

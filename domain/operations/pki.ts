@@ -1,5 +1,10 @@
 import { z } from 'zod';
-import { ROTATION_PHASES, ROTATION_TARGETS } from '../pki/rotation-names.ts';
+import {
+  ROTATION_PHASES,
+  ROTATION_TARGETS,
+  type RotationPhase,
+  type RotationTarget,
+} from '../pki/rotation-names.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
 
@@ -35,3 +40,18 @@ export const pkiOperations = {
     }),
   },
 } as const satisfies Record<string, OperationDefinition>;
+
+export interface RotateKeysResult {
+  readonly zone: string;
+  readonly targets: readonly RotationTarget[];
+  /** The phases that this operation ran. */
+  readonly phases: readonly RotationPhase[];
+  /** The phases that remain. Empty if the rotation is complete. */
+  readonly left: readonly RotationPhase[];
+  /** The backup that holds the new keys. Absent if they are not in use yet, or the backup failed. */
+  readonly backup?: string;
+}
+
+export interface PkiResults {
+  readonly RotateKeys: RotateKeysResult;
+}

@@ -8,6 +8,7 @@ import { zoneNameSchema, zoneNumber } from '../zone/spec/zone-names.ts';
 import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
 import { objectRestoreFields } from './objects.ts';
+import type { RecoveryReport } from '../recovery/report.ts';
 
 export const recoveryOperations = {
   RecoverZone: {
@@ -62,3 +63,8 @@ export const recoveryOperations = {
     }),
   },
 } as const satisfies Record<string, OperationDefinition>;
+
+export interface RecoveryResults {
+  readonly RecoverZone: RecoveryReport;
+  readonly RecoveryDrill: RecoveryReport;
+}

@@ -115,3 +115,30 @@ export const servicesOperations = {
     }),
   },
 } as const satisfies Record<string, OperationDefinition>;
+
+export interface ApplyServicesResult {
+  readonly zone: string;
+  /** The new instances of each rolled service, e.g. `web@4…6`. */
+  readonly rolled: readonly string[];
+  readonly stopped: readonly string[];
+  readonly adjusted: readonly string[];
+  readonly unchanged: readonly string[];
+  readonly removed: readonly string[];
+  /** Running services that the file does not name and that were not removed. */
+  readonly left: readonly string[];
+}
+
+export interface RollResult {
+  readonly service: string;
+  readonly version: string;
+  /** The range of instances that now run, such as `web@6…10`. */
+  readonly instances: string;
+  readonly stopped: string;
+  /** Routers whose connections were still open at the drain timeout. Usually empty. */
+  readonly cut: readonly string[];
+}
+
+export interface ServicesResults {
+  readonly ApplyServices: ApplyServicesResult;
+  readonly RollingServiceUpdate: RollResult;
+}

@@ -10,6 +10,7 @@ import {
   operationInput,
   type OperationDefinition,
 } from './definition.ts';
+import type { Kind } from '../resources/index.ts';
 import * as short from './short-inputs.ts';
 
 /** DNS names that point at the promoted zone in addition to the wildcard. */
@@ -226,3 +227,105 @@ export const zoneOperations = {
     }),
   },
 } as const satisfies Record<string, OperationDefinition>;
+
+export interface ResourceDrift {
+  /** `missing`: in the manifest but not in AWS. `stray`: has the zone's tags but is not in the manifest. */
+  readonly change: 'missing' | 'changed' | 'stray';
+  readonly kind: Kind;
+  readonly step?: string | undefined;
+  /** Absent if the creation of the resource never finished. */
+  readonly id?: string | undefined;
+  /** How the resource differs from the manifest, one sentence per difference. */
+  readonly how: readonly string[];
+}
+
+export interface Drift {
+  readonly zone: string;
+  /** Number of resources that were compared with AWS. */
+  readonly compared: number;
+  /** Number of resources that differ. `differences` may list only the first ones. */
+  readonly differing: number;
+  readonly differences: readonly ResourceDrift[];
+  /** The schedules and the watch that the zone file asks for and Temporal lacks. Absent if none is missing. */
+  readonly warnings?: readonly string[];
+}
+
+export interface CreateZoneResult {
+  readonly zone: string;
+  readonly domain: string;
+  readonly manifestKey: string;
+  /** Elastic IPs of the borders. */
+  readonly borders: readonly string[];
+  /** The response of the test pod in the final health check. */
+  readonly answered: { readonly pod: string; readonly node: string; readonly address: string };
+}
+
+export interface DestroyZoneResult {
+  readonly zone: string;
+  readonly removed: number;
+  /** Resources that the cluster created and did not delete. They remain in the AWS account. */
+  readonly left?: string;
+}
+
+export interface UpdateZoneResult {
+  readonly zone: string;
+  readonly joined: readonly string[];
+  readonly removed: readonly string[];
+}
+
+export interface UpgradeZoneResult {
+  readonly zone: string;
+  /** The new zone. */
+  readonly to: string;
+  /** The environment's DNS names that now point at the new zone. */
+  readonly names: readonly string[];
+  /** False if the user chose to keep the old zone. */
+  readonly destroyed: boolean;
+}
+
+export interface WipeZoneResult {
+  readonly zone: string;
+  readonly removed: number;
+}
+
+export interface AdoptZoneResult {
+  readonly zone: string;
+  /** The new epoch of the zone's fence. Leases of earlier epochs are invalid. */
+  readonly epoch: number;
+  readonly watched: boolean;
+  /** Ids of the recreated schedules. */
+  readonly schedules: readonly string[];
+  readonly removed: number;
+  /** Ids of resources that could not be deleted. */
+  readonly left: readonly string[];
+}
+
+export interface MigrateZoneResult {
+  readonly zone: string;
+  /** Step ids of the certificate authorities that were created, such as `pki/ssh-hosts`. */
+  readonly authorities: readonly string[];
+  readonly schedules: readonly string[];
+  /** Borders that have a new machine. */
+  readonly borders: readonly string[];
+}
+
+export interface PromoteZoneResult {
+  readonly zone: string;
+  /** The zones that the DNS records pointed at before and point at now. Absent if that is not a zone. */
+  readonly from?: string;
+  readonly to?: string;
+  /** Percentage of DNS traffic sent to the zone (default: all). */
+  readonly share?: number;
+}
+
+export interface ZoneResults {
+  readonly CreateZone: CreateZoneResult;
+  readonly DestroyZone: DestroyZoneResult;
+  readonly UpdateZone: UpdateZoneResult;
+  readonly UpgradeZone: UpgradeZoneResult;
+  readonly WipeZone: WipeZoneResult;
+  readonly AdoptZone: AdoptZoneResult;
+  readonly MigrateZone: MigrateZoneResult;
+  readonly CheckDrift: Drift;
+  readonly PromoteZone: PromoteZoneResult;
+}

@@ -1,12 +1,12 @@
 import { ClientError } from '../../connections/errors.ts';
-import type { ParsedShortInput } from '../../domain/operations.ts';
+import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
 import { scheduleText } from '../../domain/schedules.ts';
 import type { AdoptionPlan, AdoptionProblem } from '../../domain/plans/zone/adopt.ts';
 import { formatTable } from '../text/table.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { queryAdoptionPlan } from '../zones/inspect.ts';
 import { autoReplaceRulesText } from '../zones/watch.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 
 /**

@@ -1,4 +1,4 @@
-import type { ParsedShortInput } from '../../domain/operations.ts';
+import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
 import {
   formatServicesApplyPlan,
   changedServices,
@@ -13,7 +13,7 @@ import { uploadServicesSpec } from '../services/send-services.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
 import { assertNoUrlCredentialsInServices } from '../input/credentials-in-files.ts';
 import { documentName, type UserDocument } from '../input/yaml-file.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import { parseRollFlags, type RollFlags, rollFlagsOf } from '../services/roll-options.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { withDeprecatedApplyFields, withReleasedServices } from '../compat/json-fields.ts';

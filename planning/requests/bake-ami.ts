@@ -1,11 +1,11 @@
 import { asClientError, withAws } from '../../connections/aws.ts';
 import { bakeId } from '../../domain/image/bake.ts';
 import { parse } from '../../domain/input/parse.ts';
-import type { ParsedShortInput } from '../../domain/operations.ts';
+import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
 import { supportedKubernetesVersion } from '../../domain/zone/spec/fields.ts';
 import { followBakeLog } from '../images/bake-log.ts';
 import { prepareBakeRequest, uploadBakeRecipe, type BakeRequest } from '../images/request-bake.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { withDeprecatedBakeFields } from '../compat/json-fields.ts';
 

@@ -1,5 +1,5 @@
-import type { ParsedShortInput } from '../../domain/operations.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { formatTable } from '../text/table.ts';
 

@@ -2,7 +2,7 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { monthlyCosts, type PriceList, type Costs } from '../../domain/costs.ts';
-import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
+import type { ParsedShortInput, InputOf, OperationResult } from '../../domain/operations.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { formatZonePlan, type PlanPrintContext } from '../../domain/plans/zone/print-plan.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
@@ -25,7 +25,7 @@ import {
 import { readZoneSpec, type LoadedZoneSpec } from '../zones/read-spec.ts';
 import { documentName, type UserDocument } from '../input/yaml-file.ts';
 import { buildBakeOperationRequest } from './bake-ami.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { outsideAccessLines, inheritOutsideAccess } from '../../domain/plans/zone/outside-access.ts';
 import { assertOutsideAccessPossible } from '../zones/outside-access.ts';

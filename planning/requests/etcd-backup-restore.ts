@@ -1,13 +1,13 @@
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { planRetention, retentionRulesText } from '../../domain/etcd/retention.ts';
 import { withRetentionRules, type RetentionRecord } from '../../domain/etcd/retention-record.ts';
-import type { ParsedShortInput } from '../../domain/operations.ts';
+import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
 import { cadenceText } from '../../domain/schedules.ts';
 import { listZoneBackups, updateZoneBackupRetention, readZoneBackupRetention } from '../etcd/backups.ts';
 import { defined } from '../input/short-input.ts';
 import { formatMegabytes, formatTable } from '../text/table.ts';
 import { findBackupTarget } from '../etcd/backup-target.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { readableSecretsWarnings, type AttachedCluster } from '../../domain/attached-cluster.ts';
 

@@ -1,7 +1,7 @@
 import { formatDuration } from '../../domain/durations.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import { skippedChecksText } from '../../domain/etcd/proof.ts';
-import type { ParsedShortInput } from '../../domain/operations.ts';
+import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import { type RecoveryPlan, needsRecovery } from '../../domain/plans/etcd/restore-recovery.ts';
@@ -14,7 +14,7 @@ import { readZoneStateForManifest } from '../zones/zone-state.ts';
 import { describeControlPlane } from '../../connections/ec2-readers.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { assertBordersSupportOperation, assertZoneImageUsable } from '../zones/releases.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { deprecatedRestoreFields } from '../compat/json-fields.ts';
 import { formatPlanTime } from '../../domain/text/time.ts';

@@ -11,14 +11,14 @@ import {
   type EtcdMemberUsage,
   type EtcdUsage,
 } from '../../domain/etcd/upkeep.ts';
-import type { ParsedShortInput } from '../../domain/operations.ts';
+import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
 import { etcdMaintenanceId, type EtcdMaintenanceRequest } from '../../domain/plans/etcd/maintain-etcd.ts';
 import { queryEtcdUsage } from '../etcd/usage.ts';
 import { invalidKey } from '../input/short-input.ts';
 import { formatTable } from '../text/table.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { computePlan } from '../compute-plan.ts';
 

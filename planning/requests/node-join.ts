@@ -1,7 +1,7 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { costsText, monthlyCosts, type Costs } from '../../domain/costs.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
+import type { ParsedShortInput, InputOf, OperationResult } from '../../domain/operations.ts';
 import type { JoinPlan } from '../../domain/plans/node/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { findZoneImage, type ImageArchAndVersion } from '../images/source-image.ts';
@@ -13,7 +13,7 @@ import { invalidKey } from '../input/short-input.ts';
 import { formatTable } from '../text/table.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
-import type { OperationRequest, OperationResult, OperationSpecificInput } from '../request.ts';
+import type { OperationRequest, OperationSpecificInput } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { recheckVersionSkew, assertVersionSkew } from '../zones/skew.ts';
 import { poolSettingPhrases } from '../../domain/resources/instance-pool-settings.ts';

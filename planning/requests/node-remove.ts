@@ -1,6 +1,6 @@
 import { withAws } from '../../connections/aws.ts';
 import { ClientError } from '../../connections/errors.ts';
-import type { ParsedShortInput } from '../../domain/operations.ts';
+import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
 import type { NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
 import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import { durationMs } from '../input/short-input.ts';
@@ -12,7 +12,7 @@ import {
   type MachineState,
 } from '../zones/machines.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { GENESIS_DIRECTOR, isExternalHostId } from '../../domain/hosts.ts';
 import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';

@@ -1,11 +1,11 @@
 import { withAws } from '../../connections/aws.ts';
-import type { ParsedShortInput } from '../../domain/operations.ts';
+import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
 import { areDnsRecordsUnchanged } from '../../domain/zone/dns/environment-records.ts';
 import { oldRecordsTtlSeconds, promotionText, type PromotePlan } from '../../domain/plans/zone/promote.ts';
 import { formatTable } from '../text/table.ts';
 import { readEnvironmentRecord } from '../zones/environment.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { computePlan } from '../compute-plan.ts';
 

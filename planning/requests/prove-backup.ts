@@ -1,10 +1,10 @@
 import { ClientError } from '../../connections/errors.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
-import type { ParsedShortInput } from '../../domain/operations.ts';
+import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
 import { listZoneBackups, chooseBackup } from '../etcd/backups.ts';
 import { formatTable } from '../text/table.ts';
 import { findBackupTarget } from '../etcd/backup-target.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 
 /**

@@ -1,10 +1,10 @@
 import { ClientError } from '../../connections/errors.ts';
-import type { ParsedShortInput } from '../../domain/operations.ts';
+import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
 import { resumeCommandLine } from '../../domain/pki/rotation.ts';
 import { phasesOf, type RotationPhase, type RotationTarget } from '../../domain/pki/rotation-names.ts';
 import { rotationWorkflowId, type RotationPlan } from '../../domain/plans/pki/rotate-keys.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { assertBordersSupportOperation } from '../zones/releases.ts';
 import { computePlan } from '../compute-plan.ts';

@@ -4,7 +4,7 @@ import { formatDuration } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import type { UserObjects } from '../../domain/objects/summary.ts';
-import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
+import type { ParsedShortInput, InputOf, OperationResult } from '../../domain/operations.ts';
 import type { UpgradePlan } from '../../domain/plans/zone/upgrade.ts';
 import {
   assertVolumesRecreatable,
@@ -27,7 +27,7 @@ import { readZoneSpec, type LoadedZoneSpec } from '../zones/read-spec.ts';
 import { queryUserObjects } from '../zones/user-objects.ts';
 import { prepareCreateZoneFromSpec } from './create-zone.ts';
 import { zoneDeletionBatches, formatDeletionTable } from './destroy-zone.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import {
   tryListClusterResources,

@@ -1,7 +1,6 @@
 import { parse } from '../../domain/input/parse.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
-import type { RollOptions } from '../../domain/plans/service/roll.ts';
-import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
+import { rollOptionsSchema, type RollOptions } from '../../domain/services/spec/roll-options.ts';
 import { parseDurationOrZeroMs } from '../input/duration.ts';
 import { defined, durationMs } from '../input/short-input.ts';
 

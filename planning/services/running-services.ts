@@ -1,6 +1,5 @@
 /** Asks a zone what its services run. The record in the zone store goes out of date when an operation is terminated. */
 import { WorkflowFailedError, type Client } from '@temporalio/client';
-import type { LookAtGenerations } from '../../workflows/index.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { chunksOf } from '../../domain/pagination.ts';
 import type { ApplyRequest } from '../../domain/plans/service/apply.ts';
@@ -12,8 +11,9 @@ import {
 } from '../../domain/services/state/record.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { runQueryWorkflow } from '../zones/inspect.ts';
+import type { ServiceDescription } from '../../domain/services/state/description.ts';
 
-type Descriptions = Awaited<ReturnType<typeof LookAtGenerations>>;
+type Descriptions = Record<string, ServiceDescription>;
 
 /** Services per query. */
 const BATCH = 20;

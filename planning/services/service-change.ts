@@ -16,7 +16,8 @@ import { committedSpecOf, type ZoneState } from '../../domain/services/state/zon
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
 import { serviceSpecWarnings, serviceContainersOf } from '../../domain/services/kubernetes/shape.ts';
 import { withSecretVersions } from '../secrets/with-versions.ts';
-import type { OperationRequest, OperationResult } from '../request.ts';
+import type { OperationRequest } from '../request.ts';
+import type { OperationResult } from '../../domain/operations.ts';
 import { parseRollFlags, type RollFlags } from './roll-options.ts';
 import type { PlanningState } from './running-services.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';

@@ -16,7 +16,7 @@ import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts'
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
-import type { CleanUpResult } from '../../workflows/environment/clean-up.ts';
+import type { CleanUpResult } from '../../domain/operations/environment.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { ACCOUNT, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { explain, silenceSdkLogs } from '../workflows/toy-runtime.ts';

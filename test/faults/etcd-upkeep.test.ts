@@ -13,7 +13,7 @@ import { etcdUpkeepQueries } from '../../activities/etcd/upkeep-queries.ts';
 import { asReadOnlyActivities } from '../../activities/runtime/wrappers.ts';
 import { alarmLines, MEBIBYTE, whyNotDefragmentNow, type EtcdUsage } from '../../domain/etcd/upkeep.ts';
 import type { StartInput } from '../../domain/operations.ts';
-import type { MaintainEtcdResult } from '../../workflows/etcd/maintain-etcd.ts';
+import type { MaintainEtcdResult } from '../../domain/operations/etcd.ts';
 import { openEtcdCluster, type EtcdCluster } from '../activities/etcd-cluster.ts';
 import type { Script } from '../workflows/decisions/cloud.ts';
 import { Server } from '../workflows/decisions/server.ts';

@@ -25,6 +25,11 @@ export const TOY_OPERATION: readonly Edit[] = [
 `,
   },
   {
+    path: 'domain/operations/zone.ts',
+    after: 'export interface ZoneResults {\n',
+    text: '  readonly GreetZone: { readonly message: string };\n',
+  },
+  {
     path: 'workflows/zone/greet-zone.ts',
     text: `import { operations } from '../../domain/operations.ts';
 import { runOperation } from '../runtime/run-operation.ts';

@@ -22,7 +22,7 @@ import {
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import type { WorkerNode } from '../../domain/services/spec/placement.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import type { RollOptions } from '../../domain/plans/service/roll.ts';
+import type { RollOptions } from '../../domain/services/spec/roll-options.ts';
 import { serializeServicesSpec, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';

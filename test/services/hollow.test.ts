@@ -5,7 +5,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
-import type { RollResult } from '../../workflows/service/roll.ts';
+import type { RollResult } from '../../domain/operations/services.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { ServiceHarness } from './harness.ts';
 import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';

@@ -9,7 +9,7 @@ import { after, before, suite, test } from 'node:test';
 import type { UnversionedOperation } from '../../planning/compat/unversioned-workflows.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
-import type { MigrateZoneResult } from '../../workflows/zone/migrate-zone.ts';
+import type { MigrateZoneResult } from '../../domain/operations/zone.ts';
 import { kubectl, machinesOf, powerCut } from './machines.ts';
 import { openRelease } from './old-release.ts';
 import { until } from './cli.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { before, suite, test } from 'node:test';
 import { GIBIBYTE, type EtcdUsage } from '../../domain/etcd/upkeep.ts';
-import type { MaintainEtcdResult } from '../../workflows/etcd/maintain-etcd.ts';
+import type { MaintainEtcdResult } from '../../domain/operations/etcd.ts';
 import { good, json, until } from '../system/cli.ts';
 import { inside, type Machine } from '../system/machines.ts';
 import { healthProblems } from './own-zone.ts';

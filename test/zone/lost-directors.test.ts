@@ -1,7 +1,7 @@
 /** One command restores a zone of three directors, whatever is left of it. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import type { EtcdRestoreResult } from '../../workflows/etcd/etcd-restore.ts';
+import type { EtcdRestoreResult } from '../../domain/operations/etcd.ts';
 import { sample } from '../sampling.ts';
 import { good, run } from '../system/cli.ts';
 import { kubectl, machinesOf } from '../system/machines.ts';

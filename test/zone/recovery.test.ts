@@ -12,7 +12,7 @@ import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { recoveryTimeText, type RecoveryReport } from '../../domain/recovery/report.ts';
-import type { EtcdBackupResult } from '../../workflows/etcd/etcd-backup-restore.ts';
+import type { EtcdBackupResult } from '../../domain/operations/etcd.ts';
 import { awsProxy, good, json, keysBelow, run, until } from '../system/cli.ts';
 import { inside, kubectl } from '../system/machines.ts';
 import { textIn } from './history-text.ts';

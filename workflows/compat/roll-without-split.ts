@@ -1,6 +1,6 @@
 /** The roll of a zone whose routers predate 0.4.0. The old instances stop before the soak, and no requests are counted. */
 import { patched } from '@temporalio/workflow';
-import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { SurgeStep } from '../../domain/plans/service/rollout-settings.ts';
@@ -22,7 +22,8 @@ import {
 import { metricGateText, waitForMetricGate } from '../service/metric-gate.ts';
 import { soakByPolling } from '../service/soak.ts';
 import { InstanceHistory, STRICT_SOAK } from '../shared/instance-history.ts';
-import { commitRoll, withRollPolicy, type RollResult } from '../service/roll.ts';
+import { commitRoll, withRollPolicy } from '../service/roll.ts';
+import type { RollResult } from '../../domain/operations/services.ts';
 
 export async function rollWithoutSplit(
   operation: Operation,

@@ -2,7 +2,7 @@
  * The additional steps for services from Kubernetes manifests that run as StatefulSets. Their handler is in
  * `activities/compat/stateful-set-manifests/`.
  */
-import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { ServiceChange } from '../../domain/plans/service/change.ts';

@@ -7,7 +7,7 @@
  * Neither step has an undo.
  */
 import { sleep } from '@temporalio/workflow';
-import type { RemainingResource } from '../../activities/zone/sweep-queries.ts';
+import type { RemainingResource, CleanUpResult } from '../../domain/operations/environment.ts';
 import {
   canRemoveLeftovers,
   OPERATION_OWNED_KINDS,
@@ -23,14 +23,6 @@ const MAX_OPERATIONS = 50;
 const MAX_ROUNDS = 4;
 /** Limit on the leftovers listed in the result, to keep the payload small. */
 const MAX_LISTED = 100;
-
-export interface CleanUpResult {
-  /** Operations that were terminated or timed out and now have a record, and those that Temporal no longer knows. */
-  readonly cutOff: readonly Pick<InterruptedOperation, 'operation' | 'outcome' | 'zone'>[];
-  /** Resources that the interrupted operations left behind, except a zone's, which are deleted with the zone or node. */
-  readonly left: readonly RemainingResource[];
-  readonly removed: number;
-}
 
 export const cleanUp = (raw: unknown): Promise<CleanUpResult> =>
   runOperation(operations.CleanUp, raw, async (operation, { remove, limitMs, environment }) => {

@@ -39,29 +39,7 @@ import { defragmentEtcdWhenDue } from './defragment-when-due.ts';
 import { copyBackupToReplica } from './replicate.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
-
-export interface EtcdBackupResult {
-  readonly backup: string;
-  readonly verdict: ProofRecord['verdict'];
-  /** The checks that could not be made, as text. Empty if the backup is fully proven. */
-  readonly notCompared: string;
-  /** Why the proof read no canary Secret through an API server. */
-  readonly secretNotRead?: string;
-  /** The first few zone store documents that the recovery set should hold but lacks. Absent if it is complete. */
-  readonly missingFromRecoverySet?: readonly string[];
-  readonly snapshot: Pick<SnapshotRecord, 'key' | 'versionId' | 'bytes' | 'sha256' | 'keys' | 'lastRevision'>;
-  /** Backups that retention deleted. If retention failed, `notRemoved` says why; the new backup is still valid. */
-  readonly removed: readonly string[];
-  readonly notRemoved?: string;
-  /** The number of expired backups that Object Lock still protects. */
-  readonly locked?: number;
-  /** Present if the cluster has lost much of its content. It names the backup that is kept. */
-  readonly contentLoss?: string;
-  /** Why the outside monitor was not told about this backup. */
-  readonly notPinged?: string;
-  /** The replica bucket that the backup was copied to. Absent if the context has none. */
-  readonly replica?: string;
-}
+import type { EtcdBackupResult } from '../../domain/operations/etcd.ts';
 
 export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
   runOperation(operations.EtcdBackupRestore, raw, async (operation, input) => {

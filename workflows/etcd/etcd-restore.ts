@@ -45,20 +45,8 @@ import {
   recordServicesAfterFailure,
   routeToCommittedVersions,
 } from './restore-services.ts';
-import { settleRemains, type Remains } from './restore-remains.ts';
-
-export interface EtcdRestoreResult extends Remains {
-  readonly zone: string;
-  readonly backup: string;
-  /** The director that the backup was restored on. */
-  readonly director: { readonly machine: string; readonly instanceId: string };
-  /** The instance of the first old director. Empty if the manifest listed none. */
-  readonly replaced: string;
-  /** The safety backup taken before the restore. Absent if etcd was down, or the user skipped it. */
-  readonly safety?: string;
-  /** The restored etcd's revision at the time of the health check. */
-  readonly revision: string;
-}
+import { settleRemains } from './restore-remains.ts';
+import type { EtcdRestoreResult } from '../../domain/operations/etcd.ts';
 
 type Input = InputOf<'EtcdRestore'>;
 type Plan = PlannerResult<'EtcdRestore'>;

@@ -14,20 +14,15 @@ import {
   corruptionRemedy,
   hasAlarm,
   whyStillFull,
-  type EtcdAlarm,
   type EtcdUsage,
+  type DefragmentedMember,
 } from '../../domain/etcd/upkeep.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import { defragmentEtcd, type DefragmentedMember } from '../shared/defragment.ts';
-
-export interface MaintainEtcdResult {
-  readonly zone: string;
-  readonly defragmented: readonly DefragmentedMember[];
-  readonly cleared: readonly (EtcdAlarm & { readonly cluster: EtcdCluster })[];
-}
+import { defragmentEtcd } from '../shared/defragment.ts';
+import type { MaintainEtcdResult } from '../../domain/operations/etcd.ts';
 
 const VERBS = { defrag: 'defragment', disarm: 'clear the alarms of' } as const;
 

@@ -8,17 +8,7 @@ import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { readRecordedServices } from '../shared/services.ts';
 import { runChildOperationOnce } from '../runtime/child-operations.ts';
 import type { Operation } from '../runtime/operation.ts';
-
-export interface Remains {
-  /** The directors that joined the restored one. Absent if there are none. */
-  readonly joined?: readonly string[];
-  /** The borders that have a new machine. Absent if there are none. */
-  readonly borders?: readonly string[];
-  /** The machines that are stopped, not ready or missing. Absent if there are none. */
-  readonly down?: readonly string[];
-  /** Why machines are missing, and which services have no instance up. Absent if all is well. */
-  readonly problems?: readonly string[];
-}
+import type { Remains } from '../../domain/operations/etcd.ts';
 
 async function failureOf(work: Promise<unknown>): Promise<string | undefined> {
   try {

@@ -11,12 +11,7 @@ import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan, type StepRecorder } from '../runtime/steps.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
-
-export interface LabelNodeResult {
-  readonly zone: string;
-  readonly machine: string;
-  readonly labels: Readonly<Record<string, string | null>>;
-}
+import type { LabelNodeResult } from '../../domain/operations/node.ts';
 
 export const labelNode = (raw: unknown): Promise<LabelNodeResult> =>
   runOperation(operations.LabelNode, raw, {

@@ -22,15 +22,7 @@ import {
   launchMachines,
   makeNodesSchedulable,
 } from '../shared/joins.ts';
-
-export interface NodeJoinResult {
-  readonly zone: string;
-  readonly machine: string;
-  readonly instanceId: string;
-  readonly privateIp: string;
-  /** The response of the test pod on the new node. Only workers have one. */
-  readonly answered?: { readonly pod: string; readonly node: string; readonly address: string };
-}
+import type { NodeJoinResult } from '../../domain/operations/node.ts';
 
 export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
   runOperation(operations.NodeJoin, raw, {

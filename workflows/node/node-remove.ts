@@ -13,12 +13,12 @@ import { checkQuorumAfterRemoval, removeEtcdMembers } from './director.ts';
 import {
   describeMachine,
   describeMachineRemoval,
-  type NodeRemoveResult,
   emptyMachine,
   recoveryProblem,
   type RemoveMachineInput,
   type StateOfMachineToRemove,
 } from './remove-machine.ts';
+import type { NodeRemoveResult } from '../../domain/operations/node.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { IRREVERSIBLE_REMOVAL_REASON, type RemovePlan } from '../../domain/plans/node/remove.ts';
 import type { Operation } from '../runtime/operation.ts';

@@ -20,23 +20,13 @@ import {
   checkQuorumIfDirector,
   replaceMachineInPlace,
 } from './replace-in-slot.ts';
-import { joinMachine, type NodeJoinResult } from './node-join.ts';
-import {
-  describeMachine,
-  describeMachineRemoval,
-  type StateOfMachineToRemove,
-  type NodeRemoveResult,
-} from './remove-machine.ts';
+import { joinMachine } from './node-join.ts';
+import type { NodeReplaceResult } from '../../domain/operations/node.ts';
+import { describeMachine, describeMachineRemoval, type StateOfMachineToRemove } from './remove-machine.ts';
 import { regainQuorum, checkFailedDirectors } from './regain-quorum.ts';
 import { isSpotPoolInstance } from '../../domain/plans/node/spot-nodes.ts';
 import type { NodeReplacePlan } from '../../domain/plans/node/regain-quorum.ts';
 import { removeMachine } from './node-remove.ts';
-
-export interface NodeReplaceResult {
-  readonly zone: string;
-  readonly joined: NodeJoinResult;
-  readonly removed: NodeRemoveResult;
-}
 
 interface Replacement {
   readonly plan: NodeReplacePlan;

@@ -21,19 +21,6 @@ import { waitOrAskToTerminateMachine } from './terminate-fallback.ts';
 import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { withPlannedSurgePods } from '../../domain/services/kubernetes/surge-pods.ts';
 
-export interface NodeRemoveResult {
-  readonly zone: string;
-  readonly machine: string;
-  /** Empty if the machine had no known instance. */
-  readonly instanceId: string;
-  /** Number of resources deleted. */
-  readonly removed: number;
-  /** Number of pods evicted. */
-  readonly evicted: number;
-  /** Which services have not recovered their instance count, and why. Absent if all have. */
-  readonly notBack?: string;
-}
-
 export interface RemoveMachineInput extends Pick<
   InputOf<'NodeRemove'>,
   'zone' | 'bucket' | 'drainDeadlineMs'

@@ -17,7 +17,6 @@ import { MINUTE } from '../../domain/durations.ts';
 import { ETCD_CLUSTERS } from '../../domain/etcd/clusters.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { orderOf, remainingPhases, type Rotation } from '../../domain/pki/rotation.ts';
-import type { RotationPhase, RotationTarget } from '../../domain/pki/rotation-names.ts';
 import type { RotationPlan } from '../../domain/plans/pki/rotate-keys.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { finishEncryptingSecrets } from '../shared/encrypt-secrets.ts';
@@ -26,17 +25,7 @@ import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { runChildOperationOnce } from '../runtime/child-operations.ts';
-
-export interface RotateKeysResult {
-  readonly zone: string;
-  readonly targets: readonly RotationTarget[];
-  /** The phases that this operation ran. */
-  readonly phases: readonly RotationPhase[];
-  /** The phases that remain. Empty if the rotation is complete. */
-  readonly left: readonly RotationPhase[];
-  /** The backup that holds the new keys. Absent if they are not in use yet, or the backup failed. */
-  readonly backup?: string;
-}
+import type { RotateKeysResult } from '../../domain/operations/pki.ts';
 
 interface Run {
   readonly operation: Operation;

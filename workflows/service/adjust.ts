@@ -1,5 +1,5 @@
 import { patched } from '@temporalio/workflow';
-import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import {
   addedInstances,
   removedInstances,
@@ -17,7 +17,7 @@ import {
   registeredCount,
   type Found,
 } from './instances.ts';
-import type { RollResult } from './roll.ts';
+import type { RollResult } from '../../domain/operations/services.ts';
 import { soakByPolling, soakOnBorder, splitsTraffic } from './soak.ts';
 import { STRICT_SOAK } from '../shared/instance-history.ts';
 import { soakSecondsOf } from '../../domain/plans/service/rollout-settings.ts';

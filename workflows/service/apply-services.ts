@@ -27,25 +27,13 @@ import { readServicesInBatches, readRecordedServices } from '../shared/services.
 import { updateServiceInPlace } from './adjust.ts';
 import { createServicesRecorder, type ServicesRecorder } from './record.ts';
 import { waitUntilServiceInstancesStopped } from './instances.ts';
-import type { RollResult } from './roll.ts';
 import { syncRecordWithRunningServices, assertNoAutoscalers } from './plan-change.ts';
 import { waitUntilInstancesDrained, waitUntilRoutesUnfrozen, type ServiceWaitParams } from './waits.ts';
 import { deliverAndValidateManifests } from '../compat/stateful-set-manifests.ts';
 import { compareWithCluster, releaseApplication, type ServiceResult } from './application/release.ts';
 import { hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
 import { rollService } from './rolling-service-update.ts';
-
-export interface ApplyServicesResult {
-  readonly zone: string;
-  /** The new instances of each rolled service, e.g. `web@4…6`. */
-  readonly rolled: readonly string[];
-  readonly stopped: readonly string[];
-  readonly adjusted: readonly string[];
-  readonly unchanged: readonly string[];
-  readonly removed: readonly string[];
-  /** Running services that the file does not name and that were not removed. */
-  readonly left: readonly string[];
-}
+import type { ApplyServicesResult, RollResult } from '../../domain/operations/services.ts';
 
 type Input = InputOf<'ApplyServices'>;
 type List = 'rolls' | 'adjustments' | 'releases' | 'gone';

@@ -1,6 +1,6 @@
 /** The steps that `rolling-service-update.ts` runs. The new version is watched during each, and a failure returns the traffic. */
 import { ActivityCancellationType, CancellationScope, sleep, TemporalFailure } from '@temporalio/workflow';
-import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import type { ReleaseWatch } from '../../activities/service/soak.ts';
 import { MAX_DURATION_MS } from '../../domain/durations.ts';
 import type { RollPlan } from '../../domain/plans/service/roll.ts';

@@ -1,5 +1,5 @@
 /** Starts and stops a service's instances. */
-import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import { totalInstances } from '../../domain/plans/service/rollout-settings.ts';
 import type { Generation } from '../../domain/services/state/record.ts';

@@ -1,6 +1,6 @@
 /** Reads what a service runs, and plans its change from that state. */
 import { ApplicationFailure } from '@temporalio/workflow';
-import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import type { InputOf } from '../../domain/operations.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import { specOfQueuedChange } from '../../domain/plans/service/change.ts';
@@ -13,7 +13,7 @@ import {
 import { makePlan } from '../runtime/plan.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { createServicesRecorder, type ServicesRecorder } from './record.ts';
-import type { RollResult } from './roll.ts';
+import type { RollResult } from '../../domain/operations/services.ts';
 import { compareWithCluster } from './application/release.ts';
 import type { LivePlan } from '../../domain/applications/release.ts';
 import type { Operation } from '../runtime/operation.ts';

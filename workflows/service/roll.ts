@@ -1,7 +1,7 @@
 /** The beginning and the end of a roll. `rolling-service-update.ts` has the steps in between. */
 import { TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
-import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { type RollPlan, resizeRoll } from '../../domain/plans/service/roll.ts';
@@ -19,16 +19,7 @@ import {
 } from '../compat/stateful-set-manifests.ts';
 import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
 import { deleteReplacedDeployment } from './application/replaced-deployment.ts';
-
-export interface RollResult {
-  readonly service: string;
-  readonly version: string;
-  /** The range of instances that now run, such as `web@6…10`. */
-  readonly instances: string;
-  readonly stopped: string;
-  /** Routers whose connections were still open at the drain timeout. Usually empty. */
-  readonly cut: readonly string[];
-}
+import type { RollResult } from '../../domain/operations/services.ts';
 
 /** Sets the roll's deadlines and the guard of its rollback. Returns the plan, with the count that an autoscaler has set. */
 export async function prepareRoll(

@@ -16,14 +16,15 @@
  * If no instance has to be replaced, `updateServiceInPlace` scales the running generation instead. `steps.ts` links each step
  * that has an undo to its resource handler.
  */
-import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { isRoll, queuedChangeHash } from '../../domain/plans/service/change.ts';
 import { runOperation, type Proposal } from '../runtime/run-operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { updateServiceInPlace } from './adjust.ts';
 import type { ServicesRecorder } from './record.ts';
-import { type RollResult, commitRoll, prepareRoll, withRollPolicy } from './roll.ts';
+import { commitRoll, prepareRoll, withRollPolicy } from './roll.ts';
+import type { RollResult } from '../../domain/operations/services.ts';
 import { deliverAndValidateManifests, involvesManifests } from '../compat/stateful-set-manifests.ts';
 import { releaseApplication, type ServiceResult } from './application/release.ts';
 import { hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';

@@ -1,6 +1,6 @@
 /** The soak: waits until instances have stayed healthy for a given time. */
 import { patched } from '@temporalio/workflow';
-import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import type { ReleaseWatch } from '../../activities/service/soak.ts';
 import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';

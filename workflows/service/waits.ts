@@ -1,9 +1,9 @@
 import type { ServiceInstanceRange } from '../../activities/service/instances.ts';
-import type { ServiceDescription } from '../../activities/service/describe.ts';
+import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import type { RegistrationWaitResult, RouterWaitResult } from '../../activities/service/routing-queries.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import type { RollOptions } from '../../domain/plans/service/roll.ts';
+import type { RollOptions } from '../../domain/services/spec/roll-options.ts';
 import type { Operation, OperationWaitOptions } from '../runtime/operation.ts';
 
 /** The service to wait for, and the timeouts. */

@@ -1,7 +1,7 @@
 /** Defragments the members of an etcd cluster one at a time. The calling operation must hold the zone lock. */
 import { MINUTE } from '../../domain/durations.ts';
 import type { EtcdCluster } from '../../domain/etcd/clusters.ts';
-import { DEFRAGMENT_MS, membersToDefragment } from '../../domain/etcd/upkeep.ts';
+import { DEFRAGMENT_MS, membersToDefragment, type DefragmentedMember } from '../../domain/etcd/upkeep.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 
@@ -14,13 +14,6 @@ export interface DefragmentOptions {
   readonly skipDown?: boolean;
   /** The time, in epoch milliseconds, after which no further member is started. */
   readonly deadline?: number;
-}
-
-export interface DefragmentedMember {
-  readonly cluster: EtcdCluster;
-  readonly member: string;
-  readonly beforeBytes: number;
-  readonly afterBytes: number;
 }
 
 const HEALTHY_MS = 5 * MINUTE;

@@ -10,18 +10,7 @@
 import { operations } from '../../domain/operations.ts';
 import { RESOURCE_KINDS_LISTABLE_BY_TAG } from '../../domain/plans/zone/adopt.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-
-export interface AdoptZoneResult {
-  readonly zone: string;
-  /** The new epoch of the zone's fence. Leases of earlier epochs are invalid. */
-  readonly epoch: number;
-  readonly watched: boolean;
-  /** Ids of the recreated schedules. */
-  readonly schedules: readonly string[];
-  readonly removed: number;
-  /** Ids of resources that could not be deleted. */
-  readonly left: readonly string[];
-}
+import type { AdoptZoneResult } from '../../domain/operations/zone.ts';
 
 export const adoptZone = (raw: unknown): Promise<AdoptZoneResult> =>
   runOperation(operations.AdoptZone, raw, {

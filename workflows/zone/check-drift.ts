@@ -12,7 +12,8 @@ import { truncate } from '../../domain/text/truncate.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import { operations } from '../../domain/operations.ts';
 import { isStartedBySchedule, isStartedByZoneWatch } from '../../domain/operations/definition.ts';
-import { driftText, type ResourceDrift, type Drift } from '../../domain/plans/zone/drift.ts';
+import { driftText } from '../../domain/plans/zone/drift.ts';
+import type { ResourceDrift, Drift } from '../../domain/operations/zone.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 
 /** Limit on the differences listed in the result, to keep the payload small. */

@@ -34,16 +34,7 @@ import { createManifestWriter, type ManifestWriter } from '../shared/zone-manife
 import { applyResources } from './apply-resources.ts';
 import { applyBackupsChange } from '../shared/backup-settings.ts';
 import { hasSpotPool } from '../../domain/zone/automation/spot.ts';
-
-export interface CreateZoneResult {
-  readonly zone: string;
-  readonly domain: string;
-  readonly manifestKey: string;
-  /** Elastic IPs of the borders. */
-  readonly borders: readonly string[];
-  /** The response of the test pod in the final health check. */
-  readonly answered: { readonly pod: string; readonly node: string; readonly address: string };
-}
+import type { CreateZoneResult } from '../../domain/operations/zone.ts';
 
 type Input = InputOf<'CreateZone'>;
 type Plan = ZonePlan & { readonly later?: RemainingWorkerNodeBatches };

@@ -21,13 +21,7 @@ import { failureType } from '../runtime/failure-types.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
 import { sweepForLeftoverResources, runUndos } from '../runtime/undo.ts';
-
-export interface DestroyZoneResult {
-  readonly zone: string;
-  readonly removed: number;
-  /** Resources that the cluster created and did not delete. They remain in the AWS account. */
-  readonly left?: string;
-}
+import type { DestroyZoneResult } from '../../domain/operations/zone.ts';
 
 /** Limit on the resources deleted concurrently, to keep payloads small in a zone of any size. */
 const BATCH = 20;

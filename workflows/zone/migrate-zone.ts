@@ -16,15 +16,7 @@ import { updateResource, createManifestEditor } from '../shared/zone-manifest.ts
 import { registerBorder } from '../node/border.ts';
 import { describeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
-
-export interface MigrateZoneResult {
-  readonly zone: string;
-  /** Step ids of the certificate authorities that were created, such as `pki/ssh-hosts`. */
-  readonly authorities: readonly string[];
-  readonly schedules: readonly string[];
-  /** Borders that have a new machine. */
-  readonly borders: readonly string[];
-}
+import type { MigrateZoneResult } from '../../domain/operations/zone.ts';
 
 export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
   runOperation(operations.MigrateZone, raw, {

@@ -24,15 +24,7 @@ import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
 import { whyUnhealthy } from './inspect.ts';
-
-export interface PromoteZoneResult {
-  readonly zone: string;
-  /** The zones that the DNS records pointed at before and point at now. Absent if that is not a zone. */
-  readonly from?: string;
-  readonly to?: string;
-  /** Percentage of DNS traffic sent to the zone (default: all). */
-  readonly share?: number;
-}
+import type { PromoteZoneResult } from '../../domain/operations/zone.ts';
 
 export const promoteZone = (raw: unknown): Promise<PromoteZoneResult> =>
   runOperation(operations.PromoteZone, raw, {

@@ -54,12 +54,7 @@ import { checkEarlierWave, recordUncheckedWave } from './unchecked-wave.ts';
 import { beginInWindow, resumeInWindow } from './update-window.ts';
 import { hasSpotPool } from '../../domain/zone/automation/spot.ts';
 import { removeMachine } from '../node/node-remove.ts';
-
-export interface UpdateZoneResult {
-  readonly zone: string;
-  readonly joined: readonly string[];
-  readonly removed: readonly string[];
-}
+import type { UpdateZoneResult } from '../../domain/operations/zone.ts';
 
 type Input = InputOf<'UpdateZone'>;
 

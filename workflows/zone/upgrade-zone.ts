@@ -32,16 +32,7 @@ import { checkCluster, checkObjectReadiness, whyUnhealthy } from './inspect.ts';
 import { InstanceHistory, STRICT_SOAK } from '../shared/instance-history.ts';
 import { readServicesInBatches } from '../shared/services.ts';
 import { WHOLE_DEPLOYMENT } from '../../domain/discovery/deployment-pods.ts';
-
-export interface UpgradeZoneResult {
-  readonly zone: string;
-  /** The new zone. */
-  readonly to: string;
-  /** The environment's DNS names that now point at the new zone. */
-  readonly names: readonly string[];
-  /** False if the user chose to keep the old zone. */
-  readonly destroyed: boolean;
-}
+import type { UpgradeZoneResult } from '../../domain/operations/zone.ts';
 
 type Input = InputOf<'UpgradeZone'>;
 

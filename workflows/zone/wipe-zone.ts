@@ -11,11 +11,7 @@ import { operations } from '../../domain/operations.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { sweepForLeftoverResources } from '../runtime/undo.ts';
-
-export interface WipeZoneResult {
-  readonly zone: string;
-  readonly removed: number;
-}
+import type { WipeZoneResult } from '../../domain/operations/zone.ts';
 
 /** Patch id. Older runs leave the zone's schedules in place. */
 const DELETES_SCHEDULES = 'wipe-deletes-schedules';

@@ -22,14 +22,9 @@ import { readLiveObject } from './applied-objects.ts';
 import { readBundle, type ManifestsAccess, type ObjectWithContent } from './bundles.ts';
 import { namespaceRef } from './namespace.ts';
 import { isJob, FIELD_MANAGER } from '../../../domain/applications/bundle.ts';
+import type { PodCheck } from '../../../domain/compat/stateful-set-manifests.ts';
 
 export type CheckedDeployment = Pick<ServiceDeployment, 'name' | 'namespace' | 'template'>;
-
-export interface PodCheck {
-  readonly refusal?: string | undefined;
-  /** True if the cluster has a Deployment with this name. */
-  readonly exists: boolean;
-}
 
 const REFUSED = [400, 403, 413, 422];
 

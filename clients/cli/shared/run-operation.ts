@@ -1,5 +1,5 @@
-import { operations, type OperationType } from '../../../domain/operations.ts';
-import type { OperationRequest, OperationResult } from '../../../planning/request.ts';
+import { operations, type OperationType, type OperationResult } from '../../../domain/operations.ts';
+import type { OperationRequest } from '../../../planning/request.ts';
 import type { RequestDependencies } from '../../../planning/sources.ts';
 import type { Requester } from '../../runs/start-options.ts';
 import { confirm } from '../../terminal/confirm.ts';

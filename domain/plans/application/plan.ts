@@ -7,12 +7,8 @@ import {
   serviceVersionOf,
   type ServiceDefinition,
 } from '../../services/kubernetes/shape.ts';
-import {
-  assertServiceCanRun,
-  desiredInstanceCount,
-  routingDefinitionWithFqdns,
-  type RollOptions,
-} from '../service/roll.ts';
+import { assertServiceCanRun, desiredInstanceCount, routingDefinitionWithFqdns } from '../service/roll.ts';
+import type { RollOptions } from '../../services/spec/roll-options.ts';
 import { buildChangeRequest, type DesiredService } from '../service/change.ts';
 import type { ZoneState } from '../../services/state/zone-state.ts';
 import {

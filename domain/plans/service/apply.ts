@@ -18,7 +18,8 @@ import { formatServiceInstanceRange } from '../../services/state/instances.ts';
 import { placementNodesText } from '../../services/spec/placement.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import type { Generation, RunningService } from '../../services/state/record.ts';
-import type { RollOptions, RollPlan } from './roll.ts';
+import type { RollPlan } from './roll.ts';
+import type { RollOptions } from '../../services/spec/roll-options.ts';
 import { serviceSpecWarnings } from '../../services/kubernetes/shape.ts';
 import type { ServicesSpec } from '../../services/spec/spec.ts';
 import {

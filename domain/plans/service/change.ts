@@ -41,10 +41,10 @@ import {
   minAvailableOf,
   planRoll,
   formatRollPlan,
-  type RollOptions,
   type RollPlan,
   type RollRequest,
 } from './roll.ts';
+import type { RollOptions } from '../../services/spec/roll-options.ts';
 import { cumulativeRollBatchSizes } from './rollout-settings.ts';
 import type { ZoneState } from '../../services/state/zone-state.ts';
 import { autoscalerOf } from '../../services/spec/deployment.ts';

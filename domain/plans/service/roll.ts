@@ -1,4 +1,3 @@
-import type { z } from 'zod';
 import { InvalidInput } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
@@ -41,9 +40,7 @@ import {
   type FormerObjects,
 } from '../../compat/stateful-set-manifests.ts';
 import type { DeploymentName } from '../../applications/release.ts';
-import type { rollOptionsSchema } from '../../services/spec/roll-options.ts';
-
-export type RollOptions = z.output<typeof rollOptionsSchema>;
+import type { RollOptions } from '../../services/spec/roll-options.ts';
 
 export interface RollRequest extends FormerlyIgnoredChoice, ZoneRules {
   readonly zone: string;

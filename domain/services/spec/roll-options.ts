@@ -16,3 +16,4 @@ export const rollOptionsSchema = z.strictObject({
   /** A step of the roll fails after waiting this many seconds. A user, or the default answer, decides what follows. */
   giveUpSeconds: z.number().int().min(1).default(600),
 });
+export type RollOptions = z.output<typeof rollOptionsSchema>;

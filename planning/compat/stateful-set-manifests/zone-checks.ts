@@ -3,10 +3,10 @@ import { ClientError } from '../../../connections/errors.ts';
 import { isRoll, type ServiceChange } from '../../../domain/plans/service/change.ts';
 import { isOlderRelease } from '../../../domain/zone/state/border-activities.ts';
 import { zoneMigrationCommandLine } from '../../../domain/zone/state/border-needs.ts';
-import type { LookAtPodTemplates } from '../../../workflows/index.ts';
 import type { RequestDependencies } from '../../sources.ts';
 import { runQueryWorkflow } from '../../zones/inspect.ts';
 import { machineReleasesOf } from '../../applications/in-zone.ts';
+import type { PodCheck } from '../../../domain/compat/stateful-set-manifests.ts';
 
 /** The first release whose machines register and roll pods from manifests. */
 const SINCE = '0.4.0';
@@ -24,11 +24,10 @@ export async function checkManifestsInZone(
     );
   if (deployments.length === 0) return [];
   if (changes.some(({ spec, former }) => spec.from && !former)) await assertMachinesAreRecent(sources, zone);
-  const checks = await runQueryWorkflow<Awaited<ReturnType<typeof LookAtPodTemplates>>>(
-    await sources.temporal(),
-    'LookAtPodTemplates',
-    { zone, deployments },
-  );
+  const checks = await runQueryWorkflow<PodCheck[]>(await sources.temporal(), 'LookAtPodTemplates', {
+    zone,
+    deployments,
+  });
   if (checks === undefined)
     return [`note: ${zone} is not responding, so its API server has not validated the pod templates yet`];
   const refusals = deployments.flatMap(({ name }, at) =>

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { EtcdUsage } from '../../../domain/etcd/upkeep.ts';
-import type { MaintainEtcdResult } from '../../../workflows/etcd/maintain-etcd.ts';
+import type { MaintainEtcdResult } from '../../../domain/operations/etcd.ts';
 import { etcdUsage, threeMembers, withAlarm } from '../../domain/etcd-usage-fixture.ts';
 import { DEFAULT_REPLY, fails, inSequence, type Script } from './cloud.ts';
 import { decisionTable } from './decisions.ts';

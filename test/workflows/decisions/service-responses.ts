@@ -1,4 +1,4 @@
-import type { ServiceDescription } from '../../../activities/service/describe.ts';
+import type { ServiceDescription } from '../../../domain/services/state/description.ts';
 import type { PlanOf } from '../../../domain/resources/index.ts';
 import { borderVersionDependentAttributes } from '../../../domain/plans/service/border-support.ts';
 import type { Responses } from './response-types.ts';

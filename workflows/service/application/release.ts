@@ -26,7 +26,7 @@ import { scheduleMutation } from '../../runtime/activities.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import { pollingOptions } from '../../runtime/retries.ts';
 import { applyPlan } from '../../runtime/steps.ts';
-import type { RollResult } from '../roll.ts';
+import type { RollResult } from '../../../domain/operations/services.ts';
 import { serviceWaitOptions, stepDeadlineMs, waitUntilPodsDrained } from '../waits.ts';
 import { ReleaseRecorder, podsOf } from './record.ts';
 import { Rollout } from './rollout.ts';
