@@ -2,7 +2,7 @@
 import { withAws } from '../connections/aws.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { describeImageTags } from '../connections/ec2-readers.ts';
-import { listHostedZoneRecords } from '../connections/route53-readers.ts';
+import { listHostedZoneRecords } from '../connections/state/record-sets.ts';
 import type { OperationInput } from '../domain/operations/definition.ts';
 import {
   planners,

@@ -22,7 +22,7 @@ import {
   sortedRecordValues,
   toRecordSet,
 } from '../cloud/aws/record-sets.ts';
-import { listHostedZoneRecords } from '../../connections/route53-readers.ts';
+import { listHostedZoneRecords } from '../../connections/state/record-sets.ts';
 import {
   describeDifferences,
   isInSweepScope,

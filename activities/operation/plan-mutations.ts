@@ -28,7 +28,7 @@ import { describeControlPlane } from '../../connections/ec2-readers.ts';
 import { describeBackupToRestore } from '../etcd/restore-queries.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
-import { listHostedZoneRecords } from '../../connections/route53-readers.ts';
+import { listHostedZoneRecords } from '../../connections/state/record-sets.ts';
 import {
   requireBordersSupportOperation,
   assertImagesCanJoinZone,

@@ -12,7 +12,7 @@ import {
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { findLiveRecords } from '../../connections/state/dns.ts';
 import type { LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
-import { listHostedZoneRecords } from '../../connections/route53-readers.ts';
+import { listHostedZoneRecords } from '../../connections/state/record-sets.ts';
 
 /** Reads the record of which zone the environment's DNS points at. Returns `undefined` if none was ever promoted. */
 export const readEnvironmentRecord = (

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { CreateHostedZoneCommand, CreateReusableDelegationSetCommand } from '@aws-sdk/client-route-53';
-import { listHostedZoneRecords } from '../../connections/route53-readers.ts';
+import { listHostedZoneRecords } from '../../connections/state/record-sets.ts';
 import { environmentDnsRecordsHandler, healthCheckHandler } from '../../activities/dns/record-handlers.ts';
 import type { RecordSet } from '../../sandbox/aws/route53/store.ts';
 import { pickWeightedRecord } from '../../sandbox/dns/weights.ts';

@@ -6,7 +6,7 @@ import { after, before, suite, test } from 'node:test';
 import { readEnvironmentDnsState } from '../../activities/cloud/store/environment.ts';
 import { readLockRecord, writeLockRecord } from '../../activities/cloud/store/locks.ts';
 import { changeDnsRecords, toRecordSet, sortedRecordValues } from '../../activities/cloud/aws/record-sets.ts';
-import { listHostedZoneRecords } from '../../connections/route53-readers.ts';
+import { listHostedZoneRecords } from '../../connections/state/record-sets.ts';
 import { environmentMutations } from '../../activities/dns/environment-mutations.ts';
 import { manifestMutations } from '../../activities/zone/zone-manifest-mutations.ts';
 import { environmentDnsQueries } from '../../activities/dns/dns-queries.ts';

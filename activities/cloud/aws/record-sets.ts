@@ -9,7 +9,7 @@ import { normalizeDnsName } from '../../../domain/network/dns.ts';
 import type { DnsRecord } from '../../../domain/resources/dns-records.ts';
 import type { PlanOf } from '../../../domain/resources/index.ts';
 import { undefinedIfNotFound } from './errors.ts';
-import { listHostedZoneRecords } from '../../../connections/route53-readers.ts';
+import { listHostedZoneRecords } from '../../../connections/state/record-sets.ts';
 
 /** Applies changes to a hosted zone as one atomic batch. Returns the change id. */
 export async function changeDnsRecords(

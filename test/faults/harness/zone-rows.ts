@@ -32,7 +32,7 @@ import { applyService, removeService, rollService } from './service-steps.ts';
 import { manifestOf, startOn, type ZoneStep } from './zone-start.ts';
 import { planRotation } from '../../../domain/plans/pki/rotate-keys.ts';
 import { planEtcdMaintenance } from '../../../domain/plans/etcd/maintain-etcd.ts';
-import { listHostedZoneRecords } from '../../../connections/route53-readers.ts';
+import { listHostedZoneRecords } from '../../../connections/state/record-sets.ts';
 
 export interface ZoneRow {
   readonly name: string;

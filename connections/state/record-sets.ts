@@ -4,7 +4,7 @@ import {
   type ResourceRecordSet,
   type Route53Client,
 } from '@aws-sdk/client-route-53';
-import { allPages } from './pagination.ts';
+import { allPages } from '../pagination.ts';
 
 type PageStart = Pick<
   ListResourceRecordSetsCommandInput,
