@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { CreateTagsCommand } from '@aws-sdk/client-ec2';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { createPlannerDependencies } from '../../activities/operation/plan-mutations.ts';
 import { writeObjectText } from '../../connections/zone-store.ts';
@@ -13,6 +14,7 @@ import { planOperation } from '../../planning/plan-operation.ts';
 import { startCloud } from '../activities/emulator.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
+import { RELEASE_TAG } from '../../domain/image/tags.ts';
 
 test('planning/ calls every planner whose plan a user approves', () => {
   const called = globSync(join(import.meta.dirname, '../../planning/**/*.ts')).flatMap(
@@ -33,7 +35,10 @@ test('a client plans with the input that it sends, and a Temporal worker compute
   const cloud = await startCloud();
   t.after(() => cloud.stop());
   const bucket = await cloud.bucket('plans');
-  const { manifest } = activeZone({}, { imageId: cloud.front.sourceImageId, bucket });
+  const imageId = cloud.front.sourceImageId;
+  const Tags = [{ Key: RELEASE_TAG, Value: '0.4.0' }];
+  await cloud.clients.ec2.send(new CreateTagsCommand({ Resources: [imageId], Tags }));
+  const { manifest } = activeZone({}, { imageId, bucket });
   await writeObjectText(cloud.clients, bucket, manifestKey('zone03'), JSON.stringify(manifest));
   const aws = { region: REGION, endpoint: cloud.front.url, credentials: ADMIN };
   const context = { aws, store: { bucket }, environment: { domain: manifest.environment } };
