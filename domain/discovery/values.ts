@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { SERVICE_NAME } from './keys.ts';
 import type { TrafficSplit } from './traffic.ts';
-import { DNS_NAME } from '../objects/names.ts';
+import { DNS_NAME } from '../kubernetes-names.ts';
 
 /** The TTL of registrations and router reports. */
 export const DISCOVERY_LEASE_TTL_SECONDS = 60;

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { HOUR } from '../durations.ts';
 import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
-import { DNS_LABEL } from '../objects/names.ts';
+import { DNS_LABEL } from '../kubernetes-names.ts';
 import type { RestoreObjectsResult } from '../objects/summary.ts';
 
 export const namespaceNameSchema = z.string().regex(DNS_LABEL, 'the name of a namespace, e.g. "shop"');

@@ -9,7 +9,7 @@ import { z } from 'zod';
 import { podTemplateSchema } from '../../domain/services/spec/deployment.ts';
 import { systemNamespaceProblem } from '../../domain/compat/stateful-set-manifests.ts';
 import { isConfiguration } from '../../domain/applications/bundle.ts';
-import { DNS_LABEL } from '../../domain/objects/names.ts';
+import { DNS_LABEL } from '../../domain/kubernetes-names.ts';
 
 const DEPLOYMENT_FIELDS = ['apiVersion', 'kind', 'metadata', 'spec', 'status'];
 const METADATA_FIELDS = [

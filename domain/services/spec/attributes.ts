@@ -3,7 +3,7 @@ import { patternSchema, wholeNumber } from '../../zone/spec/fields.ts';
 import { hostPathSchema, isCleanAbsolutePath } from '../../zone/spec/host-paths.ts';
 import { cpuQuantity, memoryQuantity } from '../../quantities.ts';
 import { SERVICE_NAME } from '../../discovery/keys.ts';
-import { DNS_LABEL } from '../../objects/names.ts';
+import { DNS_LABEL } from '../../kubernetes-names.ts';
 
 /** Schemas of a service's containers, endpoints and health check in `services.yml`. */
 

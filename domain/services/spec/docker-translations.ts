@@ -9,7 +9,7 @@ import { serviceAndOAuth2Secrets } from './oauth2.ts';
 import { quantityValue } from '../../quantities.ts';
 import { SECRETS_MOUNT_PATH } from './secrets.ts';
 import type { ServiceSpec } from './service.ts';
-import { DNS_NAME, LABEL_KEY, LABEL_VALUE } from '../../objects/names.ts';
+import { DNS_NAME, LABEL_KEY, LABEL_VALUE } from '../../kubernetes-names.ts';
 import { goDurationMs } from '../../durations.ts';
 
 /** A container while its options are applied. A translation changes it only after all its checks have passed. */

@@ -8,7 +8,7 @@ import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { patternSchema } from '../../zone/spec/fields.ts';
 import { isCleanAbsolutePath } from '../../zone/spec/host-paths.ts';
 import { SYSTEMD_UNIT_UID } from '../kubernetes/unit.ts';
-import { LABEL_NAME } from '../../objects/names.ts';
+import { LABEL_NAME } from '../../kubernetes-names.ts';
 
 export const secretName = patternSchema(
   LABEL_NAME,

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { patternSchema } from '../spec/fields.ts';
 import { CLOUD_ROLES, type CloudRole } from '../spec/cloud-roles.ts';
-import { DNS_LABEL } from '../../objects/names.ts';
+import { DNS_LABEL } from '../../kubernetes-names.ts';
 
 /** A valid Helm release name. */
 const NAME = /^[a-z0-9]([a-z0-9.-]{0,51}[a-z0-9])?$/;

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { cidrContains, formatCidr, parseCidr, type Cidr } from '../../network/cidr.ts';
 import { isSupportedKubernetes, SUPPORTED_KUBERNETES_TEXT } from './versions.ts';
-import { LABEL_KEY, LABEL_VALUE, LABEL_NAME } from '../../objects/names.ts';
+import { LABEL_KEY, LABEL_VALUE, LABEL_NAME } from '../../kubernetes-names.ts';
 
 export const patternSchema = (pattern: RegExp, expected: string) =>
   z.string({ error: expected }).regex(pattern, expected);
