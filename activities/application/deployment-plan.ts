@@ -5,6 +5,7 @@ import {
   whyNoTrial,
   type Deployment,
   excludesPodsOf,
+  isTrial,
 } from '../../domain/applications/deployment.ts';
 import { objectDifferenceLines } from '../../domain/applications/difference.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
@@ -27,7 +28,6 @@ import type { ApplicationCluster } from './cluster.ts';
 import {
   deploymentRef,
   hasTemplate,
-  isTrial,
   listReplicaSets,
   templateHashOf,
   type ReplicaSet,

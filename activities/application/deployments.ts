@@ -50,17 +50,6 @@ export const listReplicaSets = (
 export const templateHashOf = ({ metadata }: LiveObject): string =>
   metadata.labels?.[TEMPLATE_HASH_LABEL] ?? '';
 
-/**
- * A trial is the ReplicaSet of a new version that its Deployment does not own yet. Its controller reference points at its
- * namespace, because a Deployment adopts every matching ReplicaSet that has no controller.
- */
-export const isTrial = ({
-  metadata,
-}: {
-  readonly metadata?: Pick<LiveObject['metadata'], 'ownerReferences'>;
-}): boolean =>
-  metadata?.ownerReferences?.some(({ kind, controller }) => controller && kind === 'Namespace') === true;
-
 /** Compares templates as the Deployment controller does. */
 export function hasTemplate({ spec }: ReplicaSet, template: unknown): boolean {
   const { [TEMPLATE_HASH_LABEL]: _hash, ...labels } = spec.template.metadata.labels;

@@ -1,6 +1,6 @@
 /** Waits for all workloads of a release, and distinguishes a slow start from a failure. */
 import pMap from 'p-map';
-import { rollingUpdateLimits } from '../../domain/applications/deployment.ts';
+import { rollingUpdateLimits, isTrial } from '../../domain/applications/deployment.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { startsNewPods } from '../../domain/applications/release.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
@@ -16,7 +16,7 @@ import { listStatefulSets, patchStatefulSet } from '../service/stateful-sets.ts'
 import { whileReportingTraffic, type TrafficDetails } from '../service/traffic-readings.ts';
 import { retryCheckOnRoutingChanges } from '../service/watch-changes.ts';
 import { CONCURRENT_REQUESTS } from './cluster.ts';
-import { deploymentRef, isTrial, replicaSetRef, type ReplicaSet } from './deployments.ts';
+import { deploymentRef, replicaSetRef, type ReplicaSet } from './deployments.ts';
 import { asInstalled } from './objects.ts';
 import type { ReleasedDeployment, RunningRelease, TrialSizes } from './running-release.ts';
 import { indicesInScope } from './scope.ts';

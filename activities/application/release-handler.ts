@@ -9,12 +9,13 @@ import { isRunningToCompletion } from '../cloud/kubernetes/installer.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import { requireOutOfServices } from '../service/kubernetes-services.ts';
 import { ApplicationCluster, type ApplicationAccess, type ApplicationRecord } from './cluster.ts';
-import { isTrial, replicaSetRef, type ReplicaSet } from './deployments.ts';
+import { replicaSetRef, type ReplicaSet } from './deployments.ts';
 import { deleteUnusedCopies } from './pruning.ts';
 import { Snapshots, type Snapshot } from './snapshots.ts';
 import { goBack, podsByVersion, type Versioned } from './traffic.ts';
 import type { PodStatusView } from '../../domain/failures/pod.ts';
 import { lostNodes } from '../service/dead-machines.ts';
+import { isTrial } from '../../domain/applications/deployment.ts';
 
 const DELAY_MS = 500;
 

@@ -6,7 +6,7 @@ import { asActivity } from '../runtime/failures.ts';
 import { requireOutOfServices } from '../service/kubernetes-services.ts';
 import { retryCheckOnRoutingChanges } from '../service/watch-changes.ts';
 import { ApplicationCluster, CONCURRENT_REQUESTS, type ApplicationAccess } from './cluster.ts';
-import { isTrial, replicaSetRef, type ReplicaSet } from './deployments.ts';
+import { replicaSetRef, type ReplicaSet } from './deployments.ts';
 import { runHookStep, type HookStep } from './hooks.ts';
 import { ReleaseReadiness } from './readiness.ts';
 import { RunningRelease, type ReleasedDeployment, type TrialSizes } from './running-release.ts';
@@ -20,6 +20,7 @@ import {
   type Shift,
   type Versioned,
 } from './traffic.ts';
+import { isTrial } from '../../domain/applications/deployment.ts';
 
 interface SizedRelease {
   readonly release: Release;

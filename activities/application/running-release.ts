@@ -18,7 +18,7 @@ import {
 } from '../../domain/applications/release.ts';
 import { installObjects } from '../cloud/kubernetes/installer.ts';
 import { ApplicationCluster, bundledRef, CONCURRENT_REQUESTS, type ApplicationAccess } from './cluster.ts';
-import { isTrial, listReplicaSets, templateHashOf, WantedDeployments, replicaSetRef } from './deployments.ts';
+import { listReplicaSets, templateHashOf, WantedDeployments, replicaSetRef } from './deployments.ts';
 import { markedDeployment, markerOf, markService } from './markers.ts';
 import { applyObject, asInstalled } from './objects.ts';
 import { distinctObjects, listedObject } from './pruning.ts';
@@ -27,6 +27,7 @@ import { Snapshots } from './snapshots.ts';
 import { readmitPods } from './traffic.ts';
 import { createReplicaSet, handOver, resume, saveDeployment, type NewVersion } from './trial.ts';
 import { isCrd } from '../../domain/zone/kubernetes/apis.ts';
+import { isTrial } from '../../domain/applications/deployment.ts';
 
 /** The API server starts using a changed CustomResourceDefinition shortly after the write, and does not say when. */
 const NEW_SCHEMA_MS = 1_000;

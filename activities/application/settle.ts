@@ -10,11 +10,12 @@ import { listInstancePods, setPodsDeregistered } from '../service/instance-pods.
 import { requireOutOfServices } from '../service/kubernetes-services.ts';
 import { changeTrafficSplit } from '../service/traffic.ts';
 import { bundledRef, CONCURRENT_REQUESTS, type ApplicationCluster } from './cluster.ts';
-import { deploymentRef, isTrial, listReplicaSets, replicaSetRef, templateHashOf } from './deployments.ts';
+import { deploymentRef, listReplicaSets, replicaSetRef, templateHashOf } from './deployments.ts';
 import { markerOf, markService } from './markers.ts';
 import { deleteUnusedCopies, distinctObjects } from './pruning.ts';
 import type { ReleasedDeployment, RunningRelease } from './running-release.ts';
 import { podsByVersion } from './traffic.ts';
+import { isTrial } from '../../domain/applications/deployment.ts';
 
 const DELAY_MS = 500;
 

@@ -13,8 +13,9 @@ import { requireReached } from '../service/reachability.ts';
 import { outdatedRouters, registeredAddressMatchesPodIp } from '../service/routing.ts';
 import { advanceSplit, changeTrafficSplit, requireApplied } from '../service/traffic.ts';
 import { CONCURRENT_REQUESTS, type ApplicationCluster } from './cluster.ts';
-import { isTrial, replicaSetRef, type ReplicaSet } from './deployments.ts';
+import { replicaSetRef, type ReplicaSet } from './deployments.ts';
 import type { Snapshots } from './snapshots.ts';
+import { isTrial } from '../../domain/applications/deployment.ts';
 
 const DELAY_MS = 250;
 

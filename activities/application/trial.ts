@@ -1,5 +1,5 @@
 /** Starts a new version as a ReplicaSet that its Deployment does not own, and later hands it to the Deployment. */
-import type { Deployment } from '../../domain/applications/deployment.ts';
+import { type Deployment, isTrial } from '../../domain/applications/deployment.ts';
 import type { DeploymentTarget } from '../../domain/applications/release.ts';
 import { TEMPLATE_HASH_LABEL } from '../../domain/discovery/deployment-pods.ts';
 import { NotYet } from '../../domain/errors.ts';
@@ -8,7 +8,6 @@ import type { ApplicationCluster, LiveObject } from './cluster.ts';
 import {
   deploymentRef,
   hasTemplate,
-  isTrial,
   listReplicaSets,
   replicaSetRef,
   type ReplicaSet,

@@ -20,7 +20,7 @@ import {
 } from './stateful-sets.ts';
 import { routersWithoutSplits } from './routing.ts';
 import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
-import { deploymentGenerations } from '../application/describe.ts';
+import { deploymentGenerations } from './describe-deployment.ts';
 import { RELEASES_APPLICATIONS } from '../../domain/applications/release.ts';
 import type { ServiceDescription } from '../../domain/services/state/description.ts';
 

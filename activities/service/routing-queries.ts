@@ -22,7 +22,7 @@ import { listInstancePods, type InstancePod } from './instance-pods.ts';
 import { connectKubernetesClients, listStatefulSets } from './stateful-sets.ts';
 import { nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
 import { FIRST_SURGE_POD_NUMBER, isSurgePodNumber } from '../../domain/discovery/traffic.ts';
-import { deploymentGenerations } from '../application/describe.ts';
+import { deploymentGenerations } from './describe-deployment.ts';
 
 const DELAY_MS = 1_000;
 

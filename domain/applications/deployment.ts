@@ -150,3 +150,16 @@ export function whyNoTrial(deployment: Deployment, exclusiveClaim: string | unde
   if (exclusiveClaim !== undefined) return `claim "${exclusiveClaim}" is ReadWriteOnce`;
   return rollingUpdateLimits(deployment).surge === 0 ? 'its maxSurge is 0' : undefined;
 }
+
+interface OwnedObject {
+  readonly metadata?: {
+    readonly ownerReferences?: readonly { readonly kind: string; readonly controller?: boolean }[];
+  };
+}
+
+/**
+ * A trial is the ReplicaSet of a new version that its Deployment does not own yet. Its controller reference points at its
+ * namespace, because a Deployment adopts every matching ReplicaSet that has no controller.
+ */
+export const isTrial = ({ metadata }: OwnedObject): boolean =>
+  metadata?.ownerReferences?.some(({ kind, controller }) => controller && kind === 'Namespace') === true;

@@ -7,7 +7,7 @@ import { changesCluster, hashWithLivePlans, type LivePlan } from '../../domain/a
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
-import type { PendingBundles } from '../secrets/bundles.ts';
+import type { PendingBundles } from './bundles.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { runQueryWorkflow } from '../zones/inspect.ts';
 

@@ -18,10 +18,10 @@ import { parseRollFlags, type RollFlags, rollFlagsOf } from '../services/roll-op
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { withDeprecatedApplyFields, withReleasedServices } from '../compat/json-fields.ts';
 import { olderBorderNotes } from '../../domain/plans/service/border-support.ts';
-import type { PendingBundles } from '../secrets/bundles.ts';
+import type { PendingBundles } from '../applications/bundles.ts';
 import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
 import { withRunningServices } from '../services/running-services.ts';
-import { readFileInZone } from '../applications/in-zone.ts';
+import { readFileInZone } from '../services/applications-in-zone.ts';
 import { compareWithZone } from '../applications/live-plan.ts';
 import { applicationOf } from '../../domain/services/spec/deployment.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';

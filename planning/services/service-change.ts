@@ -29,7 +29,7 @@ import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-chec
 import { compareWithZone, type ComparedRelease } from '../applications/live-plan.ts';
 import type { ServiceReleasePlan } from '../../domain/plans/application/plan.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import type { PendingBundles } from '../secrets/bundles.ts';
+import type { PendingBundles } from '../applications/bundles.ts';
 import { computePlan } from '../compute-plan.ts';
 
 type Request = OperationRequest<'RollingServiceUpdate'>;

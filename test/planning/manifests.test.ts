@@ -17,7 +17,7 @@ import {
   read,
 } from '../services/manifest-fixtures.ts';
 import { withWarningsSentTo } from '../../connections/deprecation.ts';
-import { withApplications, withServiceNames } from '../../planning/applications/in-zone.ts';
+import { withApplications, withServiceNames } from '../../planning/services/applications-in-zone.ts';
 import { formatReleasePlan } from '../../domain/plans/application/plan-text.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'manifests-'));

@@ -7,7 +7,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { formatServicesApplyPlan, planApply } from '../../domain/plans/service/apply.ts';
 import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { serializeServicesSpec, servicesSchema } from '../../domain/services/spec/spec.ts';
-import { withApplications, withServiceNames } from '../../planning/applications/in-zone.ts';
+import { withApplications, withServiceNames } from '../../planning/services/applications-in-zone.ts';
 import { compareWithZone } from '../../planning/applications/live-plan.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';

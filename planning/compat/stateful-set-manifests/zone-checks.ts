@@ -5,7 +5,7 @@ import { isOlderRelease } from '../../../domain/zone/state/border-activities.ts'
 import { zoneMigrationCommandLine } from '../../../domain/zone/state/border-needs.ts';
 import type { RequestDependencies } from '../../sources.ts';
 import { runQueryWorkflow } from '../../zones/inspect.ts';
-import { machineReleasesOf } from '../../applications/in-zone.ts';
+import { machineReleasesOf } from '../../services/applications-in-zone.ts';
 import type { PodCheck } from '../../../domain/compat/stateful-set-manifests.ts';
 
 /** The first release whose machines register and roll pods from manifests. */

@@ -11,13 +11,13 @@ import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
 import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import type { UserDocument } from '../input/yaml-file.ts';
-import { PendingBundles } from '../secrets/bundles.ts';
-import { openServices } from '../services/read-services.ts';
+import { PendingBundles } from '../applications/bundles.ts';
+import { openServices } from './read-services.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { listManifestsToFindZone } from '../zones/zone-manifests.ts';
 import { findMachineReleaseVersions } from '../zones/releases.ts';
 import { readZoneState } from '../zones/zone-state.ts';
-import { serviceNameFor } from './services.ts';
+import { serviceNameFor } from '../applications/services.ts';
 
 export interface FileInZone {
   readonly zoneState: ZoneState;

@@ -3,8 +3,8 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readObjectText, writeTextIfUnchanged } from '../../connections/zone-store.ts';
 import { bundleKey, BUNDLES_FOLDER, objectKey } from '../../domain/services/spec/deployment.ts';
-import { uploadSealed } from './resource-secrets.ts';
-import { labelOf, type ManifestObject } from '../applications/read.ts';
+import { uploadSealed } from '../secrets/resource-secrets.ts';
+import { labelOf, type ManifestObject } from './read.ts';
 import { objectRefOf } from '../../domain/zone/kubernetes/initial-resources.ts';
 
 /** Holds the contents of services' Kubernetes manifests from when they are read until a plan or an operation needs them. */

@@ -4,7 +4,7 @@ import { applicationOf } from '../../domain/services/spec/deployment.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { Revision } from '../../domain/services/state/revisions.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { readRevisions } from '../services/revisions.ts';
+import { readRevisions } from './revisions.ts';
 
 /**
  * A rollback to other manifests takes the whole application back. Returns the specs that its other services had then.

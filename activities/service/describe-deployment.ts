@@ -14,9 +14,9 @@ import {
 } from '../../domain/services/kubernetes/namespace-marker.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
-import { readNamespaceMarker, type InstancePod } from '../service/instance-pods.ts';
-import type { KubernetesClients } from '../service/stateful-sets.ts';
-import { isTrial } from './deployments.ts';
+import { readNamespaceMarker, type InstancePod } from './instance-pods.ts';
+import type { KubernetesClients } from './stateful-sets.ts';
+import { isTrial } from '../../domain/applications/deployment.ts';
 
 /** One generation for the Deployment, and one for each trial. Empty for a service that is not a Deployment. */
 export async function deploymentGenerations(
