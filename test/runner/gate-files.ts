@@ -78,7 +78,6 @@ export const GATE_FILES = {
     'test/planning/kubernetes-upgrade.test.ts': 0.4,
     'test/planning/url-credentials.test.ts': 0.3,
     'test/services/application-faults.test.ts': 2.5,
-    'test/services/applications.test.ts': 4,
     'test/services/stateful-set-manifests.test.ts': 1.5,
     'test/services/roll.test.ts': 1.5,
     'test/services/strategy.test.ts': 1.5,
@@ -166,6 +165,7 @@ export const GATE_FILES = {
   // Last, because the hostile account removes the baked images.
   alone: {
     'test/services/hollow.test.ts': 0.4,
+    'test/services/applications.test.ts': 4,
     'test/services/drain.test.ts': 2,
     'test/services/protocols.test.ts': 0.5,
     'test/system/temporal-cluster.test.ts': 0.6,
