@@ -1435,10 +1435,10 @@ export interface OperationResults {
     /** Operations that were terminated or timed out and now have a record, and those that Temporal no longer knows. */
     readonly cutOff: readonly {
       readonly zone?: string;
-      /** `terminated` and `timed out`: it ended without undoing its steps. In the other cases Temporal no longer knows it: its record says that it ended (`forgotten`) or that its resources were to be kept (`kept`), or it has no record (`unknown`). */
-      readonly outcome: 'forgotten' | 'kept' | 'terminated' | 'timed out' | 'unknown';
       /** The operation id, as in tags and records. */
       readonly operation: string;
+      /** `terminated` and `timed out`: it ended without undoing its steps. In the other cases Temporal no longer knows it: its record says that it ended (`forgotten`) or that its resources were to be kept (`kept`), or it has no record (`unknown`). */
+      readonly outcome: 'forgotten' | 'kept' | 'terminated' | 'timed out' | 'unknown';
     }[];
     /** Resources that the interrupted operations left behind, except a zone's, which are deleted with the zone or node. */
     readonly left: readonly {
