@@ -20,13 +20,15 @@ import { deploymentRef, replicaSetRef, type ReplicaSet } from './deployments.ts'
 import { asInstalled } from './objects.ts';
 import type { ReleasedDeployment, RunningRelease, TrialSizes } from './running-release.ts';
 import { indicesInScope } from './scope.ts';
-import { podsByVersion } from './traffic.ts';
+import { listNewPods } from './traffic.ts';
 import { valueAt } from '../../domain/applications/references.ts';
 import { SERVING_READINESS_GATE } from '../../domain/discovery/values.ts';
 
 const DELAY_MS = 500;
 /** How long a trial's pods must be unschedulable or over quota before `#makeRoom` acts. */
 const NO_ROOM_MS = 5_000;
+/** Listing hundreds of pods at every check would slow down the API server that is starting them. */
+const LIST_PAUSE_MS_PER_POD = 10;
 
 /** Passed from one attempt to the next in the heartbeat details. */
 interface Progress extends TrafficDetails {
@@ -53,6 +55,8 @@ export class ReleaseReadiness {
   readonly #progress: Progress;
   /** By service, the size of each trial that the last check has found. */
   #trials: Record<string, number> = {};
+  /** By service. */
+  readonly #diagnoses = new Map<string, { readonly waiting: Waiting; readonly validUntil: number }>();
 
   constructor(running: RunningRelease, sizes: TrialSizes) {
     this.#running = running;
@@ -114,21 +118,37 @@ export class ReleaseReadiness {
     }
     const problem = trial ? await this.#trialProblem(deployment, trial) : notReadyReason(ref, live);
     if (problem === undefined) return [];
-    const { next } = await podsByVersion(cluster, deployment);
+    const last = this.#diagnoses.get(service);
+    if (last && temporalNow() < last.validUntil) return [last.waiting];
+    const waiting = await this.#diagnose(deployment, set, problem);
+    this.#diagnoses.set(service, {
+      waiting,
+      validUntil: temporalNow() + deployment.count * LIST_PAUSE_MS_PER_POD,
+    });
+    return [waiting];
+  }
+
+  /** Looks at the new pods of a Deployment that is not ready, and makes room for its trial if necessary. */
+  async #diagnose(
+    deployment: ReleasedDeployment,
+    set: ReplicaSet | undefined,
+    problem: string,
+  ): Promise<Waiting> {
+    const { service, target } = deployment;
+    const ref = deploymentRef(target);
+    const next = await listNewPods(this.#running.cluster, deployment);
     const down = next.filter(({ isUp }) => !isUp);
-    if (trial) await this.#makeRoom(deployment, trial, next);
+    if (set && isTrial(set)) await this.#makeRoom(deployment, set, next);
     const refused = set?.status?.conditions?.find(({ type }) => type === 'ReplicaFailure')?.message;
     if (refused?.includes('violates PodSecurity'))
       throw new ZonewrightError('GateFailed', `${objectLabel(ref)} cannot start: ${refused}`);
     const why = down[0] ? `${down[0].name}: ${whyPodIsNotReady(down[0].status)}` : refused;
-    return [
-      {
-        service,
-        pods: startsNewPods(deployment) ? next : [],
-        hasMinReadySeconds: Boolean(valueAt(set, 'spec.minReadySeconds')),
-        reason: `${objectLabel(ref)}: ${problem}${why ? ` (${why})` : ''}`,
-      },
-    ];
+    return {
+      service,
+      pods: startsNewPods(deployment) ? next : [],
+      hasMinReadySeconds: Boolean(valueAt(set, 'spec.minReadySeconds')),
+      reason: `${objectLabel(ref)}: ${problem}${why ? ` (${why})` : ''}`,
+    };
   }
 
   async #trialProblem(

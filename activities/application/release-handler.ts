@@ -12,7 +12,7 @@ import { ApplicationCluster, type ApplicationAccess, type ApplicationRecord } fr
 import { replicaSetRef, type ReplicaSet } from './deployments.ts';
 import { deleteUnusedCopies } from './pruning.ts';
 import { Snapshots, type Snapshot } from './snapshots.ts';
-import { goBack, podsByVersion, type Versioned } from './traffic.ts';
+import { goBack, type Versioned, listNewPods } from './traffic.ts';
 import type { PodStatusView } from '../../domain/failures/pod.ts';
 import { lostNodes } from '../service/dead-machines.ts';
 import { isTrial } from '../../domain/applications/deployment.ts';
@@ -103,9 +103,7 @@ async function removeVersion(
       one.ref.namespace === version.namespace,
   );
   if (isTrial(set) || (snapshot && snapshot.before === undefined)) {
-    requireOutOfServices(
-      (await podsByVersion(cluster, version)).next.filter(({ isWithdrawn }) => isWithdrawn),
-    );
+    requireOutOfServices((await listNewPods(cluster, version)).filter(({ isWithdrawn }) => isWithdrawn));
     if (!isTrial(set) && snapshot) await cluster.api.remove(snapshot.ref);
     await cluster.api.remove(ref);
     return;

@@ -14,7 +14,7 @@ import { deploymentRef, listReplicaSets, replicaSetRef, templateHashOf } from '.
 import { markerOf, markService } from './markers.ts';
 import { deleteUnusedCopies, distinctObjects } from './pruning.ts';
 import type { ReleasedDeployment, RunningRelease } from './running-release.ts';
-import { podsByVersion } from './traffic.ts';
+import { listNewPods } from './traffic.ts';
 import { isTrial } from '../../domain/applications/deployment.ts';
 
 const DELAY_MS = 500;
@@ -55,7 +55,7 @@ async function settleDeployment(
   // Any remaining trial belongs to an earlier release that was kept or terminated.
   for (const set of (await listReplicaSets(cluster, target)).filter(isTrial)) {
     const hash = templateHashOf(set);
-    const { next } = await podsByVersion(cluster, { ...target, hash });
+    const next = await listNewPods(cluster, { ...target, hash });
     await setPodsDeregistered(
       cluster.clients,
       next.filter(({ isWithdrawn }) => !isWithdrawn),

@@ -7,7 +7,12 @@ import { DEREGISTERED_ANNOTATION } from '../../domain/discovery/values.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { valueAt } from '../../domain/applications/references.ts';
 import { readEffectiveRouting } from '../service/current-routing.ts';
-import { listInstancePods, setPodsDeregistered, type InstancePod } from '../service/instance-pods.ts';
+import {
+  listInstancePods,
+  setPodsDeregistered,
+  type InstancePod,
+  listSelectedPods,
+} from '../service/instance-pods.ts';
 import { isEndpoint, serves } from '../service/kubernetes-services.ts';
 import { requireReached } from '../service/reachability.ts';
 import { outdatedRouters, registeredAddressMatchesPodIp } from '../service/routing.ts';
@@ -22,6 +27,14 @@ const DELAY_MS = 250;
 export interface Versioned extends DeploymentName {
   /** The `pod-template-hash` of the new version. */
   readonly hash: string;
+}
+
+export async function listNewPods(
+  { clients }: ApplicationCluster,
+  { service, hash }: Pick<Versioned, 'service' | 'hash'>,
+): Promise<InstancePod[]> {
+  const pods = await listSelectedPods(clients, { service, templateHash: hash });
+  return pods.filter(({ isLeaving }) => !isLeaving);
 }
 
 /** Splits a service's pods into the new version's pods and all other pods. */
@@ -62,7 +75,7 @@ export async function readmitPods(
   hash: string,
 ): Promise<void> {
   await withholdFuturePods(cluster, { ...name, hash }, null);
-  const { next } = await podsByVersion(cluster, { ...name, hash });
+  const next = await listNewPods(cluster, { ...name, hash });
   await setPodsDeregistered(
     cluster.clients,
     next.filter(({ isWithdrawn }) => isWithdrawn),
@@ -84,8 +97,8 @@ export async function shiftRouters(
   version: Versioned,
   { service, split, count }: Shift,
 ): Promise<void> {
-  const [{ next }, routing] = await Promise.all([
-    podsByVersion(cluster, version),
+  const [next, routing] = await Promise.all([
+    listNewPods(cluster, version),
     readEffectiveRouting(cluster.access, service),
   ]);
   const registered = next.filter(({ ip, number }) =>

@@ -87,12 +87,17 @@ export async function readNamespaceMarker(
 }
 
 /** Lists the pods of a service, or of one generation, sorted by instance number. */
-export async function listInstancePods(
+export const listInstancePods = (
   connection: ApiServerConnection,
   service: string,
   generation?: number,
+): Promise<readonly InstancePod[]> => listSelectedPods(connection, { service, generation });
+
+export async function listSelectedPods(
+  connection: ApiServerConnection,
+  selection: PodSelection,
 ): Promise<readonly InstancePod[]> {
-  const { items } = await listPods(connection, await pathOf(connection, { service, generation }));
+  const { items } = await listPods(connection, await pathOf(connection, selection));
   return sorted(items.map(podOf));
 }
 
