@@ -108,7 +108,8 @@ function typeOf(schema: Schema, options: PrintOptions): string {
   const choices = 'const' in schema ? [schema.const] : schema.enum;
   if (choices !== undefined && choices.length <= LONGEST_UNION) return choicesType(choices, options);
   if (NUMBERS_AS_TEXT.has(schema.pattern)) return NUMBERS_AS_TEXT.get(schema.pattern) ?? '';
-  if (schema.anyOf !== undefined) return [...new Set(each(alternativesOf(schema)))].join(' | ');
+  if (schema.anyOf !== undefined)
+    return [...new Set(each(withEnumsJoined(alternativesOf(schema))))].join(' | ');
   if (schema.allOf !== undefined) return each(schema.allOf).join(' & ');
   if (typeof type === 'object') return each(type.map((one) => ({ ...schema, type: one }))).join(' | ');
   if (type === 'object') return objectTypeOf(schema, options);
@@ -131,6 +132,14 @@ function choicesType(choices: readonly unknown[], { widenChoices }: PrintOptions
 const alternativesOf = (schema: Schema): Schema[] =>
   schema.anyOf?.flatMap(alternativesOf) ??
   (typeof schema.type === 'object' ? schema.type.map((type) => ({ ...schema, type })) : [schema]);
+
+/** Each list of choices is widened to its type, which a union must not repeat. */
+function withEnumsJoined(alternatives: readonly Schema[]): readonly Schema[] {
+  const enums = alternatives.filter((one) => one.enum !== undefined);
+  if (enums.length < 2) return alternatives;
+  const joined = { ...enums[0], enum: enums.flatMap((one) => one.enum ?? []) };
+  return [joined, ...alternatives.filter((one) => !enums.includes(one))];
+}
 
 function objectTypeOf(
   { properties = {}, required = [], additionalProperties }: Schema,

@@ -342,9 +342,7 @@ export interface ZoneFile {
                     readonly cidr: string;
                     /** Protocol to match. Default: "all". */
                     readonly protocol?:
-                      | ('all' | 'tcp' | 'udp' | (string & {}))
-                      | ('ALL' | 'TCP' | 'UDP' | (string & {}))
-                      | undefined;
+                      ('all' | 'tcp' | 'udp' | 'ALL' | 'TCP' | 'UDP' | (string & {})) | undefined;
                     /** First and last destination port, e.g. [22, 22]. Requires "tcp" or "udp". Default: all ports. */
                     readonly ports?: readonly (number | `${number}`)[] | undefined;
                   }[]
@@ -359,9 +357,7 @@ export interface ZoneFile {
                     readonly cidr: string;
                     /** Protocol to match. Default: "all". */
                     readonly protocol?:
-                      | ('all' | 'tcp' | 'udp' | (string & {}))
-                      | ('ALL' | 'TCP' | 'UDP' | (string & {}))
-                      | undefined;
+                      ('all' | 'tcp' | 'udp' | 'ALL' | 'TCP' | 'UDP' | (string & {})) | undefined;
                     /** First and last destination port, e.g. [22, 22]. Requires "tcp" or "udp". Default: all ports. */
                     readonly ports?: readonly (number | `${number}`)[] | undefined;
                   }[]
@@ -377,8 +373,7 @@ export interface ZoneFile {
               /** CIDR block of the other side. "0.0.0.0/0" is any address. */
               readonly cidr: string;
               /** Protocol to allow. Default: "tcp" with a "port", otherwise "all". */
-              readonly protocol?:
-                ('all' | 'tcp' | 'udp' | (string & {})) | ('ALL' | 'TCP' | 'UDP' | (string & {})) | undefined;
+              readonly protocol?: ('all' | 'tcp' | 'udp' | 'ALL' | 'TCP' | 'UDP' | (string & {})) | undefined;
               /** Destination port, a range such as "9092-9094", or a list of them, each of which counts as a rule. Default: all ports. */
               readonly port?: number | string | `${number}` | readonly (number | string)[] | undefined;
             }[]
@@ -411,9 +406,7 @@ export interface ZoneFile {
                         readonly cidr: string;
                         /** Protocol to allow. Default: "tcp" with a "port", otherwise "all". */
                         readonly protocol?:
-                          | ('all' | 'tcp' | 'udp' | (string & {}))
-                          | ('ALL' | 'TCP' | 'UDP' | (string & {}))
-                          | undefined;
+                          ('all' | 'tcp' | 'udp' | 'ALL' | 'TCP' | 'UDP' | (string & {})) | undefined;
                         /** Destination port, a range such as "9092-9094", or a list of them, each of which counts as a rule. Default: all ports. */
                         readonly port?:
                           number | string | `${number}` | readonly (number | string)[] | undefined;
@@ -427,9 +420,7 @@ export interface ZoneFile {
                         readonly cidr: string;
                         /** Protocol to allow. Default: "tcp" with a "port", otherwise "all". */
                         readonly protocol?:
-                          | ('all' | 'tcp' | 'udp' | (string & {}))
-                          | ('ALL' | 'TCP' | 'UDP' | (string & {}))
-                          | undefined;
+                          ('all' | 'tcp' | 'udp' | 'ALL' | 'TCP' | 'UDP' | (string & {})) | undefined;
                         /** Destination port, a range such as "9092-9094", or a list of them, each of which counts as a rule. Default: all ports. */
                         readonly port?:
                           number | string | `${number}` | readonly (number | string)[] | undefined;
