@@ -265,7 +265,10 @@ suite('draining a node', () => {
 
   suite('a service instance', () => {
     const SERVICE = { [SERVICE_LABEL]: 'web' };
-    const numbered = (number: number) => ({ ...SERVICE, [INSTANCE_NUMBER_LABEL]: String(number) });
+    const numbered = (number: number) => ({
+      controller: 'StatefulSet',
+      labels: { ...SERVICE, [INSTANCE_NUMBER_LABEL]: String(number) },
+    });
     const budgets = {
       web: {
         spec: { selector: { matchLabels: SERVICE }, unhealthyPodEvictionPolicy: 'AlwaysAllow' },
@@ -276,7 +279,7 @@ suite('draining a node', () => {
       when: '',
       budgets,
       then: {},
-      pods: Object.fromEntries([1, 2, 3].map((number) => [`web-${number}`, { labels: numbered(number) }])),
+      pods: Object.fromEntries([1, 2, 3].map((number) => [`web-${number}`, numbered(number)])),
     };
     /** Writes what the projector and a router would. `drained` is the router's drained revision (default: the latest). */
     async function route(hosts: readonly number[], drainSeconds: number, drained?: number): Promise<number> {
@@ -322,7 +325,7 @@ suite('draining a node', () => {
     }
 
     test('in another namespace is an ordinary pod with copied labels', async () => {
-      const pods = { 'web-1': { labels: numbered(1) } };
+      const pods = { 'web-1': numbered(1) };
       const { namespace: own, ...target } = await createDrainCase(api(), 905, {
         ...three,
         budgets: {},
