@@ -46,7 +46,8 @@ export function everyActivity(clients: WorkerAwsClients, settings: ActivitySetti
       'secrets.open',
       'watch.enabled',
     ].includes(name) ||
-    /\.(describe|ready)$/.test(name);
+    // The wait for an application also scales its trials.
+    (/\.(describe|ready)$/.test(name) && name !== 'application.ready');
   const entries = Object.entries(all) as [string, Activity][];
   return {
     queries: Object.fromEntries(entries.filter(isQuery)),
