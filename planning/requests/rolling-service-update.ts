@@ -86,6 +86,7 @@ async function prepareRollingUpdate(
       ? undefined
       : await readFileInZone(sources, flags.file, 'RollingServiceUpdate', {
           zone: name,
+          service,
           namespace: flags.namespace,
         });
   const file = read && {

@@ -10,13 +10,13 @@ import { applicationOf, type ServiceDeployment } from '../../domain/services/spe
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
 import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
-import type { UserDocument } from '../input/yaml-file.ts';
+import { type UserDocument, documentName } from '../input/yaml-file.ts';
 import { PendingBundles } from '../applications/bundles.ts';
 import { openServices } from './read-services.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { listManifestsToFindZone } from '../zones/zone-manifests.ts';
 import { findMachineReleaseVersions } from '../zones/releases.ts';
-import { readZoneState } from '../zones/zone-state.ts';
+import { readZoneState, requireService } from '../zones/zone-state.ts';
 import { serviceNameFor } from '../applications/services.ts';
 
 export interface FileInZone {
@@ -31,6 +31,8 @@ interface ReadOptions {
   readonly zone?: string | undefined;
   readonly namespace?: string | undefined;
   readonly application?: string | undefined;
+  /** A service that the file must have. */
+  readonly service?: string;
 }
 
 /** @throws {InvalidInput} if the file is invalid. It is validated before the zone is read. */
@@ -38,7 +40,7 @@ export async function readFileInZone(
   sources: RequestDependencies,
   file: UserDocument,
   type: 'ApplyServices' | 'RollingServiceUpdate',
-  { zone, namespace, application }: ReadOptions,
+  { zone, namespace, application, service: required }: ReadOptions,
 ): Promise<FileInZone> {
   if (application !== undefined) parse(serviceName, application, '--application');
   const [{ read, holdsManifests }, bundles] = [await openServices(file), new PendingBundles(sources)];
@@ -47,6 +49,8 @@ export async function readFileInZone(
     throw new ClientError('usage', `Cannot use --application "${application}" with a services file`, {
       expectation: 'Kubernetes manifests',
     });
+  // The names of services from Kubernetes manifests depend on the zone.
+  if (required !== undefined && !holdsManifests) requireService(written, required, `"${documentName(file)}"`);
   const zoneState = await readZoneState(sources.context, zone, type);
   if (!Object.values(written).some(applicationOf)) return { zoneState, services: written, bundles };
   if (!(await runsApplications(sources, zoneState))) {
