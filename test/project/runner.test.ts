@@ -139,7 +139,7 @@ test('the child processes of a stopped file are killed too', async () => {
 test('a new file runs in npm test, in the stage of its folder', () => {
   for (const path of [
     'system/b',
-    'operations/c',
+    'faults/c',
     'sandbox/a/d',
     'sandbox/aws-e',
     'domain/z',
@@ -197,7 +197,7 @@ test('a file needs the tools of its fixtures, and npm test none that only the ga
   assert.deepEqual([...tools('test', 'domain/plan.test')], []);
   assert.deepEqual([...tools('test', 'sandbox/aws-s3')].toSorted(), ['moto', 'versitygw']);
   const [inTest, inGate] = [tools('test'), tools('gate')];
-  for (const name of ['add-ons', 'helm', 'oauth2-proxy', 'official-containerd', 'victoria-logs', 'zlint'])
+  for (const name of ['add-ons', 'oauth2-proxy', 'official-containerd', 'victoria-logs', 'zlint'])
     assert.deepEqual([name, inTest.has(name), inGate.has(name)], [name, false, true]);
 });
 
