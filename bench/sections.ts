@@ -216,7 +216,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   application: {
     method:
-      'In the zone of [hollow-roll](#hollow-roll), the same Deployment, with a `maxSurge` of 100% and a Service, is updated once as it is and once as a published application. The time of the release includes its plan, and ends when the routers and the Service have only new pods. Its old pods wait 5 s before they stop. In the way back, 5 pods of an old version take 20 s to start, and requests go through the router.',
+      'In the zone of [hollow-roll](#hollow-roll), the same Deployment, with a `maxSurge` of 100% and a Service, is updated once as it is and once as a published application. The time of the release includes its plan, and ends when the routers send all requests to the new pods, and the old pods have been told to leave the Service. The old pods wait 5 s before they stop. Both cores are busy throughout. Kubernetes and etcd take 44 s of CPU time for the release and 24 s for the plain update, which alone rules out the target: each new pod must pass a readiness gate, and each old pod is deregistered before it stops. The agents, the Temporal workers, the simulated kubelets and HAProxy take another 20 s. In the way back, 5 pods of an old version take 20 s to start, and requests go through the router.',
     tables: [
       comparison([500], ROLLOUT_TOOLS.slice(0, 2)),
       list('', {
