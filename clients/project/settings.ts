@@ -7,7 +7,7 @@ import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { patternSchema } from '../../domain/zone/spec/fields.ts';
 import { zoneFileSchema } from '../../domain/zone/spec/spec.ts';
-import { DEFAULT_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
+import { TESTED_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
 
 /** The flags of `zonewright init` for a project on AWS. */
 export interface ProjectOptions {
@@ -115,7 +115,7 @@ export function projectSettings(options: ProjectOptions): ProjectSettings {
     domain,
     region,
     availabilityZones: options.availabilityZones ?? defaultAvailabilityZones(region),
-    kubernetesVersion: DEFAULT_KUBERNETES_VERSION,
+    kubernetesVersion: TESTED_KUBERNETES_VERSION,
     sshFrom: options.sshFrom ?? [],
     bucket: options.bucket ?? `zonewright-${domain.replaceAll('.', '-')}`,
     profile: options.profile,
