@@ -96,6 +96,17 @@ const replicaSchema = z
 /** The settings of the bucket that holds a second copy of each proven backup. */
 export type ReplicaSettings = z.output<typeof replicaSchema>;
 
+const hostOf = (address: string): string => splitHostPort(address).host.toLowerCase();
+
+const usersListenerSchema = z.strictObject({
+  address: hostAndPort.meta({
+    description: 'The host:port at which users reach the proxy. The host is that of "zoneProxy.address".',
+  }),
+  listen: hostAndPort.meta({
+    description: 'The host:port on which the proxy listens for users, such as "0.0.0.0:7235".',
+  }),
+});
+
 /** The placeholder for a context without a domain. RFC 2606 reserves `.invalid`. */
 const NO_DOMAIN = 'no-domain.invalid';
 
@@ -140,6 +151,10 @@ const contextFields = z.strictObject({
       apiKeyFile: z.string().min(1, 'path of a file with an API key').exactOptional().meta({
         description: 'A file that holds a Temporal Cloud API key. Requires "tls". Default: no API key.',
       }),
+      awsIdentity: z.boolean().exactOptional().meta({
+        description:
+          'Log in with your AWS identity: "address" is the zone proxy\'s listener for users. Requires "tls". "zonewright context login --bucket" writes such a context. Default: false.',
+      }),
       plaintext: z.literal(true, { error: 'true or false' }).exactOptional().meta({
         description:
           'Allow connecting to another host without TLS. Use it only on a private network, as in docker-compose.yml. Default: false.',
@@ -150,14 +165,20 @@ const contextFields = z.strictObject({
       }),
       ...deprecatedTemporalKeys(hostAndPort),
     })
-    .superRefine(({ address, tls, apiKeyFile, plaintext }, context) => {
+    .superRefine(({ address, tls, apiKeyFile, awsIdentity, plaintext }, context) => {
       const expected = (message: string) => context.addIssue({ code: 'custom', path: ['tls'], message });
       if (tls === undefined && apiKeyFile !== undefined)
         expected('TLS settings ("{}" for the defaults): an API key is never sent without TLS');
+      else if (tls === undefined && awsIdentity === true)
+        expected('TLS settings ("{}" for the defaults): a login token is never sent without TLS');
       else if (tls === undefined && plaintext !== true && !isLoopbackAddress(address))
         expected(
           'TLS settings ("{}" for the defaults): access to Temporal gives full control of the zones. On a private network, "temporal.plaintext: true" allows connecting without TLS',
         );
+    })
+    .refine(({ awsIdentity, apiKeyFile }) => awsIdentity !== true || apiKeyFile === undefined, {
+      path: ['apiKeyFile'],
+      error: 'no API key, because "awsIdentity" is set',
     })
     .superRefine(({ embedded, address, tls }, context) => {
       if (embedded !== true) return;
@@ -192,6 +213,18 @@ const contextFields = z.strictObject({
         description:
           'PEM file of the private key of the proxy\'s own CA. If set, the proxy creates and renews all four files, so it needs no public certificate. Default: you supply "certFile" and "keyFile".',
       }),
+      users: usersListenerSchema.exactOptional().meta({
+        description:
+          'A second listener, through which the users in "people" reach Temporal with their AWS identity. Default: none.',
+      }),
+    })
+    .refine(({ address, users }) => users === undefined || hostOf(users.address) === hostOf(address), {
+      path: ['users', 'address'],
+      error: 'the host of "zoneProxy.address", because both listeners present the same certificate',
+    })
+    .refine(({ listen, users }) => users?.listen !== listen, {
+      path: ['users', 'listen'],
+      error: 'another port than that of "zoneProxy.listen", such as 7235',
     })
     .refine(({ caFile, caKeyFile }) => caKeyFile === undefined || caFile !== undefined, {
       path: ['caFile'],
@@ -306,11 +339,11 @@ const contextFields = z.strictObject({
     .meta({ description: 'The environment: a group of zones that share a DNS domain.' }),
   people: accessUsersSchema.exactOptional().meta({
     description:
-      'The users who can get kubectl or SSH access to zones, by name. This key takes effect only in the context of the "pki" Temporal worker, which signs their certificates. Default: none.',
+      'The users who can log in to the control plane and get kubectl or SSH access to zones, by name. This key takes effect only in the contexts of the zone proxy and the "pki" Temporal worker. Default: none.',
   }),
   approvals: approvalPolicySchema.exactOptional().meta({
     description:
-      'The approval policy: who may start and approve operations. It takes effect only in the contexts of the "workflows" and "pki" Temporal workers. Default: anyone with access to Temporal may, and actors are not verified.',
+      'The approval policy: who may start and approve operations. It takes effect only in the contexts of the "workflows" and "pki" Temporal workers and the zone proxy. Default: anyone with direct access to Temporal may, and actors are not verified.',
   }),
   sourceImage: z.string().min(3).exactOptional().meta({
     description:
