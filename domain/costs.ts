@@ -81,11 +81,12 @@ function itemsOf({ kind, plan }: PricedResource, prices: RegionPrices): Item[] {
   switch (kind) {
     case 'instance': {
       // The cast is safe: none of these fields is an unresolved output of another step.
-      const { instanceType, tenancy, root, spot } = plan as PlanOf<'instance'>;
+      const { instanceType, tenancy, root, spot, publicIp } = plan as PlanOf<'instance'>;
       const type = tenancy === undefined ? instanceType : `${instanceType} ${tenancy}`;
       return [
         { what: spot ? SPOT_INSTANCE : 'instance', type, monthly: hourly(prices.instances?.[type]) },
         volumeItem(root?.volume ?? {}, prices),
+        ...(publicIp ? [{ what: 'public IP', monthly: hourly(prices.publicAddress) }] : []),
       ];
     }
     case 'data-volume':
@@ -148,7 +149,7 @@ export function costsText({ monthly, region, asOf, parts, unpriced }: Costs): st
   return `about ${dollars(monthly)} a month: ${each.join(', ')}${without}${spot}; traffic and requests are extra`;
 }
 
-const dollars = (amount: number): string => `$${amount < 10 ? amount.toFixed(2) : Math.round(amount)}`;
+export const dollars = (amount: number): string => `$${amount < 10 ? amount.toFixed(2) : Math.round(amount)}`;
 
 // The schema of the price list. All prices are in US dollars.
 

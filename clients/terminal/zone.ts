@@ -1,4 +1,5 @@
 /** Formats a zone for `zone show`: status and addresses first, open operations and problems last. */
+import { hasNatGateway } from '../../domain/zone/steps/network-steps.ts';
 import { formatDuration } from '../../domain/durations.ts';
 import { retentionRulesText } from '../../domain/etcd/retention.ts';
 import { rotationWarnings } from '../../domain/pki/rotation.ts';
@@ -45,7 +46,10 @@ function factLines(
   return [
     fact('versions', `Kubernetes ${versions.kubernetes}${etcd}, image ${imageId}`),
     fact('ingress', `${name} (${listed(publicIps)}), TCP ${listed(publicPorts)}`),
-    fact('egress', listed(Object.values(leavesBy))),
+    fact(
+      'egress',
+      hasNatGateway(manifest) ? listed(Object.values(leavesBy)) : 'the public address of each machine',
+    ),
     fact('network', `${network} in ${region}, account ${accountId}`),
     fact('created', `${formatTime(createdAt)} UTC, changed ${formatTime(updatedAt)} UTC${by}`),
     ...rotationWarnings(manifest).map((line) => fact('keys', line)),

@@ -20,7 +20,7 @@ export const instance = defineResourceKind({
     subnetId: z.string(),
     /** The instance's private IP address. Default: EC2 chooses one. */
     privateIp: z.ipv4().optional(),
-    /** Assigns a public IP address at launch. Image builders use it. */
+    /** Assigns a public IP address at launch. Image builders and zones without a NAT gateway use it. */
     publicIp: z.boolean().default(false),
     securityGroupIds: z.array(z.string()).min(1),
     profileName: z.string(),

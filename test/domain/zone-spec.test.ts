@@ -204,16 +204,10 @@ const refused: readonly [name: string, changes: Record<string, unknown>, path: s
     /does not overlap podCidr 10\.64\.0\.0\/16/,
   ],
   [
-    'no NAT gateway',
-    { 'network.nat': 'none' },
-    'network.nat',
-    /"single" or "per-availability-zone": a zone without NAT gateways is not supported yet/,
-  ],
-  [
     'an unknown NAT mode',
     { 'network.nat': 'double' },
     'network.nat',
-    /^"single" or "per-availability-zone"$/,
+    /^"single", "per-availability-zone" or "none"$/,
   ],
   ['IPv6', { 'network.ipv6': true }, 'network.ipv6', /IPv6 is not supported yet/],
   [

@@ -88,9 +88,11 @@ const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10
 export const privateCidrSchema = (shortest: number, longest: number, example: string) =>
   range(`an IPv4 range from /${shortest} to /${longest}, e.g. "${example}"`, (cidr, expected) => {
     if (cidr.prefix < shortest || cidr.prefix > longest) return expected;
-    if (PRIVATE.some((space) => cidrContains(space, cidr))) return undefined;
+    if (isPrivateCidr(cidr)) return undefined;
     return `a range of private addresses: within ${PRIVATE.map(formatCidr).join(', ')}`;
   });
+
+export const isPrivateCidr = (cidr: Cidr): boolean => PRIVATE.some((space) => cidrContains(space, cidr));
 
 /** Any IPv4 CIDR block. */
 export const cidrSchema = range('an IPv4 range, e.g. "192.0.2.0/24"', () => undefined);

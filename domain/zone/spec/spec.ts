@@ -15,6 +15,7 @@ import {
 } from '../layout/addresses.ts';
 import {
   domainName,
+  isPrivateCidr,
   kubernetesVersion,
   nodeLabelsSchema,
   monitoringSchema,
@@ -139,22 +140,19 @@ const kubernetes = z
   })
   .meta({ description: 'Kubernetes version, cluster address ranges, encryption at rest and hardening.' });
 
-const NAT = ['single', 'per-availability-zone'] as const;
+const NAT = ['single', 'per-availability-zone', 'none'];
+const NAT_EXPECTED = '"single", "per-availability-zone" or "none"';
 
 const network = z
   .strictObject({
     nat: z
-      .string({ error: '"single" or "per-availability-zone"' })
-      .superRefine((value, context) => {
-        if (NAT.some((known) => known === value)) return;
-        const why = value === 'none' ? ': a zone without NAT gateways is not supported yet' : '';
-        context.addIssue({ code: 'custom', message: `"single" or "per-availability-zone"${why}` });
-      })
+      .string({ error: NAT_EXPECTED })
+      .refine((value) => NAT.includes(value), { error: NAT_EXPECTED })
       .default('single')
       .meta({
-        enum: [...NAT],
+        enum: NAT,
         description:
-          'One NAT gateway for the whole zone, or one in each availability zone. Default: "single".',
+          'One NAT gateway for the whole zone, or one in each availability zone. With "none", each director and worker node has a public IP address instead, and its security group admits nothing from the internet. Default: "single".',
       }),
     cidr: privateCidrSchema(20, 23, '10.20.0.0/20').optional().meta({
       description:
@@ -302,10 +300,12 @@ interface Fields {
   readonly environment: { readonly index: number };
   readonly zone: number;
   readonly network: {
+    readonly nat: string;
     readonly cidr?: string | undefined;
     readonly routes?: readonly OutsideRoute[] | undefined;
-    readonly securityGroups?: object | undefined;
+    readonly securityGroups?: z.output<typeof securityGroupsSchema>;
   };
+  readonly api?: z.output<typeof apiAccessSchema>;
   readonly region: string;
   readonly availabilityZones: readonly string[];
   readonly kubernetes: { readonly podCidr: string; readonly serviceCidr: string };
@@ -336,6 +336,8 @@ const RULES: readonly (readonly [
   [['workers', 'network', 'kubernetes'], workerProblems],
   [['workers', 'network', 'kubernetes', 'availabilityZones'], poolProblems],
   [['environment', 'zone', 'network', 'kubernetes', 'hosts'], hostProblems],
+  [['network', 'director'], etcdVolumeProblems],
+  [['network', 'api'], publicIngressProblems],
   [['border', 'https'], httpsProblems],
   [['border', 'director'], etcdQuotaProblems],
   [['https', 'signIn'], signInProblems],
@@ -391,6 +393,32 @@ function hostProblems({ environment, zone, network, kubernetes, hosts }: Fields)
       path: ['hosts', 'cidr'],
       message: `a range that does not overlap the zone's own ${own}`,
     }));
+}
+
+/** A director with an etcd volume reuses its network interface, for which a launch cannot request a public address. */
+function etcdVolumeProblems({ network, director }: Fields): CrossFieldError[] {
+  if (network.nat !== 'none' || director.etcdVolume === undefined) return [];
+  const message = '"single" or "per-availability-zone": "director.etcdVolume" needs a NAT gateway';
+  return [{ path: ['network', 'nat'], message }];
+}
+
+/** Behind a NAT gateway, a rule for 0.0.0.0/0 admits only connected networks. Without one, it admits the internet. */
+function publicIngressProblems({ network, api }: Fields): CrossFieldError[] {
+  if (network.nat !== 'none') return [];
+  const toDirectors = (api?.by === 'dns' ? api.from : []).map((cidr, at) => ({
+    cidr,
+    path: ['api', 'from', at],
+  }));
+  const toWorkers = Object.entries(network.securityGroups ?? {}).flatMap(([name, { ingress = [] }]) =>
+    ingress.map(({ cidr }, at) => ({
+      cidr,
+      path: ['network', 'securityGroups', name, 'ingress', at, 'cidr'],
+    })),
+  );
+  const message = 'a private range: with "network.nat: none", this range would open machines to the internet';
+  return [...toDirectors, ...toWorkers]
+    .filter(({ cidr }) => !isPrivateCidr(parseCidr(cidr)))
+    .map(({ path }) => ({ path, message }));
 }
 
 /** Checks that ports 80 and 443 are public if `https` is set. Port 80 serves ACME challenges and plain HTTP clients. */

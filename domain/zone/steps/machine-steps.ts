@@ -17,6 +17,7 @@ import { planApiServerDnsRecords, publicDnsStepIds } from '../dns/dns-steps.ts';
 import { machinesWithRole, type MachinePlan, type ZoneLayout } from '../layout/layout.ts';
 import {
   borderAddressStep,
+  hasNatGateway,
   privateRouteStep,
   PUBLIC_ROUTE_STEP,
   ROUTE_TABLES,
@@ -84,6 +85,8 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUs
       ...(machine.etcdQuotaGib === undefined ? {} : { etcdQuotaGib: machine.etcdQuotaGib }),
       subnetId: output(subnetStep(subnet)),
       privateIp,
+      // A border has an Elastic IP.
+      ...(role !== 'border' && !hasNatGateway(layout) && { publicIp: true }),
       securityGroupIds: [output(securityGroupStep(role))],
       profileName: output(instanceProfileStep(role), 'profileName'),
       userData: userDataOf(machineConfig(layout, machine)),

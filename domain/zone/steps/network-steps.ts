@@ -94,9 +94,14 @@ function aclSteps({ spec, domain, addresses }: ZoneLayout): PlannedStep[] {
   ];
 }
 
+/** Without a NAT gateway, directors and worker nodes reach the internet from their own public addresses. */
+export const hasNatGateway = ({ spec }: Pick<ZoneLayout, 'spec'>): boolean => spec.network.nat !== 'none';
+
 /** Returns the letters (`a`, `b`, `c`) of the availability zones that have a NAT gateway. */
-export const natGatewayAzLetters = ({ spec }: Pick<ZoneLayout, 'spec'>): readonly AzLetter[] =>
-  spec.network.nat === 'single' ? ['a'] : AZ_LETTERS;
+export function natGatewayAzLetters(layout: Pick<ZoneLayout, 'spec'>): readonly AzLetter[] {
+  if (!hasNatGateway(layout)) return [];
+  return layout.spec.network.nat === 'single' ? ['a'] : AZ_LETTERS;
+}
 
 /**
  * Returns the availability zone letter of the NAT gateway that a private subnet uses: its own if it has one, else `a`.
@@ -138,7 +143,6 @@ function routeTableSteps(layout: ZoneLayout): PlannedStep[] {
     summary: `creating route table ${name}`,
     plan: { vpcId: output(VPC_STEP), subnetIds: subnets.map((subnet) => output(subnetStep(subnet))) },
   });
-  const nats = natGatewayAzLetters(layout);
   return [
     table(
       'public',
@@ -156,19 +160,24 @@ function routeTableSteps(layout: ZoneLayout): PlannedStep[] {
         target: { internetGatewayId: output(GATEWAY) },
       },
     },
-    ...AZ_LETTERS.map((letter): PlannedStep => {
-      const nat = chooseNatGatewayAzLetter(letter, nats);
-      return {
-        step: privateRouteStep(letter),
-        kind: 'route',
-        name: `${layout.domain}-private-${letter}`,
-        summary: `routing subnet private-${letter} to NAT gateway ${nat}`,
-        plan: {
-          routeTableId: output(routeTableStep(`private-${letter}`)),
-          destination: '0.0.0.0/0',
-          target: { natGatewayId: output(natGateway(nat)) },
-        },
-      };
-    }),
+    ...AZ_LETTERS.map((letter) => privateDefaultRoute(layout, letter)),
   ];
+}
+
+function privateDefaultRoute(layout: ZoneLayout, letter: AzLetter): PlannedStep {
+  const nat = chooseNatGatewayAzLetter(letter, natGatewayAzLetters(layout));
+  const gateway = hasNatGateway(layout)
+    ? { name: `NAT gateway ${nat}`, target: { natGatewayId: output(natGateway(nat)) } }
+    : { name: 'the internet gateway', target: { internetGatewayId: output(GATEWAY) } };
+  return {
+    step: privateRouteStep(letter),
+    kind: 'route',
+    name: `${layout.domain}-private-${letter}`,
+    summary: `routing subnet private-${letter} to ${gateway.name}`,
+    plan: {
+      routeTableId: output(routeTableStep(`private-${letter}`)),
+      destination: '0.0.0.0/0',
+      target: gateway.target,
+    },
+  };
 }
