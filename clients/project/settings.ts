@@ -16,6 +16,10 @@ export interface ProjectOptions {
   readonly name?: string;
   readonly availabilityZones?: readonly string[];
   readonly sshFrom?: readonly string[];
+  readonly small?: boolean;
+  /** False with `--no-https`. */
+  readonly https?: boolean;
+  readonly contact?: string;
   readonly bucket?: string;
   readonly profile?: string;
   readonly temporal?: string;
@@ -31,6 +35,9 @@ export interface ZoneSettings {
   readonly availabilityZones: readonly string[];
   readonly kubernetesVersion: string;
   readonly sshFrom: readonly string[];
+  readonly small: boolean;
+  /** The e-mail address of the Let's Encrypt account. Undefined if the zone serves only HTTP. */
+  readonly contact: string | undefined;
 }
 
 export interface ContextSettings {
@@ -41,6 +48,8 @@ export interface ContextSettings {
   readonly embedded: boolean;
   readonly namespace: string;
   readonly zoneProxy: string;
+  /** True if the user runs `serve`, instead of `control-plane up`. */
+  readonly selfHosted: boolean;
 }
 
 export type ProjectSettings = ZoneSettings & ContextSettings;
@@ -73,6 +82,9 @@ const RULES = {
   ),
   availabilityZones: zoneFields.availabilityZones,
   sshFrom: zoneFields.border.shape.sshFrom,
+  small: z.boolean(),
+  https: z.boolean(),
+  contact: zoneFields.https.unwrap().shape.contact,
   bucket: contextSchema.shape.store.shape.bucket,
   profile: patternSchema(/^\S(.*\S)?$/, 'the name of an AWS profile'),
   temporal: hostAndPort,
@@ -117,14 +129,20 @@ export function projectSettings(options: ProjectOptions): ProjectSettings {
     availabilityZones: options.availabilityZones ?? defaultAvailabilityZones(region),
     kubernetesVersion: TESTED_KUBERNETES_VERSION,
     sshFrom: options.sshFrom ?? [],
+    small: options.small ?? false,
+    contact: options.https === false ? undefined : (options.contact ?? `hostmaster@${domain}`),
     bucket: options.bucket ?? `zonewright-${domain.replaceAll('.', '-')}`,
     profile: options.profile,
     temporal: options.temporal ?? 'localhost:7233',
     embedded: options.temporal === undefined,
     namespace: options.namespace ?? 'default',
-    zoneProxy: options.zoneProxy ?? `zone-proxy.${domain}:7234`,
+    zoneProxy: options.zoneProxy ?? placeholderProxyAddress(domain),
+    selfHosted: options.zoneProxy !== undefined || options.temporal !== undefined,
   };
 }
+
+/** The zone proxy's address until `control-plane up` or the user replaces it. */
+export const placeholderProxyAddress = (domain: string): string => `zone-proxy.${domain}:7234`;
 
 /** Derives the environment's default name from its domain, e.g. `prod` for `prod.example.com`. */
 function defaultName(domain: string): string {

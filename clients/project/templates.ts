@@ -57,6 +57,9 @@ function certificateLines({ embedded, name }: ProjectSettings): string {
 
 export function renderContextFile(settings: ProjectSettings): string {
   const { name, domain, region, bucket, profile, temporal, namespace, zoneProxy } = settings;
+  const aboutAddress = settings.selfHosted
+    ? 'must resolve to the proxy and be reachable from AWS'
+    : '"zonewright control-plane up" replaces it; if you run "serve" yourself, AWS must reach it here';
   return `# How the zonewright CLI and its Temporal workers reach this environment. Both read this file.
 
 temporal:
@@ -69,7 +72,7 @@ aws:
   ${profile === undefined ? '# profile: my-profile # default: the credential chain of the AWS SDK' : `profile: ${scalar(profile)}`}
 
 store:
-  bucket: ${scalar(bucket)} # zone state and backups; "zonewright aws setup" creates it
+  bucket: ${scalar(bucket)} # zone state and backups; "zonewright control-plane up" or "aws setup" creates it
 
 environment:
   name: ${scalar(name)}
@@ -77,7 +80,7 @@ environment:
 
 # The border (edge node) of each zone reaches Temporal through the zone proxy, which "zonewright serve" runs.
 zoneProxy:
-  address: ${scalar(zoneProxy)} # must resolve to the proxy and be reachable from AWS
+  address: ${scalar(zoneProxy)} # ${aboutAddress}
   listen: 0.0.0.0:${splitHostPort(zoneProxy).port}
   ${certificateLines(settings)}
 
@@ -87,8 +90,38 @@ zoneProxy:
 `;
 }
 
+const STANDARD_NODES = `director: # control-plane nodes
+  instanceType: t3.medium
+  count: 1 # 3 survive the loss of an availability zone
+
+workers:
+  - instanceType: t3.medium
+    count: 2`;
+
+const SMALL_NODES = `director: # control-plane nodes
+  instanceType: t3.small # take t3.medium before you install operators or large add-ons
+  rootVolume: { sizeGib: 16 }
+  count: 1 # 3 survive the loss of an availability zone
+
+workers:
+  - instanceType: t3.small # leaves about 1 GiB of memory for your pods
+    rootVolume: { sizeGib: 20 }
+    count: 1 # with 2, services survive the loss of a node`;
+
+export const LETS_ENCRYPT_TERMS_URL = 'https://letsencrypt.org/repository/';
+
+const httpsSection = (contact: string): string => `
+# Creating the zone accepts the Subscriber Agreement of Let's Encrypt: ${LETS_ENCRYPT_TERMS_URL}
+# The host names of public services appear in certificate transparency logs. Without this section, the zone serves only HTTP.
+https:
+  contact: ${scalar(contact)} # sent to Let's Encrypt
+`;
+
 export function renderZoneFile(settings: ZoneSettings): string {
-  const { name, domain, region, availabilityZones, kubernetesVersion, sshFrom } = settings;
+  const { name, domain, region, availabilityZones, kubernetesVersion, sshFrom, small, contact } = settings;
+  const nat = small
+    ? 'nat: none # each machine has a public address, and only the border has open ports; or: single'
+    : 'nat: single # or: per-availability-zone, none';
   const ssh = sshFrom.length > 0 ? `sshFrom: ${list(sshFrom)}` : '# sshFrom: [192.0.2.0/24]';
   return `# A zone: one Kubernetes cluster with its own VPC, DNS names, certificate authorities and machines.
 # "zonewright zone plan zone.yaml" shows what it creates and what that costs.
@@ -112,22 +145,16 @@ kubernetes:
   serviceCidr: 10.96.0.0/16
 
 network:
-  nat: single # or: per-availability-zone
+  ${nat}
   egress: # what pods may connect to; without this key, only ports 80 and 443 and NTP
     - cidr: 0.0.0.0/0 # or, for example: { cidr: 10.20.0.0/16, port: 5432 }
-
+${contact === undefined ? '' : httpsSection(contact)}
 border: # edge nodes
   instanceType: t3.small
   publicPorts: [80, 443]
   ${ssh} # who may connect by SSH; "zone tunnel" and "service logs" need it
 
-director: # control-plane nodes
-  instanceType: t3.medium
-  count: 1 # 3 survive the loss of an availability zone
-
-workers:
-  - instanceType: t3.medium
-    count: 2
+${small ? SMALL_NODES : STANDARD_NODES}
 
 backups: # scheduled etcd backups
   every: 1h # or "cron", with an optional "timeZone"

@@ -31,6 +31,7 @@ export class InternetServices {
     authority: string,
     servers: readonly NetnsServerProcess[],
     remove: () => void,
+    resolver: string,
   ) {
     this.#remove = remove;
     this.authority = authority;
@@ -38,12 +39,12 @@ export class InternetServices {
     this.roots = `https://${address}:${PORTS.management}/roots/0`;
     this.issuer = `https://${address}:${PORTS.provider}`;
     this.#servers = servers;
-    this.#resolver.setServers([sandbox().addresses.resolver]);
+    this.#resolver.setServers([resolver]);
   }
 
   /** @param folder directory for the servers' configuration files */
-  static async start(folder: string, options: ProviderOptions): Promise<InternetServices> {
-    const { index, nameServerCidr } = sandbox().addresses;
+  static async start(folder: string, options: ProviderOptions, state = sandbox()): Promise<InternetServices> {
+    const { index, nameServerCidr, resolver } = state.addresses;
     const namespace = namespacePath(internetNamespaceName(index));
     // Every address of this block is local in that namespace, and reachable from the machines and the host.
     const host = nameServerCidr.replace(/\d+\/24$/, '77');
@@ -87,7 +88,7 @@ export class InternetServices {
         args: [join(import.meta.dirname, 'openid-provider.ts'), file('provider.json', provider)],
       }),
     ];
-    const outside = new InternetServices(host, authority.certificatePem, servers, own.remove);
+    const outside = new InternetServices(host, authority.certificatePem, servers, own.remove, resolver);
     await Promise.all(servers.map((server) => server.start())).catch(async (error: unknown) => {
       await outside.stop();
       throw error;

@@ -38,6 +38,8 @@ export function addInitCommand(program: CliCommand): void {
       'comma-separated IPv4 ranges that may connect by SSH (default: none)',
       commaList,
     )
+    .option('--contact <address>', "e-mail address for Let's Encrypt (default: hostmaster@<domain>)")
+    .addOption(new Option('--no-https', "serve only HTTP, and do not use Let's Encrypt").conflicts('contact'))
     .option('--bucket <name>', 'S3 bucket for zone state and backups (default: derived from the domain)')
     .option('--profile <name>', 'AWS profile (default: the credential chain of the AWS SDK)')
     .option(
@@ -51,6 +53,7 @@ export function addInitCommand(program: CliCommand): void {
     );
   const awsOptions = init.options.map((option) => option.attributeName());
   init
+    .option('--small', 'write a cheaper zone: three t3.small machines and no NAT gateway')
     .addOption(
       new Option('--sandbox', 'create a project for the local sandbox instead of AWS').conflicts(awsOptions),
     )
@@ -62,7 +65,9 @@ export function addInitCommand(program: CliCommand): void {
 
 async function initProject(output: Output, directory: string, options: InitOptions): Promise<void> {
   assertNotListItem(directory, options);
-  const project = options.sandbox ? await forSandbox(directory) : await forAws(output, directory, options);
+  const project = options.sandbox
+    ? await forSandbox(directory, options)
+    : await forAws(output, directory, options);
   const steps = options.sandbox ? sandboxSteps(project) : awsSteps(project);
   const reused = project.contextFile !== null && !project.written.includes(project.contextFile);
   const lines = [
@@ -85,7 +90,7 @@ function assertNotListItem(directory: string, { sshFrom, availabilityZones }: In
   });
 }
 
-async function forSandbox(directory: string): Promise<Project> {
+async function forSandbox(directory: string, { small = false }: InitOptions): Promise<Project> {
   const { SANDBOX_CONTEXT_NAME } = await import('../../../connections/contexts.ts');
   const { SANDBOX_ENVIRONMENT } = await import('../../../sandbox/settings.ts');
   const { createProjectForContext } = await import('../../project/create-project.ts');
@@ -98,6 +103,9 @@ async function forSandbox(directory: string): Promise<Project> {
     availabilityZones: defaultAvailabilityZones(region),
     kubernetesVersion,
     sshFrom: [hostRange],
+    small,
+    // The sandbox cannot reach Let's Encrypt.
+    contact: undefined,
   });
 }
 
