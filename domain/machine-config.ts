@@ -103,7 +103,10 @@ export const buildMachineConfigSchema = (agents: Agents) =>
 export const machineConfigSchema = buildMachineConfigSchema(AGENTS);
 declareStoredFormat(machineConfigSchema, { newest: 2 });
 export type MachineConfig = z.output<typeof machineConfigSchema>;
-export type MachineConfigInput = z.input<typeof machineConfigSchema>;
+export type MachineConfigInput = z.input<typeof machineConfigSchema> & {
+  /** When the machine powers itself off. It is for cloud-init, and not part of `machine.json`. */
+  readonly expiresAt?: string | undefined;
+};
 
 /** Parses the contents of `machine.json`, which a newer release might have written. */
 export const parseMachineConfig = (text: string): MachineConfig =>

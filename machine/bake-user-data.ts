@@ -9,6 +9,7 @@ export interface BakeParameters {
   readonly region: string;
   readonly bucket: string;
   readonly digest: string;
+  readonly expiresAt?: string | undefined;
   /** SHA-256 of the recipe archive. */
   readonly archiveSha256: string;
   /** Upgrade the packages of the source image before installing the recipe's. */
@@ -34,5 +35,6 @@ export function bakeUserData(parameters: BakeParameters): string {
       attempt,
       upgrade,
     }),
+    parameters.expiresAt,
   );
 }

@@ -7,6 +7,7 @@ export interface BootTestParameters {
   readonly region: string;
   readonly bucket: string;
   readonly digest: string;
+  readonly expiresAt?: string | undefined;
 }
 
 /**
@@ -14,7 +15,7 @@ export interface BootTestParameters {
  * the machine-id, host keys and cloud-init state are not the builder's. The tests are listed in the image, so they do not
  * count toward the user data limit. It writes a `bootTestResultSchema` document and powers off.
  */
-export function bootTestUserData({ bakeId, region, bucket, digest }: BootTestParameters): string {
+export function bootTestUserData({ bakeId, region, bucket, digest, expiresAt }: BootTestParameters): string {
   return renderCloudConfig(
     `boot test of "${bakeId}"`,
     onceAfterCloudInit('boot-test', compactPython(pythonProgram('store', 'session', 'boot-test')), {
@@ -23,5 +24,6 @@ export function bootTestUserData({ bakeId, region, bucket, digest }: BootTestPar
       digest,
       logPrefix: bootTestPrefix(bakeId),
     }),
+    expiresAt,
   );
 }

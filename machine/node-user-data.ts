@@ -11,11 +11,9 @@ import { renderCloudConfig } from './user-data.ts';
  *
  * @throws {InvalidInput} if the config is invalid, so that no machine is launched with it
  */
-export function nodeUserData(config: MachineConfigInput): string {
+export function nodeUserData({ expiresAt, ...config }: MachineConfigInput): string {
   const what = `configuration of ${config.role} ${config.slot}`;
   const content = `${JSON.stringify(parse(machineConfigSchema, config, what), undefined, 1)}\n`;
-  return renderCloudConfig(what, {
-    files: [{ path: MACHINE_CONFIG_PATH, content, permissions: '0644' }],
-    commands: [],
-  });
+  const files = [{ path: MACHINE_CONFIG_PATH, content, permissions: '0644' }];
+  return renderCloudConfig(what, { files, commands: [] }, expiresAt);
 }

@@ -14,14 +14,30 @@ export interface CloudConfig {
 }
 
 /**
+ * Returns a command that powers the machine off at a time, or at once if that time has passed. cloud-init runs it at every
+ * boot. Its unit is transient, so it does not end up in an image. A systemd timer would not fire for a time in the past.
+ */
+function powerOffAt(time: string): string[] {
+  const seconds = Math.floor(Date.parse(time) / 1000);
+  const script = `until [ "$(date +%s)" -ge ${seconds} ]; do sleep 5; done; systemctl poweroff`;
+  return ['systemd-run', '--no-block', '--unit=zonewright-deadline', 'sh', '-c', script];
+}
+
+/**
  * Renders `#cloud-config`. The output is deterministic, because a RunInstances retry must send identical parameters.
  *
+ * @param expiresAt when the machine powers itself off (default: never)
  * @throws {InvalidInput} if it exceeds EC2's size limit
  */
-export function renderCloudConfig(what: string, { files, commands }: CloudConfig): string {
+export function renderCloudConfig(
+  what: string,
+  { files, commands }: CloudConfig,
+  expiresAt?: string,
+): string {
   const document = {
     // The machine sets its own hostname. cloud-init would reset it to the IP-based name at every boot.
     preserve_hostname: true,
+    ...(expiresAt === undefined ? {} : { bootcmd: [powerOffAt(expiresAt)] }),
     write_files: files,
     ...(commands.length > 0 ? { runcmd: commands } : {}),
   };

@@ -4,6 +4,10 @@ export { applyServices as ApplyServices } from './service/apply-services.ts';
 export { bakeAmi as BakeAmi } from './image/bake-ami.ts';
 export { checkDrift as CheckDrift } from './zone/check-drift.ts';
 export { cleanUp as CleanUp } from './environment/clean-up.ts';
+export {
+  inspectBakeLeftovers as LookAtBakeLeftovers,
+  inspectWorkerIdentity as LookAtWorkerIdentity,
+} from './environment/inspect.ts';
 export { createZone as CreateZone } from './zone/create-zone.ts';
 export { etcdRestore as EtcdRestore } from './etcd/etcd-restore.ts';
 export { etcdBackupRestore as EtcdBackupRestore } from './etcd/etcd-backup-restore.ts';

@@ -10,6 +10,9 @@ import { ACCOUNT_ID } from '../aws/identifiers.ts';
  */
 export const BAKE_FORMAT = 2;
 
+/** The recipe name under which a self-test bakes its temporary image. */
+export const SELF_TEST_RECIPE = 'aws-self-test';
+
 /** The inputs that identify a bake (an image build). */
 export const bakeInputsSchema = z.strictObject({
   accountId: z.string().regex(ACCOUNT_ID, 'twelve digits'),
@@ -21,6 +24,8 @@ export const bakeInputsSchema = z.strictObject({
    * content are numbered from 1, and each has its own id.
    */
   securityUpdates: z.int().min(1).optional(),
+  /** The deadline of a self-test, at which the bake's machines power off. It gives the self-test an image of its own. */
+  expiresAt: z.iso.datetime().optional(),
   recipe: z.strictObject({
     name: z.string(),
     digest: z.string().regex(/^[0-9a-f]{64}$/),
@@ -56,7 +61,8 @@ export const bakeInputsSchema = z.strictObject({
 export type BakeInputs = z.output<typeof bakeInputsSchema>;
 
 /** Returns the id of an image build: a hash of its inputs, so equal inputs give the same id. */
-export function bakeId({ accountId, region, sourceImageId, securityUpdates, recipe }: BakeInputs): string {
+export function bakeId(content: BakeInputs): string {
+  const { accountId, region, sourceImageId, securityUpdates, expiresAt, recipe } = content;
   const { digest, architecture, options } = recipe;
   const text = canonicalJson({
     format: BAKE_FORMAT,
@@ -67,6 +73,7 @@ export function bakeId({ accountId, region, sourceImageId, securityUpdates, reci
     architecture,
     options,
     securityUpdates,
+    expiresAt,
   });
   return sha256Hex(text).slice(0, 32);
 }

@@ -51,6 +51,7 @@ interface BakeInfo {
   readonly region: string;
   readonly bucket: string;
   readonly digest: string;
+  readonly expiresAt?: string | undefined;
 }
 
 /** Renders user data for each kind of machine. Injected, because `domain/` must not import `machine/`. */
@@ -107,7 +108,7 @@ export const planners = {
   ) => {
     const id = bakeId(content);
     const { digest, archiveSha256 } = content.recipe;
-    const baked = { bakeId: id, region: content.region, bucket, digest };
+    const baked = { bakeId: id, region: content.region, bucket, digest, expiresAt: content.expiresAt };
     return planBake({
       id,
       content,

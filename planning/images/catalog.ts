@@ -1,5 +1,6 @@
 /** Lists and removes baked images, which are identified by their tags, and finds what uses them. */
 import type { Image } from '@aws-sdk/client-ec2';
+import { SELF_TEST_RECIPE } from '../../domain/image/bake.ts';
 import { SECURITY_UPDATES_TAG } from '../../domain/image/tags.ts';
 import { collectPages } from '../../connections/pagination.ts';
 import { VERIFIED_TAG } from '../../domain/resources/image-verification.ts';
@@ -73,12 +74,13 @@ export async function findImage(aws: Pick<AwsClients, 'ec2'>, idOrName: string):
 export const listVerifiedImages = async (aws: Pick<AwsClients, 'ec2'>): Promise<BakedImage[]> =>
   (await listImages(aws)).filter(({ verified, state }) => verified && state === 'available');
 
-/** Finds a verified image by bake id or recipe digest. */
+/** Finds a verified image by bake id or recipe digest. It skips a self-test's image, which is about to be deleted. */
 export async function findVerifiedImage(
   aws: Pick<AwsClients, 'ec2'>,
   wanted: { readonly bake: string } | { readonly recipeDigest: string },
 ): Promise<BakedImage | undefined> {
-  return (await listVerifiedImages(aws)).find((image) =>
+  const images = (await listVerifiedImages(aws)).filter(({ recipe }) => recipe !== SELF_TEST_RECIPE);
+  return images.find((image) =>
     'bake' in wanted ? image.bake === wanted.bake : image.recipeDigest === wanted.recipeDigest,
   );
 }

@@ -76,6 +76,7 @@ export function planPromotion(
 ): PromotePlan {
   assertZoneActive(manifest);
   const { zone, environment, facts } = manifest;
+  if (facts?.expiresAt && !withdraw) throw cannot(zone, 'it is the temporary zone of a self-test');
   if (facts?.drill && !withdraw)
     throw cannot(zone, `it is the temporary zone of a recovery drill of ${facts.drill.of}`);
   const moving = [

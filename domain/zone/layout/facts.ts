@@ -20,6 +20,8 @@ export const zoneFactsSchema = z.strictObject({
   resources: z.array(renderedResourcesSchema).optional(),
   /** Marks the temporary zone of a recovery drill, which opens no public port and orders no certificate. */
   drill: z.strictObject({ of: z.string().min(1), operation: z.string().min(1).optional() }).optional(),
+  /** Marks the temporary zone of a self-test, whose machines terminate themselves at this time. */
+  expiresAt: z.iso.datetime().optional(),
   /** The host outside EC2 that is the zone's first director. Deleted from the manifest when that host is removed. */
   genesis: genesisHostSchema.optional(),
   /** The keys that an upgrade or a recovery took from the earlier zone, because the zone file left them out. */
