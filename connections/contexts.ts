@@ -40,6 +40,10 @@ export function borderTemporalEndpoint({ temporal, zoneProxy }: ContextFile) {
   return { address: zoneProxy.address, namespace, ...authority };
 }
 
+/** The zone proxy's listen address, unless the context reaches a control plane on another machine. */
+export const localProxyListener = ({ temporal, zoneProxy }: ContextFile): string | undefined =>
+  temporal.awsIdentity === true ? undefined : zoneProxy?.listen;
+
 export const SANDBOX_CONTEXT_NAME = 'sandbox';
 
 /** The user's configuration directory. `ZONEWRIGHT_HOME` overrides it. */

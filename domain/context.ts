@@ -203,6 +203,10 @@ const contextFields = z.strictObject({
       listen: endpointFrom(0).meta({
         description: 'The host:port on which the proxy listens. Port 0 picks any free port.',
       }),
+      checkReachability: z.boolean().exactOptional().meta({
+        description:
+          'Whether "doctor" and the creation of a zone check that "address" can be reached from the internet. Set it to false if only borders can reach the proxy. Default: true.',
+      }),
       certFile: file.meta({ description: "PEM file of the proxy's server certificate." }),
       keyFile: file.meta({ description: "PEM file of the server certificate's private key." }),
       caFile: file.exactOptional().meta({

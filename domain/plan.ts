@@ -73,6 +73,18 @@ export const dependenciesOf = (step: PlannedStep): string[] => [
   ...new Set([...(step.after ?? []), ...findOutputReferences(step.plan).map(({ $from }) => $from)]),
 ];
 
+/** Renames the steps of a self-contained plan, so that an operation can run it beside a plan with the same step ids. */
+export function withStepPrefix(prefix: string, steps: readonly PlannedStep[]): PlannedStep[] {
+  const renamed = (_key: string, value: unknown): unknown =>
+    isOutput(value) ? { ...value, $from: prefix + value.$from } : value;
+  return steps.map((step) => ({
+    ...step,
+    step: prefix + step.step,
+    plan: JSON.parse(JSON.stringify(step.plan), renamed),
+    ...(step.after && { after: step.after.map((name) => prefix + name) }),
+  }));
+}
+
 /** The outputs of finished steps (each resource's id and attributes), keyed by step id. */
 export type StepOutputs = ReadonlyMap<string, Readonly<Record<string, unknown>> & { readonly id: string }>;
 

@@ -104,6 +104,8 @@ export function buildSandboxContext(home: string, state: SandboxState): ContextF
     zoneProxy: {
       address: `${TEMPORAL_SERVICE_ADDRESS}:7233`,
       listen: state.zoneProxy,
+      // The sandbox itself forwards this address, and only for its machines.
+      checkReachability: false,
       ...zoneProxyFiles(home),
       caFile: zoneProxyFiles(home).certFile,
     },

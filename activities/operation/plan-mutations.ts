@@ -39,6 +39,7 @@ import { readServicesSpecOrThrow, readActiveZoneState } from '../cloud/store/ser
 import { recoveryPlanSources } from '../recovery/plan-sources.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
+import { probeUserData } from '../../machine/probe-user-data.ts';
 
 export interface PlanRequest<T extends PlannedOperation = PlannedOperation> {
   readonly operation: string;
@@ -155,7 +156,7 @@ export const createPlannerDependencies = (
 ): PlannerDependencies => {
   const signalOf = () => Context.current().cancellationSignal;
   return {
-    userData: { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData },
+    userData: { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData, probe: probeUserData },
     sources: {
       manifest: async (zone) =>
         (await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signalOf())).manifest,

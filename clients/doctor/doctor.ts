@@ -28,7 +28,7 @@ import { isAccessDenied, isThrottled, type SkippedCheckReporter } from './skippi
 import { findEbsKmsKeyIssues } from './volume-keys.ts';
 import { MINIMUM_QUOTA_NEEDS, quotaIssues } from '../../planning/account/quotas.ts';
 import { temporalNamespaceIssues } from '../setup/temporal.ts';
-import { temporalTlsIssues } from '../../planning/account/temporal-identity.ts';
+import { findBorderConnectionIssues } from './zone-proxy.ts';
 import { findChosenSessionNames, sharedRolesOf } from './people.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
 import { listObjects } from '../../connections/zone-store.ts';
@@ -72,7 +72,10 @@ export async function runDoctorChecks(
   if (file !== undefined) assertContextHasDomain(context);
   if (isBackupOnlyContext(context)) return checkBackupOnlyContext(context);
   return withAws(context, async (aws) => {
-    const temporal = runCheck(context, ['temporal', () => temporalTlsIssues(context)]);
+    const temporal = runCheck(context, [
+      'temporal',
+      (skip) => findBorderConnectionIssues(context, aws, skip),
+    ]);
     const namespace = checkTemporalNamespace(context);
     let caller: AwsCallerIdentity | undefined;
     const credentials = await runCheck(context, [

@@ -6,7 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import { checkServerIdentity } from 'node:tls';
 import pMap from 'p-map';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
-import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { localProxyListener, type ZonewrightContext } from '../../connections/contexts.ts';
 import { fetchServerCertificate } from '../../connections/served-certificate.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
 import { machineCertificatesSchema } from '../../domain/machine-config.ts';
@@ -121,11 +121,11 @@ function validityOf(kind: CertificateKind, name: string, pem: string): Certifica
  * Reads the validity period of the zone proxy's certificate. Tries the proxy's listen address first, because its
  * advertised address might be reachable only from borders.
  */
-export async function proxyCertificate({ zoneProxy }: ZonewrightContext): Promise<Finding[]> {
-  if (zoneProxy === undefined) return [];
-  const { listen, address } = zoneProxy;
+export async function proxyCertificate(context: ZonewrightContext): Promise<Finding[]> {
+  if (context.zoneProxy === undefined) return [];
+  const { address } = context.zoneProxy;
   let reason = '';
-  for (const place of new Set([listen, address])) {
+  for (const place of new Set([localProxyListener(context) ?? address, address])) {
     try {
       const served = await fetchServerCertificate(place, PROXY_TIMEOUT_MS);
       // Another server may use the same port on this computer.

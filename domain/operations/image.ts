@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { bakeInputsSchema, type BakeResult } from '../image/bake.ts';
 import { operationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
+import { proxyEndpointSchema } from '../zone/layout/facts.ts';
 
 export const imageOperations = {
   BakeAmi: {
@@ -31,6 +32,8 @@ export const imageOperations = {
       content: bakeInputsSchema,
       bucket: z.string().min(3),
       availabilityZone: z.string().min(1),
+      /** Set if the image is for a new zone: a temporary instance connects to this proxy before the builder starts. */
+      zoneProxy: proxyEndpointSchema.optional(),
     }),
   },
 } as const satisfies Record<string, OperationDefinition>;

@@ -30,6 +30,8 @@ export const recoveryOperations = {
       /** The specification of the new zone, whose name is `zone`. */
       spec: zoneSpecSchema,
       facts: zoneFactsSchema,
+      /** Lets a temporary instance connect to the zone proxy before the zone is built. */
+      probeZoneProxy: z.literal(true).optional(),
       /** The zone that the backup was taken of. */
       sourceZone: zoneNameSchema,
       backup: objectRestoreFields.backup,

@@ -32,6 +32,8 @@ export const zoneOperations = {
       facts: zoneFactsSchema,
       /** Set by a parent operation that applies the zone file's `backups` itself, once it has filled the zone. */
       deferBackups: z.literal(true).optional(),
+      /** Lets a temporary instance connect to the zone proxy before the zone is built. */
+      probeZoneProxy: z.literal(true).optional(),
     }),
   },
   DestroyZone: {
@@ -127,6 +129,8 @@ export const zoneOperations = {
       loseVolumes: z.boolean().default(false),
       /** Restore the old zone's Kubernetes objects into the new zone before traffic moves. */
       carryObjects: z.boolean().optional(),
+      /** Lets a temporary instance connect to the zone proxy before the zone is built. */
+      probeZoneProxy: z.literal(true).optional(),
     }),
   },
   WipeZone: {

@@ -45,6 +45,7 @@ import { waveSections } from './zone/replacement-waves.ts';
 import { planReplacementJoins, type JoinsPlan } from './node/spot-nodes.ts';
 import { isReleased, planServiceRelease } from './application/plan.ts';
 import { planForApproval, controlPlaneSeenBy } from '../compat/older-clients.ts';
+import { planProbeBeforeBake, planProbeBeforeZone, type RenderProbeUserData } from './zone/proxy-probe.ts';
 
 interface BakeInfo {
   readonly bakeId: string;
@@ -59,6 +60,7 @@ export interface UserData {
   readonly node: RenderUserData;
   readonly builder: (baked: BakeInfo & { readonly archiveSha256: string; readonly upgrade?: true }) => string;
   readonly tester: (baked: BakeInfo) => string;
+  readonly probe: RenderProbeUserData;
 }
 
 /** Reads the stored documents and DNS records that plans are computed from. */
@@ -103,13 +105,13 @@ type ApplyInput = Pick<
 
 export const planners = {
   BakeAmi: async (
-    { content, bucket, availabilityZone }: InputOf<'BakeAmi'>,
+    { content, bucket, availabilityZone, zoneProxy }: InputOf<'BakeAmi'>,
     { userData }: PlannerDependencies,
   ) => {
     const id = bakeId(content);
     const { digest, archiveSha256 } = content.recipe;
     const baked = { bakeId: id, region: content.region, bucket, digest, expiresAt: content.expiresAt };
-    return planBake({
+    const plan = planBake({
       id,
       content,
       bucket,
@@ -124,14 +126,21 @@ export const planners = {
       },
       access: { read: [recipeArchiveKey(digest)], write: [`${bakePrefix(id)}*`] },
     });
+    const probe =
+      zoneProxy && planProbeBeforeBake({ content, bucket, availabilityZone }, zoneProxy, userData.probe);
+    return { ...plan, ...(probe && { probe }) };
   },
 
   CreateZone: async (
-    { spec, facts, approvedPlan }: InputOf<'CreateZone'>,
+    { spec, facts, approvedPlan, probeZoneProxy }: InputOf<'CreateZone'>,
     { userData }: PlannerDependencies,
   ) => {
     const plan = planForApproval({ approvedPlan }, (client) => planZone(spec, facts, userData.node, client));
-    return { ...plan, ...(needsWorkerNodeBatches(spec) ? splitIntoWorkerNodeBatches(plan) : {}) };
+    return {
+      ...plan,
+      ...(needsWorkerNodeBatches(spec) ? splitIntoWorkerNodeBatches(plan) : {}),
+      ...(probeZoneProxy && { probe: planProbeBeforeZone(spec, facts, userData.probe) }),
+    };
   },
 
   PromoteZone: async ({ zone, ...request }: InputOf<'PromoteZone'>, { sources }: PlannerDependencies) => {

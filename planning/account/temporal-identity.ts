@@ -1,24 +1,36 @@
 /** Checks that a zone's machines will trust the TLS certificate of Temporal or the zone proxy. */
 import { checkServerIdentity, connect, type TLSSocket } from 'node:tls';
-import { borderTemporalEndpoint, type ZonewrightContext } from '../../connections/contexts.ts';
+import {
+  borderTemporalEndpoint,
+  localProxyListener,
+  type ZonewrightContext,
+} from '../../connections/contexts.ts';
 import { DAY } from '../../domain/durations.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { splitHostPort } from '../../domain/network/host-port.ts';
 
-const TIMEOUT_MS = 8_000;
+export const TLS_TIMEOUT_MS = 8_000;
 /** Timeout of the TLS check during planning. It is short, because only the zone's machines might reach the address. */
-const PLANNING_TIMEOUT_MS = 1_500;
+export const PLANNING_TIMEOUT_MS = 1_500;
 const EXPIRY_WARNING_DAYS = 14;
+
+/** True for a user's context that names only the proxy's listener for users, which accepts no border. */
+export const lacksZoneProxy = ({ temporal, zoneProxy }: ZonewrightContext): boolean =>
+  temporal.awsIdentity === true && zoneProxy === undefined;
 
 /**
  * Checks that a zone's machines will trust Temporal's TLS certificate. Connects to the zone proxy's listen address if
- * there is one, because the advertised address might resolve to another server from here; `doctor` checks both.
- * An unreachable address passes the check, because the machines might still reach it.
+ * there is one, because the advertised address might resolve to another server from here.
+ * An unreachable address passes this check: `proxy-reachability.ts` judges the address.
  *
  * @throws {InvalidInput} if the machines would not trust the certificate
  */
 export async function assertTemporalTlsTrusted(context: ZonewrightContext): Promise<void> {
-  const places = [context.zoneProxy?.listen ?? borderTemporalEndpoint(context).address];
+  if (lacksZoneProxy(context)) {
+    const expected = `the address and CA with which borders connect: copy "zoneProxy" from the administrator's context`;
+    throw new InvalidInput(`context "${context.name}"`, [{ path: 'zoneProxy', value: undefined, expected }]);
+  }
+  const places = [localProxyListener(context) ?? borderTemporalEndpoint(context).address];
   const issues = await temporalTlsIssues(context, {
     places,
     timeoutMs: PLANNING_TIMEOUT_MS,
@@ -36,9 +48,11 @@ interface ProbeOptions {
 }
 
 const probeAllAddresses = (context: ZonewrightContext): ProbeOptions => ({
-  places: [borderTemporalEndpoint(context).address, context.zoneProxy?.listen].flatMap((one) => one ?? []),
-  timeoutMs: TIMEOUT_MS,
-  unanswered: (issue) => [issue],
+  places: [borderTemporalEndpoint(context).address, localProxyListener(context)].flatMap((one) => one ?? []),
+  timeoutMs: TLS_TIMEOUT_MS,
+  // A proxy on another machine may admit only borders.
+  unanswered: (issue) =>
+    context.zoneProxy !== undefined && localProxyListener(context) === undefined ? [] : [issue],
 });
 
 /** Checks that Temporal's TLS certificate has the right host name and a trusted CA, and does not expire soon. */
@@ -50,7 +64,9 @@ export async function temporalTlsIssues(
   const direct = context.temporal.fromMachines === undefined ? 'temporal.address' : 'temporal.fromMachines';
   const path = context.zoneProxy === undefined ? direct : 'zoneProxy.address';
   const name = splitHostPort(address).host;
-  const results = await Promise.allSettled(places.map((one) => daysLeft(one, name, authority, timeoutMs)));
+  const results = await Promise.allSettled(
+    places.map((one) => certificateDaysLeft(one, name, authority, timeoutMs)),
+  );
   const reached = results.find(({ status }) => status === 'fulfilled') ?? results.find(isDistrusted);
   if (reached?.status === 'fulfilled') {
     if (reached.value > EXPIRY_WARNING_DAYS) return [];
@@ -75,7 +91,13 @@ const isDistrusted = (result: PromiseSettledResult<number>): boolean =>
   result.status === 'rejected' &&
   !/^E(AI_)?[A-Z]+$/.test((result.reason as { code?: string }).code ?? 'ETIMEDOUT');
 
-function daysLeft(address: string, name: string, ca: string | undefined, timeout: number): Promise<number> {
+/** Connects to `address`, verifies its certificate for `name`, and returns the days until the certificate expires. */
+export function certificateDaysLeft(
+  address: string,
+  name: string,
+  ca: string | undefined,
+  timeout: number,
+): Promise<number> {
   return new Promise((resolve, reject) => {
     const socket: TLSSocket = connect({
       ...splitHostPort(address),

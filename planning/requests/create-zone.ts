@@ -31,6 +31,7 @@ import { outsideAccessLines, inheritOutsideAccess } from '../../domain/plans/zon
 import { assertOutsideAccessPossible } from '../zones/outside-access.ts';
 import type { ZonePlan } from '../../domain/plans/zone/create.ts';
 import { computePlan } from '../compute-plan.ts';
+import { checkProxyForNewZone, wasProxyJustReached } from '../account/proxy-reachability.ts';
 
 /** Plans the creation of a zone from a zone file. @throws {InvalidInput} if the file is invalid */
 export async function prepare(
@@ -91,9 +92,11 @@ export async function prepareNewZone(
   assertZoneBelongsToAccount(read.spec, context, file);
   return withAws(context, async (aws) => {
     mustBeNew(await readZoneManifest(aws, context.store.bucket, zoneName(read.spec.zone)));
-    assertNoCidrOverlap(file, read.spec, await listZoneManifests(aws, context.store.bucket));
+    const manifests = await listZoneManifests(aws, context.store.bucket);
+    assertNoCidrOverlap(file, read.spec, manifests);
     await assertOutsideAccessPossible(aws, { file, spec: read.spec, bucket: context.store.bucket });
     return {
+      ...(await checkProxyForNewZone(context, manifests)),
       ...(await prepareZone(context, aws, read, file, { resolveTool, onProgress })),
       prices,
       isFirstFree: read.isFirstFree === true,
@@ -105,6 +108,8 @@ export interface PricedZone extends PreparedZone {
   readonly prices: PriceList;
   /** True if the zone file has no zone number, so the first free number was chosen. */
   readonly isFirstFree: boolean;
+  /** True if an instance in AWS must connect to the zone proxy before the zone is built. */
+  readonly isProxyUntried: boolean;
   /** Further notes for the plan. */
   readonly notes?: readonly string[];
 }
@@ -129,9 +134,10 @@ const surroundingsOf = ({ naming, quotas, spec, facts }: PricedZone): PlanPrintC
 /** If the zone's image is not baked yet, the request is provisional: its plan can be approved only after the bake. */
 export async function createZoneRequest(
   sources: RequestDependencies,
-  prepared: PricedZone,
+  priced: PricedZone,
 ): Promise<OperationRequest<'CreateZone'>> {
   const { context } = sources;
+  const prepared = await withLatestProbe(context, priced);
   const { spec, facts, naming, quotas, imageId = UNBAKED_IMAGE_ID } = prepared;
   const zone = zoneName(spec.zone);
   const input = { environment: spec.environment.domain, zone, spec, facts: { ...facts, imageId } };
@@ -146,7 +152,7 @@ export async function createZoneRequest(
     document: { plan, hash, costs, naming, quotas, bake: null },
     drawing: { spec, machines: plan.machines.map((machine) => [machine, 'created']) },
     hash,
-    input,
+    input: { ...input, ...(prepared.isProxyUntried && { probeZoneProxy: true }) },
     provide: async () => {
       await withAws(context, async (aws) => {
         await uploadResourceSecrets(aws, context.store.bucket, zone, prepared.resources);
@@ -161,6 +167,13 @@ export async function createZoneRequest(
     : request;
 }
 
+async function withLatestProbe(context: ZonewrightContext, zone: PricedZone): Promise<PricedZone> {
+  if (!zone.isProxyUntried) return zone;
+  const { bucket, temporal } = zone.facts;
+  const wasReached = await withAws(context, (aws) => wasProxyJustReached(aws, bucket, temporal));
+  return { ...zone, isProxyUntried: !wasReached };
+}
+
 function requestBeforeBake(
   sources: RequestDependencies,
   prepared: PricedZone,
@@ -169,7 +182,9 @@ function requestBeforeBake(
   costs: Costs,
 ): OperationRequest<'CreateZone'> {
   if (prepared.bake === undefined) throw new Error('Cannot bake: the zone has neither an image nor a recipe');
-  const bake = buildBakeOperationRequest(sources, prepared.bake);
+  const { namespace: _namespace, ...zoneProxy } = prepared.facts.temporal;
+  const input = { ...prepared.bake.input, ...(prepared.isProxyUntried && { zoneProxy }) };
+  const bake = { ...buildBakeOperationRequest(sources, prepared.bake), input };
   const text = formatZonePlan(plan, costs, surroundingsOf(prepared))
     .replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`)
     .replace(`, plan ${plan.hash.slice(0, 12)}`, '; the plan can be approved once the image is baked');
@@ -196,10 +211,16 @@ const notesOn = ({
   imageId,
   imageOwner,
   isFirstFree,
+  isProxyUntried,
   notes = [],
 }: PricedZone): string =>
   [
     ...notes.map((note) => `note: ${note}\n`),
+    ...(isProxyUntried
+      ? [
+          `note: a temporary instance first connects to the zone proxy at ${facts.temporal.address}; if it cannot, nothing is built\n`,
+        ]
+      : []),
     ...(kubernetes.networkPolicy === undefined
       ? [
           'note: NetworkPolicies will not be enforced, because the image is not known to support "kubernetes.networkPolicy"\n',

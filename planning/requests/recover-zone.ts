@@ -107,7 +107,7 @@ async function requestOf(
     },
     ...(creation.drawing && { drawing: creation.drawing }),
     hash,
-    input,
+    input: { ...input, ...(creation.input.probeZoneProxy && { probeZoneProxy: true }) },
     provide: async () => creation.provide?.(),
     done: recoveredText,
   };

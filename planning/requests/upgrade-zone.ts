@@ -149,7 +149,7 @@ async function requestOf(
     },
     ...(creation.drawing && { drawing: creation.drawing }),
     hash: plan.hash,
-    input,
+    input: { ...input, ...(creation.input.probeZoneProxy && { probeZoneProxy: true }) },
     provide: async () => creation.provide?.(),
     done: upgradedText,
   };

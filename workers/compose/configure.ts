@@ -70,12 +70,13 @@ function awsSettings(service: Service, aws: ContextFile['aws']): ContextFile['aw
 /** Every service gets the CA's certificate, which is public. Only the proxy gets a key. */
 function zoneProxySettings(
   service: Service,
-  { address, certFile, keyFile, caFile, caKeyFile }: UserSettings['context']['zoneProxy'],
+  { address, checkReachability, certFile, keyFile, caFile, caKeyFile }: UserSettings['context']['zoneProxy'],
   copy: CopyFile,
 ): UserSettings['context']['zoneProxy'] {
   const common = {
     address,
     listen: '0.0.0.0:7234',
+    ...(checkReachability !== undefined && { checkReachability }),
     // A proxy with its own CA creates these files, and they outlive its container.
     certFile: `${HOME}/issued/zone-proxy.crt`,
     keyFile: `${HOME}/issued/zone-proxy.key`,

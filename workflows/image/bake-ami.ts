@@ -7,6 +7,8 @@
  * 3. Create the image. Undo: deregister it.
  * 4. Boot a test instance from the image, and wait for its result. Temporary.
  * 5. Tag the image as verified.
+ *
+ * A bake for a new zone can first probe the zone proxy, so that no image is baked for a zone that cannot work.
  */
 import { patched } from '@temporalio/workflow';
 import { bakeResultKey, bootTestResultKey, bakePrefix } from '../../domain/image/archive.ts';
@@ -25,6 +27,7 @@ import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
+import { probeZoneProxy } from '../shared/proxy-probe.ts';
 
 /** A builder that is still running after this long is considered hung. */
 const BUILD_GIVE_UP_MS = 240 * MINUTE;
@@ -35,7 +38,9 @@ export const bakeAmi = (raw: unknown): Promise<BakeResult> =>
     const id = bakeId(input.content);
     const found = await operation.read['image.find']({ digest: id }, 'looking for a verified image');
     if (found) return { imageId: found.id, bakeId: id, adopted: true };
-    const plan = await planWithProfile(operation, input);
+    const { probe, ...planned } = await makePlan(operation, 'BakeAmi', input);
+    if (probe) await probeZoneProxy(operation, probe);
+    const plan = await withBuilderProfile(operation, input, planned);
     const surroundings = await applyPlan(operation, plan.surroundings, { temporary: true });
     const built = await build(operation, input, plan, surroundings);
     const refsWithImage = await applyPlan(operation, plan.image, { refs: built });
@@ -44,8 +49,11 @@ export const bakeAmi = (raw: unknown): Promise<BakeResult> =>
     return { imageId: requireOutput(refsWithImage, IMAGE_STEP), bakeId: id, adopted: false };
   });
 
-async function planWithProfile(operation: Operation, input: InputOf<'BakeAmi'>): Promise<BakePlan> {
-  const plan = await makePlan(operation, 'BakeAmi', input);
+async function withBuilderProfile(
+  operation: Operation,
+  input: InputOf<'BakeAmi'>,
+  plan: BakePlan,
+): Promise<BakePlan> {
   if (!patched('builders-share-a-profile')) return plan;
   const owner = { environment: input.environment, operation: operation.id };
   const profile = await operation.read['bake.profile'](owner, "looking for the builders' instance profile");

@@ -43,13 +43,13 @@ export const recoverZone = (raw: unknown): Promise<RecoveryReport> =>
 async function createEmptyZone(
   operation: Operation,
   { creation }: RecoveryOutline,
-  { zone, bucket, spec, facts }: InputOf<'RecoverZone'>,
+  { zone, bucket, spec, facts, probeZoneProxy }: InputOf<'RecoverZone'>,
 ): Promise<void> {
   const create: ChildOperation = {
     type: 'CreateZone',
     id: `create-${zone}`,
     what: `create ${zone}`,
-    input: { zone, spec, facts, deferBackups: true, approvedPlan: creation },
+    input: { zone, spec, facts, probeZoneProxy, deferBackups: true, approvedPlan: creation },
   };
   await runChildOperation(operation, create);
   // Registered only after the creation: if that failed because the name was taken, the zone is not ours to destroy.

@@ -37,19 +37,9 @@ import {
  */
 export async function finishSucceededOperation<R>(operation: Operation, result: R): Promise<R> {
   const { status, undos } = operation;
-  const temporary = undos.entries.filter((entry) => entry.temporary);
-  let stuck: readonly FailedUndo[] = [];
-  let left: string[] = [];
-  if (temporary.length > 0) {
-    status.undoing('deleting temporary resources');
-    stuck = await runUndosAndAskOnFailure(temporary, operation);
-    const kinds = kindsOf(operation);
-    left = await sweepForLeftoverResources(
-      scopeOf(operation),
-      { kept: keptIds(operation, temporary), undos: temporary, kinds },
-      operation,
-    );
-  }
+  const hasTemporary = undos.entries.some((entry) => entry.temporary);
+  if (hasTemporary) status.undoing('deleting temporary resources');
+  const { stuck, left } = hasTemporary ? await deleteTemporaryResources(operation) : { stuck: [], left: [] };
   const clean = stuck.length + left.length === 0;
   const failure = clean ? undefined : incompleteRollbackFailure(operation, stuck, left);
   status.end(failure ? 'failed' : 'done', failure?.message);
@@ -60,6 +50,26 @@ export async function finishSucceededOperation<R>(operation: Operation, result: 
   });
   if (failure) throw failure;
   return result;
+}
+
+/** Deletes the temporary resources before the operation goes on, and fails if any remains. */
+export async function deleteTemporaryResourcesNow(operation: Operation): Promise<void> {
+  const { stuck, left } = await deleteTemporaryResources(operation);
+  if (stuck.length + left.length > 0) throw incompleteRollbackFailure(operation, stuck, left);
+  operation.undos.dropTemporary();
+}
+
+async function deleteTemporaryResources(
+  operation: Operation,
+): Promise<{ readonly stuck: readonly FailedUndo[]; readonly left: readonly string[] }> {
+  const temporary = operation.undos.entries.filter((entry) => entry.temporary);
+  const stuck = await runUndosAndAskOnFailure(temporary, operation);
+  const left = await sweepForLeftoverResources(
+    scopeOf(operation),
+    { kept: keptIds(operation, temporary), undos: temporary, kinds: kindsOf(operation) },
+    operation,
+  );
+  return { stuck, left };
 }
 
 /** Where to search for leftover resources. For an operation on a zone, other zones' files in the store are skipped. */

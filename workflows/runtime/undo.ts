@@ -130,6 +130,11 @@ export class UndoStack {
     this.#entries = [...this.#entries, entry];
   }
 
+  /** Drops the undos of the temporary resources, once those are deleted. */
+  dropTemporary(): void {
+    this.#entries = this.#entries.filter(({ temporary }) => !temporary);
+  }
+
   addChildUndo(part: ChildUndo): void {
     this.#parts = [...this.#parts, part];
   }

@@ -1,7 +1,7 @@
 /**
  * CreateZone: creates a zone from its plan. Nothing changes before the plan is approved.
  *
- * 1. Check the AWS account and write access to the zone store.
+ * 1. Check the AWS account and write access to the zone store. If the input asks for it, probe the zone proxy.
  * 2. Create the zone manifest, which then records every step. Undo: mark the zone destroyed.
  * 3. Create everything that needs no machine: network, roles, CAs, DNS. Undo: delete them in reverse order.
  * 4. Wait until the zone's domain is delegated.
@@ -25,7 +25,7 @@ import {
   type RemainingWorkerNodeBatches,
 } from '../../domain/plans/zone/waves.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { storePlanAndReturnSummary, readPlanItem, makePlan } from '../runtime/plan.ts';
+import { storePlanAndReturnSummary, readPlanItem, readPlanSection, makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
 import { applyPlan, type ApplyPlanOptions } from '../runtime/steps.ts';
@@ -35,6 +35,7 @@ import { applyResources } from './apply-resources.ts';
 import { applyBackupsChange } from '../shared/backup-settings.ts';
 import { hasSpotPool } from '../../domain/zone/automation/spot.ts';
 import type { CreateZoneResult } from '../../domain/operations/zone.ts';
+import { probeZoneProxy } from '../shared/proxy-probe.ts';
 
 type Input = InputOf<'CreateZone'>;
 type Plan = ZonePlan & { readonly later?: RemainingWorkerNodeBatches };
@@ -61,6 +62,8 @@ export const createZone = (raw: unknown): Promise<CreateZoneResult> =>
     },
 
     async apply(operation: Operation<Checkpoint>, input, plan) {
+      if (input.probeZoneProxy)
+        await probeZoneProxy(operation, await readPlanSection(operation, 'CreateZone', 'probe'));
       const manifest = createManifestWriter(operation, input, []);
       await manifest.open();
       return buildZone(operation, input, plan, manifest, new Map());

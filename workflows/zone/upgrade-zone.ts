@@ -71,13 +71,13 @@ const CARRIES_OVER = 'upgrade-carries-schedules';
 
 /** Runs the steps up to and including the promotion. */
 async function startNewZone(operation: Operation, input: Input, plan: UpgradePlan): Promise<Checkpoint> {
-  const { zone, bucket, spec, facts, soakMs } = input;
+  const { zone, bucket, spec, facts, soakMs, probeZoneProxy } = input;
   const { to, creation } = plan;
   const create: ChildOperation = {
     type: 'CreateZone',
     id: `create-${to}`,
     what: `create ${to}`,
-    input: { zone: to, spec, facts, approvedPlan: creation },
+    input: { zone: to, spec, facts, probeZoneProxy, approvedPlan: creation },
   };
   await runChildOperation(operation, create);
   // Registered only after the creation: if that failed because the name was taken, the zone is not ours to destroy.

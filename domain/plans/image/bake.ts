@@ -147,7 +147,7 @@ interface MachineParts {
  * Returns a function that plans the builder or the boot test instance. Both share a network and role, and power off
  * when done.
  */
-const machinePlanner =
+export const machinePlanner =
   (name: string, instanceType: string) =>
   (step: StepName<'instance'>, summary: string, parts: MachineParts): PlannedStep => ({
     step,

@@ -35,3 +35,7 @@ export const zoneFactsSchema = z.strictObject({
   }),
 });
 export type ZoneFacts = z.output<typeof zoneFactsSchema>;
+
+/** The zone proxy's address and CA, as a border gets them. */
+export const proxyEndpointSchema = zoneFactsSchema.shape.temporal.omit({ namespace: true });
+export type ProxyEndpoint = z.output<typeof proxyEndpointSchema>;

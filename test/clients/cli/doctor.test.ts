@@ -88,12 +88,18 @@ interface Changes {
   readonly aws?: object;
   readonly people?: object;
   readonly host?: string;
+  /** Off by default, because the proxy of these tests has a loopback address. */
+  readonly checkReachability?: boolean;
   /** The role of the machine's instance profile; default: the administrator's credentials. */
   readonly as?: string;
 }
 
 /** Runs a command as a user whose context has the given changes. */
-async function runAsUser(t: TestContext, { aws, host, as, people }: Changes, ...words: string[]) {
+async function runAsUser(
+  t: TestContext,
+  { aws, host, as, people, checkReachability = false }: Changes,
+  ...words: string[]
+) {
   const { env } = createTestUser(t);
   const contexts = join(env['ZONEWRIGHT_HOME'] ?? '', 'contexts');
   mkdirSync(contexts, { recursive: true });
@@ -101,7 +107,7 @@ async function runAsUser(t: TestContext, { aws, host, as, people }: Changes, ...
   const address = `${host ?? '127.0.0.1'}:${zoneProxy.port}`;
   const context = {
     temporal: { address: '127.0.0.1:1', namespace: 'dev' },
-    zoneProxy: { address, listen: address, ...files, caFile: files.certFile },
+    zoneProxy: { address, listen: address, ...files, caFile: files.certFile, checkReachability },
     aws: { region: REGION, endpoint: cloud.front.url, roles: { aws: ROLE }, ...aws },
     store: { bucket: BUCKET },
     people,
@@ -172,6 +178,17 @@ test("zone plan refuses a zone whose machines would not trust the zone proxy's c
     stderr,
     /zoneProxy\.address: "localhost:\d+" — expected TLS with a certificate for "localhost"/,
   );
+});
+
+test('doctor and zone plan refuse a proxy that answers, but at an address that no border can reach', async (t) => {
+  const changes = { checkReachability: true };
+  assert.deepEqual(await missing(t, changes), [
+    DELEGATION,
+    ['temporal', 'zoneProxy.address', `127.0.0.1:${zoneProxy.port}`],
+  ]);
+  const { code, stderr } = await runAsUser(t, changes, 'zone', 'plan', EXAMPLE);
+  assert.equal(code, 2);
+  assert.match(stderr, /a border has no route to 127\.0\.0\.1.*zoneProxy\.checkReachability: false/);
 });
 
 test('doctor reports a zone that exceeds the vCPU quota', async (t) => {

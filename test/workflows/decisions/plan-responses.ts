@@ -18,9 +18,10 @@ import { backupResponses } from './backup-responses.ts';
 import { recoverySources } from './recovery-responses.ts';
 import type { World } from './world.ts';
 import { manifestOf, uploadedServices } from './zone-store.ts';
+import { probeUserData } from '../../../machine/probe-user-data.ts';
 
 const dependenciesOf = (world: World): PlannerDependencies => ({
-  userData: { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData },
+  userData: { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData, probe: probeUserData },
   sources: {
     manifest: async () => manifestOf(world),
     ground: async () => ({ ...zoneStateOf(manifestOf(world), undefined), recorded: world.services }),
