@@ -105,6 +105,7 @@ export const GATE_FILES = {
     'test/faults/security-updates.test.ts': 1.7,
     'test/faults/terminated.test.ts': 1.1,
     'test/system/lost-temporal.test.ts': 2.7,
+    'test/system/proxy-probe.test.ts': 2.5,
   },
   // The first file creates the zone. Files that replace its machines or change its backup rules come last.
   'shared zone': {

@@ -4,6 +4,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { parse } from 'yaml';
+import { findBorderConnectionIssues } from '../../clients/doctor/zone-proxy.ts';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
@@ -53,6 +54,24 @@ const start = ({ type, id, input, hash }) =>
 
 const stepsOf = async (handle) => (await handle.query('progress')).steps;
 const resources = async () => (await inventory()).filter((one) => !OUTLIVES_ZONE.test(one));
+
+test('doctor tries the advertised address, whether the proxy runs on this computer or on another', async () => {
+  const { caFile } = context.zoneProxy;
+  const remote = { ...context, temporal: { ...context.temporal, awsIdentity: true }, zoneProxy: { caFile } };
+  for (const given of [context, remote]) {
+    const issuesAt = (address: string) =>
+      withAws(context, (aws) =>
+        findBorderConnectionIssues(
+          { ...given, zoneProxy: { ...given.zoneProxy, address } },
+          aws,
+          assert.fail,
+        ),
+      );
+    assert.deepEqual(await issuesAt(OPEN), []);
+    const [issue] = await issuesAt(CLOSED);
+    assert.match(issue.expected, /ECONNREFUSED.*allow inbound TCP port 17234/);
+  }
+});
 
 test('an unreachable proxy ends a bake and a creation before they build anything', async () => {
   const before = await resources();

@@ -8,6 +8,7 @@ import type { PlannerDependencies } from '../../domain/plans/planners.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
+import { probeUserData } from '../../machine/probe-user-data.ts';
 
 const missing = () => Promise.reject(new Error('The test has not provided this plan source'));
 const SOURCES = {
@@ -22,7 +23,12 @@ const SOURCES = {
   zones: missing,
   imageTags: missing,
 };
-const USER_DATA = { node: nodeUserData, builder: bakeUserData, tester: bootTestUserData };
+const USER_DATA = {
+  node: nodeUserData,
+  builder: bakeUserData,
+  tester: bootTestUserData,
+  probe: probeUserData,
+};
 
 export function planActivities(
   { sources = SOURCES, userData = USER_DATA }: Partial<PlannerDependencies> = {},

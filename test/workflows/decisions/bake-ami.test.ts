@@ -17,6 +17,7 @@ const content = {
   sourceImageId: 'ami-0123456789abcdef0',
   recipe,
 };
+const zoneProxy = { address: 'zones.test:7234' };
 const IMAGE = ['image', 'verification'];
 const broken = fails('MachineFailed', 'apt: no such package');
 
@@ -71,6 +72,20 @@ decisionTable({ type: 'BakeAmi', world: new World(), input: { content, availabil
     asks: { 'failure-1': 'keep' },
     then: 'MachineFailed',
     left: ['image'],
+  },
+  { when: 'the probe reaches the zone proxy', input: { zoneProxy }, then: 'done', left: IMAGE },
+  {
+    when: 'the probe does not reach the zone proxy',
+    input: { zoneProxy },
+    answers: {
+      'bake.result': {
+        ok: true,
+        seconds: 30,
+        checks: [{ check: 'zone proxy', ok: false, problem: 'timed out' }],
+      },
+    },
+    then: 'GateFailed',
+    message: /zones\.test:7234 from an instance in AWS: timed out/,
   },
   ...phases.map((during): Case<'BakeAmi'> => ({
     when: `it is aborted during ${during}`,

@@ -76,6 +76,19 @@ decisionTable({ type: 'CreateZone', world: new World(), input }, [
       ]);
     },
   },
+  { when: 'the probe reaches the zone proxy', input: { probeZoneProxy: true }, then: 'done', left: PARTS },
+  {
+    when: 'the probe does not reach the zone proxy',
+    input: { probeZoneProxy: true },
+    answers: {
+      'bake.result': {
+        ok: true,
+        seconds: 30,
+        checks: [{ check: 'zone proxy', ok: false, problem: 'timed out' }],
+      },
+    },
+    then: 'GateFailed',
+  },
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'the credentials belong to another account',
