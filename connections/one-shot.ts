@@ -1,4 +1,4 @@
-/** The interface of `workers/one-shot.ts`, which a one-shot command loads by path. */
+/** The interface of `workers/one-shot.ts`, which a command without `serve` loads by path. */
 import type { TemporalSession } from './session.ts';
 
 export interface OneShotWorkers {
@@ -7,5 +7,15 @@ export interface OneShotWorkers {
   stop(): Promise<void>;
 }
 
-/** Returns once operations on the cluster can start. */
-export type StartOneShotWorkers = (session: TemporalSession, cluster: string) => Promise<OneShotWorkers>;
+export interface OneShotOptions {
+  /** An attached cluster whose worker also runs. */
+  readonly cluster?: string;
+  /** Awaited before each attempt of an activity. The attempt fails if this does. */
+  readonly beforeActivity?: () => Promise<void>;
+}
+
+/** Returns once operations can start. */
+export type StartOneShotWorkers = (
+  session: TemporalSession,
+  options: OneShotOptions,
+) => Promise<OneShotWorkers>;

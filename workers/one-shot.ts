@@ -1,7 +1,7 @@
-/** Runs all Temporal workers in the process of one command, for a cluster that is attached on this machine. */
+/** Runs all Temporal workers in the process of one command. */
 import type { StartOneShotWorkers } from '../connections/one-shot.ts';
 import { createClusterWorker, stopWorker } from './cluster-workers.ts';
-import { createWorkers, WORKER_TASK_QUEUE_KINDS } from './host.ts';
+import { createWorkers, WORKER_TASK_QUEUE_KINDS, type AnyActivities } from './host.ts';
 import { installQuietTemporalRuntime } from './runtime.ts';
 import { registerTemporalWorkerVersion, workflowBundleVersion } from './version.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,12 +11,24 @@ import { zoneQueue } from '../domain/queues.ts';
 /** A late request could only leave an unfinished backup, and the next backup removes that. */
 const SWEEP_PAUSE_MS = 500;
 
-export const startOneShotWorkers: StartOneShotWorkers = async ({ context, client }, cluster) => {
+const precededBy = (check: () => Promise<void>, activities: AnyActivities): AnyActivities =>
+  Object.fromEntries(
+    Object.entries(activities).map(([name, activity]) => [
+      name,
+      (...args: never[]) => check().then(() => activity(...args)),
+    ]),
+  );
+
+export const startOneShotWorkers: StartOneShotWorkers = async (
+  { context, client },
+  { cluster, beforeActivity },
+) => {
   installQuietTemporalRuntime();
   const { workers, connection, bundle, tracing } = await createWorkers({
     context,
     hosts: WORKER_TASK_QUEUE_KINDS,
-    sweepPauseMs: SWEEP_PAUSE_MS,
+    ...(cluster !== undefined && { sweepPauseMs: SWEEP_PAUSE_MS }),
+    ...(beforeActivity && { wrap: (activities) => precededBy(beforeActivity, activities) }),
     connect: () => Promise.resolve(client),
   });
   const all = [...workers];
@@ -28,6 +40,7 @@ export const startOneShotWorkers: StartOneShotWorkers = async ({ context, client
     await tracing.stop();
   };
   const runClusterWorker = async (): Promise<void> => {
+    if (cluster === undefined) return;
     const worker = await createClusterWorker(context, connection, cluster);
     all.push(worker);
     running.push(worker.run());

@@ -3,15 +3,11 @@
  * workers in this process. Only the bucket outlives the command, so the next command can run on any machine.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
 import { constants, getPriority, setPriority } from 'node:os';
-import { modulePath } from '../../bin/installation.ts';
 import { readAttachment } from '../../connections/attachments.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
-import { findFreeLocalPort } from '../../connections/free-port.ts';
-import type { OneShotWorkers, StartOneShotWorkers } from '../../connections/one-shot.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { readDocument } from '../../connections/zone-store.ts';
 import { isAttachedClusterName } from '../../domain/attached-cluster.ts';
@@ -20,10 +16,9 @@ import { zoneLockDocumentKey } from '../../domain/lock/fence.ts';
 import { lockStateSchema } from '../../domain/lock/leases.ts';
 import { readClusterRecord } from '../../planning/etcd/attached-clusters.ts';
 import { createProgressEstimator, obtainAllTools } from '../../toolchain/index.ts';
-import { embeddedTemporalProcess } from './processes.ts';
-import { SupervisedProcess } from './supervised-process.ts';
 import { keepHeapSmall } from '../../connections/small-heap.ts';
 import { mayTemporalBeUp } from '../../connections/temporal-probe.ts';
+import { TemporaryTemporal } from './temporary-temporal.ts';
 
 const STORE_CHECK_MS = 10_000;
 /** The workflow would retry for a day, but no operator is watching a one-shot command. */
@@ -43,9 +38,7 @@ export class OneShot {
   readonly #stopping = new AbortController();
   readonly #failed = Promise.withResolvers<never>();
   #started: Promise<TemporalSession> | undefined;
-  #temporal: SupervisedProcess | undefined;
-  #session: TemporalSession | undefined;
-  #workers: OneShotWorkers | undefined;
+  readonly #temporal = new TemporaryTemporal();
   /** Rejects if the operation cannot end: Temporal or a worker has failed, or the bucket stays down. */
   readonly failed: Promise<never> = this.#failed.promise;
 
@@ -67,35 +60,14 @@ export class OneShot {
     keepHeapSmall();
     const onProgress = createProgressEstimator((line) => this.#report(`tools: ${line}`));
     const tools = await obtainAllTools(['temporal', 'etcd', 'etcdutl'], { onProgress });
-    const temporal = {
-      address: `127.0.0.1:${await findFreeLocalPort()}`,
-      namespace: 'default',
-      embedded: true,
-    };
-    const context = { ...this.#context, temporal };
-    const lines: string[] = [];
-    this.#temporal = new SupervisedProcess(
-      embeddedTemporalProcess(context, tools.temporal, 'memory'),
-      (line) => lines.push(line),
-    );
-    // These modules take seconds to load, so load them while Temporal starts. `clients/` must not import `workers/`.
-    const [, { startOneShotWorkers }, { connectTemporal }, { setUpTemporalNamespace }] = await Promise.all([
-      this.#temporal.start().catch((error: unknown) => {
-        for (const line of lines) this.#report(line);
-        throw error;
-      }),
-      import(pathToFileURL(modulePath('workers/one-shot.ts')).href) as Promise<{
-        startOneShotWorkers: StartOneShotWorkers;
-      }>,
-      import('../../connections/temporal.ts'),
-      import('../setup/temporal.ts'),
-    ]);
-    this.#session = { context, client: await connectTemporal(context) };
     this.#watch().catch(this.#failed.reject);
-    await setUpTemporalNamespace(this.#session.client);
-    this.#workers = await startOneShotWorkers(this.#session, this.#cluster);
-    this.#workers.failed.catch(this.#failed.reject);
-    return this.#session;
+    return this.#temporal.start(this.#context, {
+      program: tools.temporal,
+      namespace: 'default',
+      cluster: this.#cluster,
+      report: this.#report,
+      onFailure: this.#failed.reject,
+    });
   }
 
   async #watch(): Promise<void> {
@@ -103,9 +75,6 @@ export class OneShot {
     const readRecord = () =>
       withAws(this.#context, (aws) => readClusterRecord(aws, this.#context.store.bucket, this.#cluster));
     for (let answeredAt = Date.now(); await sleep(STORE_CHECK_MS, true, { signal }).catch(() => false);) {
-      const { lastExit } = this.#temporal?.status ?? {};
-      if (lastExit !== undefined)
-        throw new ClientError('failed', `The temporary Temporal ${lastExit}; run the command again`);
       try {
         await readRecord();
         answeredAt = Date.now();
@@ -134,10 +103,6 @@ export class OneShot {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#started?.catch(() => undefined);
-    // Workers that have lost their Temporal would wait for it.
-    await Promise.race([this.#workers?.stop(), sleep(20_000, undefined, { ref: false })]);
-    await this.#session?.client.connection.close();
-    // Its state is in memory, so it has nothing to save.
-    await this.#temporal?.stop(0);
+    await this.#temporal.stop();
   }
 }
