@@ -3,7 +3,7 @@
  * layout with every `.ts` file compiled to `.js` and every other file copied (see `build.mjs`). So a path to an asset that is
  * relative to `import.meta.dirname` works in both; a module that is started or read by name needs `modulePath`.
  */
-import { existsSync, globSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { dirname, extname, isAbsolute, join } from 'node:path';
 
 /** The checkout, or the package's `dist/`. */
@@ -28,12 +28,12 @@ interface PackageManifest {
   readonly dependencies?: Readonly<Record<string, string>>;
 }
 
-function readManifest(folder: string): PackageManifest {
+export function readManifest(folder: string): PackageManifest {
   return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as PackageManifest;
 }
 
 /** The folder of the package that Node would load for `name` from the folder `from`. */
-function findPackage(name: string, from: string): string | undefined {
+export function findPackage(name: string, from: string): string | undefined {
   const folder = join(from, 'node_modules', name);
   if (existsSync(join(folder, 'package.json'))) return realpathSync(folder);
   return dirname(from) === from ? undefined : findPackage(name, dirname(from));

@@ -52,3 +52,7 @@ export { zoneKeeper as ZoneKeeper } from './lock/zone-keeper.ts';
 export { zoneWatch as ZoneWatch } from './zone/zone-watch.ts';
 export { spotWatch as SpotWatch } from './zone/spot-watch.ts';
 export { spotInterruption as SpotInterruption } from './zone/spot-interruption.ts';
+export {
+  launchControlPlane as LaunchControlPlane,
+  removeControlPlane as RemoveControlPlane,
+} from './control-plane/installer.ts';

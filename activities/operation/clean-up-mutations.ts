@@ -29,6 +29,7 @@ import type { ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 import { getOperationLiveness } from '../lock/operation-liveness.ts';
+import { INSTALLATION_ID_PREFIX } from '../../domain/control-plane/installation.ts';
 
 const QUERY = `${SEARCH_ATTRIBUTES.operation} IS NOT NULL AND (ExecutionStatus = 'Terminated' OR ExecutionStatus = 'TimedOut')`;
 
@@ -173,7 +174,9 @@ async function findExpiredOpsWithLeftovers(
       leftovers === 'with its parent' ? [] : leftovers({ environment }, { signal }),
     ),
   );
-  const mine = left.flat().filter(({ zone }) => zone === undefined);
+  const mine = left
+    .flat()
+    .filter(({ zone, operation }) => zone === undefined && !operation?.startsWith(INSTALLATION_ID_PREFIX));
   const found: InterruptedOperation[] = [];
   for (const operation of new Set(mine.flatMap((one) => one.operation ?? [])))
     if (!(await isKnown(temporal, operation)))

@@ -1,10 +1,12 @@
 /**
- * The lifecycle rules of the zone store's bucket, as CloudFormation names them. Only index entries and audit logs expire by default. S3
- * selects by prefix and age, and cannot tell whether a zone, a backup or a running operation still needs an object.
+ * The lifecycle rules of the zone store's bucket, as CloudFormation names them. By default, only index entries, audit logs and
+ * the control plane's older copies expire. S3 selects by prefix and age, and cannot tell whether a zone, a backup or a
+ * running operation still needs an object.
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/aws-properties-s3-bucket-rule.html
  */
 import { AUDIT_LOG_DAYS, AUDIT_STORE_FOLDER } from './audit-log.ts';
 import { OPERATION_INDEX_FOLDER } from './operation-index.ts';
+import { MACHINE_OUTPUT_FOLDER } from '../control-plane/installation.ts';
 
 export interface StoreLifecycleRule {
   readonly Id: string;
@@ -61,6 +63,12 @@ const DEFAULT_RULES: readonly StoreLifecycleRule[] = [
     ExpirationInDays: AUDIT_LOG_DAYS,
     // An old version is the original of an object that was overwritten, so it stays long enough to be noticed.
     NoncurrentVersionExpiration: { NoncurrentDays: 30 },
+  },
+  {
+    Id: 'expire-old-control-plane-copies',
+    Status: 'Enabled',
+    Prefix: MACHINE_OUTPUT_FOLDER,
+    NoncurrentVersionExpiration: { NoncurrentDays: 2 },
   },
   ...RARELY_READ.map((folder): StoreLifecycleRule => ({
     Id: `transition-${folder}`,
