@@ -9,6 +9,7 @@ import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
+import { temporalTlsIssues } from '../../planning/account/temporal-identity.ts';
 import { findSourceImage } from '../../planning/images/source-image.ts';
 import { planOperation } from '../../planning/plan-operation.ts';
 import { SECOND_PROXY_PORT, startSecondZoneProxy } from '../zone/second-zone-proxy.ts';
@@ -24,6 +25,8 @@ after(async () => {
   await proxy.stop();
   rmSync(folder, { recursive: true });
 });
+
+await until('the proxy to listen', 60, async () => (await temporalTlsIssues(context)).length === 0);
 
 const OPEN = context.zoneProxy.address;
 const CLOSED = OPEN.replace(`:${SECOND_PROXY_PORT}`, ':17234');
