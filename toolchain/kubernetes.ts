@@ -27,10 +27,28 @@ const NAMES = [
 ] as const;
 type Name = (typeof NAMES)[number];
 
-/** The version whose checksums are below and whose Go modules are pinned in `go/sandbox`. */
+/** The version whose Go modules are pinned in `go/sandbox`. */
 const PINNED = '1.36.3';
+
+/** Checksums of the official binaries of the version that `init` writes, and of a bake's default version. */
 const SHA256: Readonly<Record<string, Readonly<Record<Name, string>>>> = {
-  'linux-amd64': {
+  '1.34.3 linux-amd64': {
+    'kube-apiserver': '3f676e71f2c933bc7cabb771f7c8d1c07803fcf1475affc9844587d780baee24',
+    'kube-controller-manager': '17fcb41d1dd2217b104d3069aeec173475a2cf06c26e69582ea3971093114df8',
+    'kube-scheduler': '0432f37ce0e55367dc291f6da8d5a81d0d8cdb0047d20dfefb8d795911852acd',
+    kubelet: '0e759f40bbc717c05227ae3994b77786f58f59ffa0137a34958c6b26fa5bcbbd',
+    'kube-proxy': 'ed3f8752b6183e6ee257bc5dd41b83685673bd3effe72cfef48723402634ad87',
+    kubectl: 'ab60ca5f0fd60c1eb81b52909e67060e3ba0bd27e55a8ac147cbc2172ff14212',
+  },
+  '1.34.3 linux-arm64': {
+    'kube-apiserver': 'b414b6554f1d20d778f0f68011d99a2d20045f850dd495fe86e82c131a104bbf',
+    'kube-controller-manager': '5883f9ee65d3a33a6fd80fcade70dd76cd8ff36bd964bd5d5d5b448f431517b1',
+    'kube-scheduler': '7ffeea8f78c52470a4e12f5a70298155fe1f5bb285180053fa5b426e26213e66',
+    kubelet: '765b740e3ad9c590852652a2623424ec60e2dddce2c6280d7f042f56c8c98619',
+    'kube-proxy': '5772da5c909080b42bad6a94203d9568b683329165d6d7759f9f814c04a61472',
+    kubectl: '46913a7aa0327f6cc2e1cc2775d53c4a2af5e52f7fd8dacbfbfd098e757f19e9',
+  },
+  '1.36.3 linux-amd64': {
     'kube-apiserver': '1f217d397234a6d065da663c6e086fdb02c0f0de97a0758ff3e6f3956f4ef8ab',
     'kube-controller-manager': '7edfe976d5a06c7a702d653e914095f4a732a04bb2139115b6a6eba6a9b781c7',
     'kube-scheduler': 'b8955d4518c902110b50a825364339b1fb673822518ce0ba081a69ed634f8eee',
@@ -38,7 +56,7 @@ const SHA256: Readonly<Record<string, Readonly<Record<Name, string>>>> = {
     'kube-proxy': 'f1b5eb4462df9d98751264c6256628d90fdc72ba8e9a8025d1f75674f078f254',
     kubectl: 'ebbd080e7c2e275093b55915722043257eb24004363e20acb3c4d71919f88336',
   },
-  'linux-arm64': {
+  '1.36.3 linux-arm64': {
     'kube-apiserver': '16001b9d35d23634c361a1e2b7b0fc7abe186984af697ef7a869c8c8cded78b7',
     'kube-controller-manager': '27868a5c822824945b93f2d8a724a5dcd99affc68b47230ae766bff8795bbb84',
     'kube-scheduler': 'ca1c7cd0033942bf9ef7eac80e18375d91f6f29487244c3e685f11163b01a88d',
@@ -55,7 +73,7 @@ const release = (version: string): ToolPackage =>
   definePrebuiltPackage('kubernetes', version, (platform) =>
     NAMES.filter((name) => platform.os === 'linux' || name === 'kubectl').map((name) => {
       const url = `https://dl.k8s.io/release/v${version}/bin/${platform.os}/${platform.arch}/${name}`;
-      const pinned = version === PINNED ? SHA256[platformName(platform)]?.[name] : undefined;
+      const pinned = SHA256[`${version} ${platformName(platform)}`]?.[name];
       return { url, sha256: pinned ?? { url: `${url}.sha256` }, to: name };
     }),
   );

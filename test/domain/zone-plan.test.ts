@@ -435,7 +435,10 @@ test('formatZonePlan() names versions, ports, roles, labels and tags', async () 
     version: '1.36.3',
   });
   const block = (title: string) => text.split('\n\n').find((one) => one.startsWith(title)) ?? '';
-  assert.match(block('Zone'), /^ {2}versions {2}Kubernetes 1\.36\.3, etcd 3\.7\.3, containerd 1\.6\.20$/m);
+  assert.match(
+    block('Zone'),
+    /^ {2}versions {2}Kubernetes 1\.36\.3, etcd 3\.7\.3, containerd 2\.3\.4 \(in the built-in recipe, on EC2\)$/m,
+  );
   assert.match(block('Ports'), /^ {2}\+ border: tcp 6379 from 0\.0\.0\.0\/0/m);
   assert.match(block('Ports'), /^ {2}\+ director: tcp 6443 from workers/m);
   assert.match(block('Roles'), /^ {2}\+ worker: s3 .*GetObject/m);

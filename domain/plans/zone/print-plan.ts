@@ -11,7 +11,7 @@ import { manifestKey } from '../../zone/state/zone-manifest.ts';
 import { delegationPlanLines, type DelegationStatus } from '../../zone/dns/delegation.ts';
 import type { MachinePlan } from '../../zone/layout/layout.ts';
 import type { ZoneCreationCheck, ZonePlan } from './create.ts';
-import { COMPONENT_VERSIONS } from '../../zone/spec/versions.ts';
+import { COMPONENT_VERSIONS, EC2_CONTAINERD_VERSION } from '../../zone/spec/versions.ts';
 import { poolSettingPhrases } from '../../resources/instance-pool-settings.ts';
 
 const GROUPS = {
@@ -49,9 +49,7 @@ export function formatZonePlan(
       ...(version === undefined
         ? []
         : [
-            `  versions  ${Object.entries({ Kubernetes: version, ...COMPONENT_VERSIONS })
-              .map((one) => one.join(' '))
-              .join(', ')}`,
+            `  versions  Kubernetes ${version}, etcd ${COMPONENT_VERSIONS.etcd}, containerd ${EC2_CONTAINERD_VERSION} (in the built-in recipe, on EC2)`,
           ]),
       `  VPC       ${addresses.vpcCidr}`,
       `  pods      ${addresses.podCidr}, services ${addresses.serviceCidr}`,

@@ -14,7 +14,13 @@ export const SUPPORTED_KUBERNETES_TEXT = `a supported version: any patch of ${SU
 export const isSupportedKubernetes = (version: string): boolean =>
   SUPPORTED_MINORS.some((minor) => version.startsWith(`${minor}.`));
 
-/** The etcd and containerd versions. They are the same for every supported version of Kubernetes. */
+/** The containerd that the built-in recipe installs on EC2. */
+export const EC2_CONTAINERD_VERSION = '2.3.4';
+
+/**
+ * The versions in every machine's user data, for every supported version of Kubernetes. `containerd` is the sandbox's,
+ * and selects nothing. It stays because plan hashes cover the user data.
+ */
 export const COMPONENT_VERSIONS = { etcd: '3.7.3', containerd: '1.6.20' } as const;
 
 /** Returns the minor number of a version: 36 for `1.36` and `1.36.3`. */
