@@ -1,4 +1,6 @@
 /** Creates the token issuer for `awsRoles`. It takes an administrator, so that no Temporal worker can make IAM trust an issuer. */
+import { generateKeyPairSync } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   CreateBucketCommand,
   PutBucketPolicyCommand,
@@ -41,11 +43,37 @@ export async function setUpTokenIssuer(aws: Pick<AwsClients, 's3' | 'iam'>, plac
     .catch(ignoring('BucketAlreadyOwnedByYou'));
   await allowPublicReads(aws, Bucket, place);
   await writeObjectText(aws, Bucket, ISSUER_DISCOVERY_KEY, JSON.stringify(issuerDiscoveryDocument(place)));
-  await writeTextIfUnchanged(aws, { bucket: Bucket, key: ISSUER_KEYS_KEY }, '{"keys":[]}', undefined);
+  await writeTextIfUnchanged(
+    aws,
+    { bucket: Bucket, key: ISSUER_KEYS_KEY },
+    JSON.stringify({ keys: [placeholderKey()] }),
+    undefined,
+  );
   const provider = { Url: tokenIssuerUrl(place), ClientIDList: [STS_AUDIENCE] };
   await aws.iam
     .send(new (loadIamSdk().CreateOpenIDConnectProviderCommand)(provider))
     .catch(ignoring('EntityAlreadyExistsException'));
+}
+
+/** IAM wants at least one key before any zone has published its key. The private half is discarded, so it signs nothing. */
+function placeholderKey(): object {
+  const { publicKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
+  return { ...publicKey.export({ format: 'jwk' }), kid: 'placeholder', use: 'sig', alg: 'RS256' };
+}
+
+/** How long S3 may still deny a public policy after the bucket's block was lifted. */
+const PROPAGATION_MS = 60_000;
+
+async function retryWhileDenied(send: () => Promise<unknown>): Promise<unknown> {
+  const deadline = Date.now() + PROPAGATION_MS;
+  for (;;) {
+    try {
+      return await send();
+    } catch (error) {
+      if ((error as Error).name !== 'AccessDenied' || Date.now() >= deadline) throw error;
+      await sleep(2_000);
+    }
+  }
 }
 
 async function allowPublicReads(
@@ -66,9 +94,8 @@ async function allowPublicReads(
   const Statement = [{ Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource }];
   try {
     await s3.send(new PutPublicAccessBlockCommand({ ...own, PublicAccessBlockConfiguration }));
-    await s3.send(
-      new PutBucketPolicyCommand({ ...own, Policy: JSON.stringify({ Version: '2012-10-17', Statement }) }),
-    );
+    const Policy = JSON.stringify({ Version: '2012-10-17', Statement });
+    await retryWhileDenied(() => s3.send(new PutBucketPolicyCommand({ ...own, Policy })));
   } catch (cause) {
     if ((cause as Error).name !== 'AccessDenied') throw cause;
     throw new ClientError(
