@@ -3,6 +3,7 @@ import {
   AttachRolePolicyCommand,
   CreatePolicyCommand,
   CreateRoleCommand,
+  PutRolePolicyCommand,
   IAMClient,
   type IAMClientConfig,
   AddRoleToInstanceProfileCommand,
@@ -15,15 +16,18 @@ import { adminArn } from './aws/iam/identity.ts';
 import type { SandboxState } from './state.ts';
 import { builderRoleName } from '../domain/resources/builder-policy.ts';
 import { permissionsBoundaryArn } from '../domain/aws/account-names.ts';
+import { ALLOWED_NETWORKS_POLICY, allowedNetworksPolicy } from '../domain/iam/allowed-networks.ts';
 
 export const iamArnParamsForSandbox = ({
   region,
   accountId,
   bucket,
+  environmentDomain,
 }: SandboxState): PolicyAccountContext => ({
   region,
   accountId,
   bucket,
+  domain: environmentDomain,
 });
 
 const roleName = (role: WorkerRole): string => `zonewright-worker-${role}`;
@@ -60,6 +64,22 @@ export async function createIamRolesForTemporalWorkers(
   } finally {
     iam.destroy();
   }
+  await setAllowedNetworks(connection, place, []);
+}
+
+/** Does what `aws setup --allow` does, for the sandbox's roles, which belong to no stack. */
+export async function setAllowedNetworks(
+  connection: IAMClientConfig,
+  place: PolicyAccountContext,
+  ids: readonly string[],
+): Promise<void> {
+  const iam = new IAMClient(connection);
+  const command = new PutRolePolicyCommand({
+    RoleName: roleName('aws'),
+    PolicyName: ALLOWED_NETWORKS_POLICY,
+    PolicyDocument: JSON.stringify(allowedNetworksPolicy(ids, place)),
+  });
+  await iam.send(command).finally(() => iam.destroy());
 }
 
 /** Creates the role and instance profile that builders share. The workers' policies must exist. */

@@ -14,6 +14,7 @@ import {
   type TransitGatewayVpcAttachment,
   type VpcPeeringConnection,
 } from '@aws-sdk/client-ec2';
+import { log } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { collectPages } from '../../connections/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
@@ -201,6 +202,10 @@ async function deleteRoutesToPeering(client: EC2Client, id: string, abortSignal:
       if (VpcPeeringConnectionId !== id || DestinationCidrBlock === undefined) continue;
       await ignoreNotFound(
         client.send(new DeleteRouteCommand({ RouteTableId, DestinationCidrBlock }), { abortSignal }),
-      );
+      ).catch((error: unknown) => {
+        // The peer's owner can add routes in tables that were never named to `aws setup`.
+        if (cloudErrorCode(error) !== 'UnauthorizedOperation') throw error;
+        log.warn('Not allowed to delete a route to the peering connection', { id, RouteTableId });
+      });
     }
 }

@@ -5,7 +5,7 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { iamNamingOf, workerRoleName } from '../../domain/aws/account-names.ts';
 import type { InputIssue } from '../../domain/errors.ts';
 import { partitionOf } from '../../domain/aws/partitions.ts';
-import type { WorkerRole } from '../../domain/aws/worker-roles.ts';
+import { TAG_RESTRICTED_ACTIONS, type WorkerRole } from '../../domain/aws/worker-roles.ts';
 import { payloadKmsKeysOf } from '../../domain/payload-encryption.ts';
 import { BALANCER_PREFIX } from '../../domain/resources/load-balancer.ts';
 import {
@@ -38,9 +38,10 @@ export async function findMissingTemporalWorkerPermissions(
     ...iamNamingOf(context.aws),
     accountId: caller.accountId,
     ...context.store,
+    domain: context.environment.domain,
     payloadKmsKeys: payloadKmsKeysOf(context),
   };
-  const statements = workerPolicy(host, place).Statement;
+  const statements = workerPolicy(host, place).Statement.filter(({ Effect }) => Effect === 'Allow');
   const named = context.aws.roles?.[host];
   const canAssume = named === undefined || (await mayAssume(context, host));
   const issues = canAssume ? [] : await refusedRole(doctor, host, named, skip);
@@ -132,14 +133,14 @@ export async function temporalWorkerPrincipalArns(
   ];
 }
 
-/** Dry-runs the EC2 actions. Skips conditional statements: a dry run names no real resource, so it meets no condition. */
+/** Dry-runs the EC2 actions that need no existing resource. A made-up resource has no tags, so it would be denied. */
 async function dryRuns(
   ec2: AwsClients['ec2'],
   statements: readonly PolicyStatement[],
 ): Promise<Map<string, boolean>> {
   const actions = statements
-    .filter(({ Condition }) => Condition === undefined)
-    .flatMap(({ Action }) => Action.filter((action) => action.startsWith('ec2:')));
+    .flatMap(({ Action }) => Action.filter((action) => action.startsWith('ec2:')))
+    .filter((action) => !TAG_RESTRICTED_ACTIONS.test(action) || action.slice(4) in CREATED_TYPES);
   const results = actions.map(async (action) => [action, await dryRun(ec2, action.slice(4))] as const);
   return new Map(
     (await Promise.all(results)).flatMap(([action, allowed]) =>
@@ -232,27 +233,15 @@ const id = (prefix: string): string => `${prefix}-00000000000000000`;
 const INPUT = {
   VpcId: id('vpc'),
   SubnetId: id('subnet'),
-  RouteTableId: id('rtb'),
-  GatewayId: id('igw'),
-  InternetGatewayId: id('igw'),
-  GroupId: id('sg'),
   InstanceId: id('i'),
   ImageId: id('ami'),
-  AllocationId: id('eipalloc'),
-  Resources: [id('vpc')],
-  Tags: [{ Key: 'Name', Value: 'doctor' }],
-  NetworkAclId: id('acl'),
-  VpcPeeringConnectionId: id('pcx'),
-  TransitGatewayId: id('tgw'),
-  VpcEndpointIds: [id('vpce')],
-  ServiceName: 'com.amazonaws.us-east-1.s3',
   CidrBlock: '172.16.0.0/24',
-  DestinationCidrBlock: '0.0.0.0/0',
-  Name: 'doctor',
-  GroupName: 'doctor',
-  Description: 'doctor',
-  MinCount: 1,
-  MaxCount: 1,
+};
+
+const CREATED_TYPES: Readonly<Record<string, string>> = {
+  AllocateAddress: 'elastic-ip',
+  CreateInternetGateway: 'internet-gateway',
+  CreateVpc: 'vpc',
 };
 
 /**
@@ -265,8 +254,9 @@ async function dryRun(ec2: AwsClients['ec2'], action: string): Promise<boolean |
   const commands = loadEc2Sdk() as unknown as Readonly<Record<string, DryCommand | undefined>>;
   const Command = commands[`${action}Command`];
   if (Command === undefined) return undefined;
-  const association = action === 'DisassociateAddress' ? id('eipassoc') : id('rtbassoc');
-  const command = new Command({ ...INPUT, AssociationId: association, DryRun: true });
+  const Tags = [{ Key: 'zonewright:operation', Value: 'doctor' }];
+  const TagSpecifications = [{ ResourceType: CREATED_TYPES[action], Tags }];
+  const command = new Command({ ...INPUT, TagSpecifications, DryRun: true });
   command.middlewareStack.add(onlyDry, { step: 'build', name: 'onlyDry' });
   try {
     await ec2.send(command as never);
@@ -305,7 +295,7 @@ const onlyDry =
 const NAME = 'doctor';
 const BALANCER = `${BALANCER_PREFIX}${NAME}/0`;
 
-/** Maps patterns of IAM actions to the resource part of an example ARN. The first match wins. */
+/** Maps patterns of IAM actions to the resource part of an example ARN. The first that the statement covers wins. */
 const EXAMPLES: readonly (readonly [actions: RegExp, resource: string])[] = [
   [/^ec2:.*NatGateway/, 'natgateway/nat-0'],
   [/^ec2:.*InternetGateway/, 'internet-gateway/igw-0'],
@@ -323,6 +313,7 @@ const EXAMPLES: readonly (readonly [actions: RegExp, resource: string])[] = [
   [/^ec2:.*Snapshot/, 'snapshot/snap-0'],
   [/^ec2:.*Image/, 'image/ami-0'],
   [/^ec2:/, 'instance/i-0'],
+  [/^ec2:RunInstances/, 'image/ami-0'],
   [/^elasticloadbalancing:.*Target/, `targetgroup/${BALANCER}`],
   [/^elasticloadbalancing:(Delete|Modify)Listener/, `listener/net/${BALANCER}/0`],
   [/^elasticloadbalancing:/, `loadbalancer/net/${BALANCER}`],
@@ -348,7 +339,10 @@ export function arnsForPolicySimulation(
   { region, accountId }: PolicyAccountContext,
 ): string[] {
   if (patterns.includes('*')) return ['*'];
-  const [, example] = EXAMPLES.find(([actions]) => actions.test(action)) ?? [];
+  const isCovered = (resource: string): boolean =>
+    patterns.some((pattern) => pattern.includes(':*/') || pattern.includes(`:${resource.split('/')[0]}/`));
+  const [, example] =
+    EXAMPLES.find(([actions, resource]) => actions.test(action) && isCovered(resource)) ?? [];
   if (example !== undefined) {
     const owner = /^(image|snapshot)\//.test(example) ? '' : accountId;
     return [`arn:${partitionOf(region)}:${action.split(':')[0]}:${region}:${owner}:${example}`];

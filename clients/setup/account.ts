@@ -12,7 +12,7 @@ import {
   type RetainedResource,
   type StackTemplate,
 } from '../../domain/iam/account-stack.ts';
-import { permissionsBoundaryArn } from '../../domain/aws/account-names.ts';
+import { permissionsBoundaryArn, workerRoleName } from '../../domain/aws/account-names.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { payloadKmsKeysOf } from '../../domain/payload-encryption.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
@@ -20,6 +20,13 @@ import { getCallerIdentity } from '../../planning/account/account.ts';
 import { findHostedZoneId } from '../../planning/account/delegation.ts';
 import { hasSealedData } from '../../planning/secrets/sealing.ts';
 import { createChangeSet, waitForStableStack, type ChangeSet } from './change-set.ts';
+import {
+  changeAllowedNetworks,
+  networkIdsOfRoute,
+  type AllowedNetworkChanges,
+} from '../../domain/iam/allowed-networks.ts';
+import { readAllowedNetworks } from '../../planning/account/allowed-networks.ts';
+import { listZoneManifests } from '../../planning/zones/zone-manifests.ts';
 
 export interface AccountSetup {
   /** The name of the CloudFormation stack. */
@@ -56,6 +63,7 @@ export async function planAccountSetup(
   cloudFormation: CloudFormationClient,
   aws: AwsClients,
   context: ZonewrightContext,
+  networks: AllowedNetworkChanges = {},
 ): Promise<AccountSetup> {
   const { bucket } = context.store;
   assertContextHasDomain(context);
@@ -82,6 +90,11 @@ export async function planAccountSetup(
     : await exists(
         aws.iam.send(new GetPolicyCommand({ PolicyArn: permissionsBoundaryArn({ region, accountId }) })),
       );
+  const named = await readAllowedNetworks(aws, workerRoleName('aws', { region, regionalNames }));
+  const allowedNetworks = changeAllowedNetworks(
+    named ?? (storeExists ? await networksInUse(aws, bucket) : []),
+    networks,
+  );
   const template = accountStackTemplate({
     ...context.store,
     payloadKmsKeys: payloadKmsKeysOf(context),
@@ -89,12 +102,25 @@ export async function planAccountSetup(
     regionalNames,
     accountId,
     domain,
+    allowedNetworks,
     present: [...present, ...lost],
   });
   const warnings = lost.map((one) => lostResourceWarning(one, bucket));
   if (storeExists && !found.includes('SealingKey') && (await hasSealedData(aws, bucket)))
     warnings.push(REPLACED_KEY_WARNING);
+  if (allowedNetworks.length > 0)
+    warnings.push(`The aws worker may connect zones to: ${allowedNetworks.join(', ')}`);
   return { stack: STACK_NAME, accountId, template, present, warnings };
+}
+
+/** Only for a role that has no list yet. The `aws` worker writes the zone manifests, so they must not extend its list. */
+async function networksInUse(aws: AwsClients, bucket: string): Promise<string[]> {
+  // A damaged zone manifest must not stop the setup. A plan names the ids that are then missing.
+  const zones = await listZoneManifests(aws, bucket, () => undefined);
+  return zones
+    .filter(({ state }) => state !== 'destroyed')
+    .flatMap(({ spec }) => spec.network.routes ?? [])
+    .flatMap(networkIdsOfRoute);
 }
 
 const lostResourceWarning = (one: RetainedResource, bucket: string): string =>

@@ -3,7 +3,7 @@ import { partitionOf } from './partitions.ts';
 import type { WorkerRole } from './worker-roles.ts';
 import { parseArn } from './identifiers.ts';
 
-interface AccountRegion {
+export interface AccountRegion {
   readonly region: string;
   readonly accountId: string;
   /** IAM names are global, so the stack of a second region appends the region to its names. */

@@ -26,5 +26,4 @@ export const iamPolicyNamesFor = (payloadKmsKeys?: readonly string[]): readonly 
 ];
 
 /** Matches the EC2 actions that the `aws` worker's policy allows only on resources that zonewright has tagged. */
-export const TAG_RESTRICTED_ACTIONS =
-  /^ec2:(Terminate|Stop|Start|Reboot|Release|Deregister|CreateTags|Delete(?!Route$))/;
+export const TAG_RESTRICTED_ACTIONS = /^ec2:(?!Describe|GetSubnetCidrReservations)/;

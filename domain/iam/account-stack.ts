@@ -10,6 +10,7 @@ import { SECRETS_KMS_KEY_ALIAS } from '../store/keys.ts';
 import { storeLifecycleRules } from '../store/lifecycle.ts';
 import { managedPolicies, type PolicyAccountContext } from './worker-policies.ts';
 import { builderRoleName } from '../resources/builder-policy.ts';
+import { ALLOWED_NETWORKS_POLICY, allowedNetworksPolicy } from './allowed-networks.ts';
 
 /** The CloudFormation stack's name. */
 export const STACK_NAME = 'zonewright';
@@ -21,6 +22,8 @@ export type RetainedResource = (typeof RETAINED_RESOURCES)[number];
 export interface AccountSpec extends PolicyAccountContext {
   /** The environment's domain. */
   readonly domain: string;
+  /** The ids of the VPCs, route tables and transit gateways that zones may be connected to. */
+  readonly allowedNetworks?: readonly string[];
   readonly keepOldVersionsDays?: number;
   /** Resources that already exist outside the stack. The template leaves them out. */
   readonly present: readonly RetainedResource[];
@@ -191,6 +194,14 @@ const roles = (spec: AccountSpec): Record<string, StackResource> =>
         ManagedPolicyArns: Object.keys(managedPolicies(host, spec)).map((policy) => ({
           Ref: `${logicalName(policy)}Policy`,
         })),
+        ...(host === 'aws' && {
+          Policies: [
+            {
+              PolicyName: ALLOWED_NETWORKS_POLICY,
+              PolicyDocument: allowedNetworksPolicy(spec.allowedNetworks ?? [], spec),
+            },
+          ],
+        }),
       };
       const profile = { InstanceProfileName: workerRoleName(host, spec), Roles: [{ Ref: `${name}Role` }] };
       return [

@@ -15,24 +15,26 @@ import { ebsKmsPolicyStatement } from '../aws/volume-keys.ts';
 import { CLOUD_ROLES, controllerPolicyStatements } from '../zone/spec/cloud-roles.ts';
 import { replicaWorkerStatements } from './replica-policies.ts';
 import { ISSUER_KEYS_KEY, tokenIssuerBucket } from '../aws/token-issuer.ts';
+import { PRIVATE_DOMAIN } from '../zone/dns/private-names.ts';
+import {
+  DENY_CONTROL_PLANE_RESOURCES,
+  denyForeignMachines,
+  IS_OWN_RESOURCE,
+  ownEc2Statements,
+} from './ec2-statements.ts';
+import type { Policy, PolicyResourceScope, PolicyStatement } from './policy.ts';
 
-export interface PolicyStatement extends PolicyResourceScope {
-  readonly Effect: 'Allow' | 'Deny';
-  readonly Action: readonly string[];
-}
-
-export interface Policy {
-  readonly Version: '2012-10-17';
-  readonly Statement: readonly PolicyStatement[];
-}
+export type { Policy, PolicyStatement } from './policy.ts';
 
 export function workerPolicy(host: IamPolicyName, place: PolicyAccountContext): Policy {
   const actions = kinds
     .filter((kind) => hostOf(kind) === host)
     .flatMap((kind): readonly string[] => resources[kind].actions);
-  const actionsByScope = Map.groupBy(new Set([...actions, ...EXTRA_ACTIONS[host]]), (action) =>
-    JSON.stringify(scopeOfAction(action, host, place)),
+  const { tagged = [], others = [] } = Object.groupBy(
+    new Set([...actions, ...EXTRA_ACTIONS[host]]),
+    (action) => (TAG_RESTRICTED_ACTIONS.test(action) ? 'tagged' : 'others'),
   );
+  const actionsByScope = Map.groupBy(others, (action) => JSON.stringify(scopeOfAction(action, host, place)));
   const allowed = [...actionsByScope].map(([scope, Action]): PolicyStatement => ({
     Effect: 'Allow',
     Action: Action.toSorted(),
@@ -41,12 +43,20 @@ export function workerPolicy(host: IamPolicyName, place: PolicyAccountContext): 
   return {
     Version: '2012-10-17',
     Statement: [
+      // First, so that they are in the first managed policy if the statements are split.
+      ...(host === 'aws' || host === 'zone' ? controlPlaneDenyStatements(place) : []),
       ...allowed,
       ...(host === 'workflows' ? [] : [storeKmsPolicyStatement(place)]),
       ...(host === 'zone'
-        ? [...controllerPolicyStatements(CLOUD_ROLES, place), machineDenyStatement(place)]
+        ? [
+            ...controllerPolicyStatements(CLOUD_ROLES, place),
+            machineDenyStatement(place),
+            denyForeignMachines(place),
+          ]
         : []),
-      ...(host === 'aws' ? [tagsAtCreation(place), ebsKmsPolicyStatement(place)] : []),
+      ...(host === 'aws'
+        ? [...ownEc2Statements(tagged.toSorted(), place), ebsKmsPolicyStatement(place)]
+        : []),
       ...(host === 'aws' || host === 'pki' ? [issuerKeysStatement(place)] : []),
       ...(host === 'pki' && place.replica ? replicaWorkerStatements(place.replica, place) : []),
       ...(host === 'zone' ? [] : payloadKeyStatements(place)),
@@ -77,14 +87,22 @@ const MANAGED_POLICY_LIMIT = 6_144;
  * With these wildcards, the `aws` worker usually needs one managed policy, as scripts expect. They add only Describe and
  * List actions.
  */
-const WILDCARDS =
-  `ec2:AuthorizeSecurityGroup*gress ec2:RevokeSecurityGroup*gress ec2:DescribeInstanceType* ec2:DescribeNetwork*
-  ec2:DescribeTransitGateway* ec2:DescribeVpc* elasticloadbalancing:Describe* route53:ListHostedZones* s3:ListBucket*
-  servicequotas:Get*ServiceQuota ec2:CreateNetworkAcl* ec2:CreateSubnet* kms:ReEncrypt*`.split(/\s+/);
+const WILDCARDS = `ec2:DescribeInstanceType* ec2:DescribeNetwork* ec2:DescribeTransitGateway* ec2:DescribeVpc*
+  elasticloadbalancing:Describe* route53:ListHostedZones* s3:ListBucket* servicequotas:Get*ServiceQuota
+  kms:ReEncrypt*`.split(/\s+/);
+
+/** These also add changes, so they are only for statements on zonewright's own resources. */
+const OWN_RESOURCE_WILDCARDS =
+  `ec2:Associate* ec2:Attach* ec2:Authorize* ec2:Create* ec2:Delete* ec2:Disassociate* ec2:Modify*Attribute ec2:Revoke*
+  ec2:*Instances elasticloadbalancing:*`.split(/\s+/);
 
 export function abbreviated(statement: PolicyStatement): PolicyStatement {
+  const isOnOwnResources =
+    statement.Condition === IS_OWN_RESOURCE ||
+    statement.Resource.every((one) => one.endsWith(`/${BALANCER_PREFIX}*`));
+  const wildcards = isOnOwnResources ? OWN_RESOURCE_WILDCARDS : WILDCARDS;
   const shorten = (action: string): string =>
-    WILDCARDS.find((one) => new RegExp(`^${one.replace('*', '.*')}$`).test(action)) ?? action;
+    wildcards.find((one) => new RegExp(`^${one.replace('*', '.*')}$`).test(action)) ?? action;
   return { ...statement, Action: [...new Set(statement.Action.map(shorten))] };
 }
 
@@ -120,12 +138,11 @@ const machineDenyStatement = ({ region, bucket }: PolicyAccountContext): PolicyS
   ),
 });
 
-const tagsAtCreation = (place: PolicyAccountContext): PolicyStatement => ({
-  Effect: 'Allow',
-  Action: ['ec2:CreateTags'],
-  ...EC2_RESOURCES(place),
-  Condition: { Null: { 'ec2:CreateAction': 'false' } },
-});
+/** Only `aws` and `zone` need these: the other policies allow nothing that reaches the control plane. */
+const controlPlaneDenyStatements = (place: PolicyAccountContext): PolicyStatement[] => [
+  DENY_CONTROL_PLANE_RESOURCES,
+  { Effect: 'Deny', Action: ['s3:*'], ...below(place, ['control-plane/*']) },
+];
 
 /** The prefixes in the zone store that each worker can read and write. */
 const FOLDERS: Readonly<Record<IamPolicyName, readonly string[]>> = {
@@ -184,14 +201,11 @@ export interface PolicyAccountContext {
   readonly accountId: string;
   readonly regionalNames?: boolean;
   readonly bucket: string;
+  /** The environment's domain. Without a domain, the `aws` worker can change no public DNS record. */
+  readonly domain?: string;
   readonly replica?: ReplicaSettings | undefined;
   /** The ARNs of the KMS keys that protect the payload keys. */
   readonly payloadKmsKeys?: readonly string[];
-}
-
-export interface PolicyResourceScope {
-  readonly Resource: readonly string[];
-  readonly Condition?: Readonly<Record<string, Readonly<Record<string, readonly string[] | string>>>>;
 }
 
 type Rule = readonly [
@@ -209,11 +223,10 @@ const ANYWHERE = (): PolicyResourceScope => ({ Resource: ['*'] });
 
 // Statements list several resource types to keep the policy small. That is safe: an action ignores other types' ARNs.
 const ROLES = to(arn('iam', ':ACCOUNT:role/zonewright/*'));
-/** All EC2 resources in the region. The second pattern is for images and snapshots, whose ARNs have no account id. */
-const EC2_RESOURCES = to(arn('ec2', 'REGION:ACCOUNT:*/*'), arn('ec2', 'REGION::*/*'));
 const HOSTED = to(arn('route53', '::hostedzone/*'));
 const ROUTE53 = to(...['hostedzone', 'healthcheck', 'change'].map((type) => arn('route53', `::${type}/*`)));
 const RECORD_TYPES = 'route53:ChangeResourceRecordSetsRecordTypes';
+const RECORD_NAMES = 'route53:ChangeResourceRecordSetsNormalizedRecordNames';
 const KEYS = to(arn('kms', 'REGION:ACCOUNT:key/*'));
 
 const below = (
@@ -222,6 +235,16 @@ const below = (
 ): PolicyResourceScope => ({
   Resource: folders.map((folder) => `arn:${partitionOf(region)}:s3:::${bucket}/${folder}`),
 });
+
+/** Route 53 has no tag conditions, and a zone's hosted zone has no id yet, so records are limited by name. */
+function changeableRecords(place: PolicyAccountContext, host: IamPolicyName): PolicyResourceScope {
+  const publicNames = place.domain ? [place.domain, `*.${place.domain}`] : [];
+  const limits =
+    host === 'zone'
+      ? { [RECORD_TYPES]: ['TXT'], [RECORD_NAMES]: ['_acme-challenge.*'] }
+      : { [RECORD_NAMES]: [...publicNames, `*.${PRIVATE_DOMAIN}`] };
+  return { ...HOSTED(place), Condition: { 'ForAllValues:StringLike': limits } };
+}
 
 /** The resources and conditions of each action. The first matching rule applies, and every action must match one. */
 const RULES: readonly Rule[] = [
@@ -267,23 +290,8 @@ const RULES: readonly Rule[] = [
   [/^elasticloadbalancing:Describe|^ec2:GetSubnetCidrReservations/, ANYWHERE],
   [/^elasticloadbalancing:/, to(arn('elasticloadbalancing', `REGION:ACCOUNT:*/${BALANCER_PREFIX}*`))],
   [/^ec2:Describe|^servicequotas:Get/, ANYWHERE],
-  [
-    // Workers cannot stop, delete or tag resources that zonewright did not create.
-    TAG_RESTRICTED_ACTIONS,
-    (place) => ({
-      ...EC2_RESOURCES(place),
-      Condition: { Null: { 'aws:ResourceTag/zonewright:operation': 'false' } },
-    }),
-  ],
-  [/^ec2:/, EC2_RESOURCES],
   [/^route53:(Create|List(?!ResourceRecordSets|TagsForResource))/, ANYWHERE],
-  [
-    /^route53:ChangeResourceRecordSets$/,
-    (place, host) =>
-      host === 'zone'
-        ? { ...HOSTED(place), Condition: { 'ForAllValues:StringEquals': { [RECORD_TYPES]: ['TXT'] } } }
-        : ROUTE53(place),
-  ],
+  [/^route53:ChangeResourceRecordSets$/, changeableRecords],
   [/^route53:/, ROUTE53],
   // ECR access includes registries of other accounts. Each zone's role narrows it to the registries that the zone uses.
   [/^ecr:GetAuthorizationToken$/, ANYWHERE],

@@ -32,6 +32,7 @@ import { assertOutsideAccessPossible } from '../zones/outside-access.ts';
 import type { ZonePlan } from '../../domain/plans/zone/create.ts';
 import { computePlan } from '../compute-plan.ts';
 import { checkProxyForNewZone, wasProxyJustReached } from '../account/proxy-reachability.ts';
+import { assertNetworksAllowed } from '../account/allowed-networks.ts';
 
 /** Plans the creation of a zone from a zone file. @throws {InvalidInput} if the file is invalid */
 export async function prepare(
@@ -95,6 +96,7 @@ export async function prepareNewZone(
     const manifests = await listZoneManifests(aws, context.store.bucket);
     assertNoCidrOverlap(file, read.spec, manifests);
     await assertOutsideAccessPossible(aws, { file, spec: read.spec, bucket: context.store.bucket });
+    await assertNetworksAllowed(sources, aws, read.spec, file);
     return {
       ...(await checkProxyForNewZone(context, manifests)),
       ...(await prepareZone(context, aws, read, file, { resolveTool, onProgress })),

@@ -50,6 +50,7 @@ import { assertImageFitsUpdate } from '../../domain/plans/zone/upgrade-kubernete
 import type { StoredUpdatePlan } from '../../domain/plans/zone/replan-update.ts';
 import type { BakeResult } from '../../domain/image/bake.ts';
 import { computePlan } from '../compute-plan.ts';
+import { assertNetworksAllowed } from '../account/allowed-networks.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepare(
@@ -111,13 +112,15 @@ export async function prepare(
     const planned = async (id: string) =>
       withoutWorkflowSections(await computePlan(context, 'UpdateZone', { ...wanted, imageId: id }, known));
     const update = await planned(imageId);
-    if (update.outside?.create.length)
+    if (update.outside?.create.length) {
       await assertOutsideAccessPossible(aws, {
         file,
         spec,
         bucket: context.store.bucket,
         made: manifest.made,
       });
+      await assertNetworksAllowed(sources, aws, spec, file);
+    }
     // The planner checks the image only if the Kubernetes version changes.
     if (found && !update.kubernetes) await assertImageFitsUpdate(manifest, { spec, imageId }, imageTags);
     await assertEtcdQuotaApplies(sources, manifest, { spec, imageId }, file);

@@ -18,7 +18,11 @@ import { tokenIssuerBucket, tokenIssuerUrl } from '../../domain/aws/token-issuer
 import { dependencyLayers, resolveOutputs } from '../../domain/plan.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { assertOutsideAccessPossible } from '../../planning/zones/outside-access.ts';
-import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
+import {
+  createIamRolesForTemporalWorkers,
+  setAllowedNetworks,
+  workerRoleArns,
+} from '../../sandbox/worker-roles.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 import { planOf, zoneSpec } from '../domain/zone-fixtures.ts';
 import { ACCOUNT, ADMIN, errorCodeOf, REGION } from '../sandbox/aws-proxy-fixture.ts';
@@ -32,6 +36,7 @@ import {
   uniqueOwner,
 } from './run-handler.ts';
 import { createReaderRole, deleteReaderRole } from './web-identity.ts';
+import { assertNetworksAllowed } from '../../planning/account/allowed-networks.ts';
 
 const bucket = 'zone-store';
 const place = { region: REGION, accountId: ACCOUNT, bucket };
@@ -94,6 +99,29 @@ test('a plan refuses what the account lacks', async () => {
   await assert.rejects(check({ awsRoles: true }), /run "zonewright aws issuer"/);
 });
 
+test('a plan names the networks that the role lacks, and only warns if the worker may have other credentials', async () => {
+  const routes = [{ cidr: '10.30.0.0/16', peerVpc: 'vpc-11111111', peerRouteTables: ['rtb-22222222'] }];
+  const warnings = [];
+  const plan = (roles?) =>
+    assertNetworksAllowed(
+      { context: { aws: { region: REGION, roles } }, progress: (line) => warnings.push(line) },
+      aws,
+      zoneSpec({ network: { routes } }),
+      'zone.yaml',
+    );
+  await setAllowedNetworks(cloud.aws, place, ['vpc-11111111']);
+  await assert.rejects(
+    plan(workerRoleArns(place)),
+    /zone.yaml[^]*"zonewright aws setup --allow rtb-22222222"/,
+  );
+  await plan();
+  assert.match(warnings.pop(), /--allow rtb-22222222/);
+  await plan({ aws: workerRoleArns(place).pki });
+  await setAllowedNetworks(cloud.aws, place, ['vpc-11111111', 'rtb-22222222']);
+  await plan(workerRoleArns(place));
+  assert.deepEqual(warnings, []);
+});
+
 test('a sweep works for a worker whose policy lacks the new permissions', async () => {
   assert.deepEqual(await leftovers('zone03', pki), []);
 });
@@ -104,6 +132,10 @@ test('connections, routes and open egress are created once, and leave nothing in
     routes: [peer, transit],
     egress: [{ cidr: '0.0.0.0/0' }, { cidr: peer.cidr, port: 5432 }],
   };
+  await setAllowedNetworks(cloud.aws, place, [peer.peerVpc, ...peer.peerRouteTables, transit.transitGateway]);
+  const { RouteTable: unnamed } = await cloud.clients.ec2.send(
+    new EC2.CreateRouteTableCommand({ VpcId: peer.peerVpc }),
+  );
   const empty = await cloud.front.get('inventory');
   const steps = planOf({ network }).steps.filter(({ step }) =>
     /^network\/(vpc|outside|(subnet|route-table)-private|security-group-(?!rules-[bd]))/.test(step),
@@ -126,12 +158,17 @@ test('connections, routes and open egress are created once, and leave nothing in
   await check({ network }, made);
   await assert.rejects(check({ network }), /without another route to the zone's/);
   await assert.rejects(check({ network }, made.slice(0, 1)), /zonewright did not create tgw-attach-/);
+  // The worker may not delete this route of the peer's owner, which must not stop the destruction.
+  const byOwner = { RouteTableId: unnamed.RouteTableId, DestinationCidrBlock: '172.16.6.0/24' };
+  const VpcPeeringConnectionId = made.find(({ kind }) => kind === 'vpc-peering').ref.id;
+  await cloud.clients.ec2.send(new EC2.CreateRouteCommand({ ...byOwner, VpcPeeringConnectionId }));
   // A destruction deletes no route itself.
   for (const entry of made.toReversed().filter(({ kind }) => kind !== 'route')) {
     await deleteUntilGone(runnerOf(entry.kind).delete, entry);
     await deleteUntilGone(runnerOf(entry.kind).delete, entry);
   }
   await check({ network });
+  await cloud.clients.ec2.send(new EC2.DeleteRouteCommand(byOwner));
   assert.deepEqual(await cloud.front.get('inventory'), empty);
 });
 
@@ -181,7 +218,14 @@ function tokenOf(key: string, claims = {}, signingKey = key): string {
 }
 
 test('the token issuer', async (t) => {
+  const effect = { kind: 'error', code: 'AccessDenied', status: 403 };
+  await cloud.front.fault({ match: { service: 's3', action: 'PutBucketPolicy', times: 1 }, effect });
   await setUpTokenIssuer(cloud.clients, place);
+  const { keys } = JSON.parse(await readObjectText(cloud.clients, tokenIssuerBucket(bucket), 'keys.json'));
+  assert.deepEqual(
+    keys.map(({ kty, d }) => [kty, d]),
+    [['RSA', undefined]],
+  );
   await check({ awsRoles: true });
   const reader = await createReaderRole(cloud.clients, place, 'shop', 'web');
   t.after(() => deleteReaderRole(cloud.clients, reader));

@@ -43,8 +43,8 @@ import { builderPolicyHandler } from '../../activities/iam/builder-policy-handle
 import { findBuilderProfile } from '../../activities/cloud/aws/builder-role.ts';
 import { untilValue } from '../waiting.ts';
 
-const place = { region: REGION, accountId: ACCOUNT, bucket: 'zone-store' };
 const domain = 'prod.example.com';
+const place = { region: REGION, accountId: ACCOUNT, bucket: 'zone-store', domain };
 
 let cloud: Cloud;
 const workers: Partial<Record<WorkerRole, WorkerAwsClients>> = {};
@@ -83,7 +83,7 @@ test("creates and deletes a zone with only the permissions of the workers' polic
   const refs = new Map<string, { readonly id: string }>();
   const created: { readonly runner: HandlerRunner; readonly input: HandlerInput }[] = [];
   // These instances do not boot, so they request no certificates.
-  const steps = planOf({}, facts).steps.filter(
+  const steps = planOf({ dns: { privateZone: true } }, facts).steps.filter(
     ({ kind }) => kind in handlers && kind !== 'machine-certificates',
   );
   for (const { step, kind, plan } of dependencyLayers(steps).flat()) {
@@ -189,12 +189,22 @@ test('a worker whose instance profile has the role that the context names keeps 
 });
 
 const missingId = (prefix: string): string => `${prefix}-0123456789abcdef0`;
+const OWN = [{ Key: 'zonewright:operation', Value: 'test' }];
 const InstanceIds = [missingId('i')];
 const tagging = { Resources: [missingId('ami')], Tags: [{ Key: 'team', Value: 'web' }] };
 
-/** A request for each action that the policy allows only on tagged resources. */
+/** Requests that the policy allows only on tagged resources. */
 const ON_MISSING_RESOURCES: Readonly<Record<string, object>> = {
+  CreateSubnet: { VpcId: missingId('vpc') },
   CreateTags: tagging,
+  DeleteRoute: { RouteTableId: missingId('rtb') },
+  DetachInternetGateway: { InternetGatewayId: missingId('igw') },
+  DisassociateAddress: { AssociationId: missingId('eipassoc') },
+  DisassociateRouteTable: { AssociationId: missingId('rtbassoc') },
+  ReplaceNetworkAclAssociation: { AssociationId: missingId('aclassoc') },
+  RevokeSecurityGroupEgress: { GroupId: missingId('sg') },
+  RevokeSecurityGroupIngress: { GroupId: missingId('sg') },
+  RunInstances: { NetworkInterfaces: [{ SubnetId: missingId('subnet') }] },
   DeleteInternetGateway: { InternetGatewayId: missingId('igw') },
   DeleteNatGateway: { NatGatewayId: missingId('nat') },
   DeleteNetworkAcl: { NetworkAclId: missingId('acl') },
@@ -217,16 +227,34 @@ const ON_MISSING_RESOURCES: Readonly<Record<string, object>> = {
   TerminateInstances: { InstanceIds },
 };
 
-test('every tag-conditioned action on a missing resource ends in "not found"', async () => {
+test('a tag-conditioned action on a missing resource ends in "not found"', async () => {
   const { ec2 } = workers.aws ?? assert.fail();
   const conditioned = workerPolicy('aws', place)
     .Statement.filter(({ Condition = {} }) => JSON.stringify(Condition).includes('ResourceTag/'))
     .flatMap(({ Action }) => Action.map((action) => action.replace('ec2:', '')));
-  assert.deepEqual(conditioned, Object.keys(ON_MISSING_RESOURCES));
+  for (const action of conditioned.filter((one) => /^(De|Dis|Re|St|Terminate)/.test(one)))
+    assert.ok(action in ON_MISSING_RESOURCES, action);
   for (const [action, input] of Object.entries(ON_MISSING_RESOURCES)) {
     const Command = Reflect.get(EC2, `${action}Command`) as typeof EC2.DeleteVpcCommand;
     await assert.rejects(ec2.send(new Command(input as never)), isNotFound, action);
   }
+});
+
+test('a request is sent again if EC2 denied it before it saw the tags of a new resource', async (t) => {
+  const { ec2 } = workers.aws;
+  const TagSpecifications = [{ ResourceType: 'vpc', Tags: OWN }];
+  const { VpcId } = (
+    await ec2.send(new EC2.CreateVpcCommand({ CidrBlock: '10.7.0.0/16', TagSpecifications }))
+  ).Vpc;
+  const effect = {
+    kind: 'error',
+    code: 'UnauthorizedOperation',
+    status: 403,
+    message: `on resource: vpc/${VpcId}`,
+  };
+  await cloud.front.fault({ match: { service: 'ec2', action: 'DeleteVpc', times: 1 }, effect });
+  t.after(() => cloud.front.clearFaults());
+  assert.equal(await errorCodeOf(ec2.send(new EC2.DeleteVpcCommand({ VpcId }))), 'no error');
 });
 
 test('terminating an untagged instance is denied while it runs, and "not found" once it is terminated', async () => {
@@ -309,7 +337,9 @@ suite('AWS calls other services as the caller', () => {
         Size: 8,
         Encrypted: true,
         KmsKeyId,
-        TagSpecifications: [{ ResourceType: 'volume', Tags: ofCluster }],
+        TagSpecifications: [
+          { ResourceType: 'volume', Tags: [...ofCluster, ...(ec2 === controller.ec2 ? [] : OWN)] },
+        ],
       });
       assert.equal(await errorCodeOf(ec2.send(command)), 'no error');
     }

@@ -18,8 +18,14 @@ import { matchesPattern } from '../../sandbox/aws/proxy/call.ts';
 import reference from '../../sandbox/aws/iam-actions.json' with { type: 'json' };
 import { evaluatePolicies } from '../../sandbox/aws/iam/policy.ts';
 import { planOf, zoneFacts } from './zone-fixtures.ts';
+import { allowedNetworksPolicy, changeAllowedNetworks } from '../../domain/iam/allowed-networks.ts';
 
-const place = { region: 'us-east-1', accountId: '123456789012', bucket: zoneFacts().bucket };
+const place = {
+  region: 'us-east-1',
+  accountId: '123456789012',
+  bucket: zoneFacts().bucket,
+  domain: 'prod.example.com',
+};
 const replica = { bucket: 'copies', region: 'eu-west-1', kmsKey: 'alias/zonewright-replica' };
 
 /**
@@ -51,14 +57,15 @@ const overlaps = (pattern: string, arn: string): boolean => {
   });
 };
 
-function faultsOf({ Action, Resource, Condition = {} }: PolicyStatement): string[] {
+function faultsOf({ Action, Resource, Condition = {} }: PolicyStatement, _at, all): string[] {
   const keys = Object.values(Condition).flatMap((block) => Object.keys(block));
-  return Action.flatMap((action) => {
+  return Action.filter((action) => !action.endsWith(':*')).flatMap((action) => {
     const known = KNOWN.get(action);
     if (known === undefined) return [`${action}: no such action in iam-actions.json`];
     const { resources, conditions } = known;
     if ((resources.length === 0) !== Resource.includes('*')) return [`${action}: on ${Resource.join()}`];
-    const unmet = resources.filter((arn) => !Resource.some((pattern) => overlaps(pattern, arn)));
+    const granted = all.filter((one) => one.Action.includes(action)).flatMap((one) => one.Resource);
+    const unmet = resources.filter((arn) => !granted.some((pattern) => overlaps(pattern, arn)));
     const unknown = keys.filter(
       (key) => !conditions.includes(key.replace(/(Tag\/|EncryptionContext:).*/, '$1*')),
     );
@@ -128,7 +135,9 @@ test('statements that do not fit go into a second policy of the same role', () =
 test('doctor simulates each action on a concrete resource of its type that its statement covers', () => {
   for (const region of ['us-east-1', 'cn-north-1'])
     for (const host of WORKER_ROLES)
-      for (const { Action, Resource } of workerPolicy(host, { ...place, region }).Statement)
+      for (const { Action, Resource } of workerPolicy(host, { ...place, region }).Statement.filter(
+        ({ Effect }) => Effect === 'Allow',
+      ))
         for (const action of Action) {
           const arns = arnsForPolicySimulation(action, Resource, { ...place, region });
           assert.notDeepEqual(arns, [], action);
@@ -201,6 +210,52 @@ test("the machines' IAM roles stay within their permissions boundary", () => {
         const request = { action, resource: resource.replaceAll('*', 'x'), context };
         assert.equal(evaluatePolicies(boundary, request), 'allowed', `${action} ${resource}`);
       }
+});
+
+test("the longest list of networks fits IAM's limit for inline policies, and CloudFormation's for a template", () => {
+  const allow = Array.from({ length: 60 }, (_, at) => `vpc-${String(at).padStart(17, '0')}`);
+  const longest = { ...place, region: 'us-isof-south-1', bucket: 'b'.repeat(63), replica };
+  const allowedNetworks = changeAllowedNetworks([], { allow });
+  assert.ok(JSON.stringify(allowedNetworksPolicy(allowedNetworks, longest)).length <= 10_240);
+  assert.ok(
+    JSON.stringify(accountStackTemplate({ ...longest, allowedNetworks, present: [] })).length <= 51_200,
+  );
+  assert.throws(() => changeAllowedNetworks(['tgw-00000000'], { allow }), /at most 60/);
+  assert.throws(() => changeAllowedNetworks([], { allow: ['vpc-*'] }), /the id of a VPC/);
+});
+
+test('a transit gateway that was named may belong to another account', () => {
+  const request = {
+    action: 'ec2:CreateTransitGatewayVpcAttachment',
+    resource: 'arn:aws:ec2:us-east-1:999999999999:transit-gateway/tgw-00000000',
+    context: {},
+  };
+  assert.equal(evaluatePolicies([allowedNetworksPolicy(['tgw-00000000'], place)], request), 'allowed');
+});
+
+test("no worker or machine reaches the control plane, or another team's security groups and TXT records", () => {
+  const ec2 = 'arn:aws:ec2:us-east-1:123456789012';
+  const tags = {
+    'aws:ResourceTag/zonewright:operation': 'x',
+    'aws:ResourceTag/zonewright:control-plane': 'prod',
+  };
+  for (const host of iamPolicyNamesFor())
+    for (const [action, resource, context = {}] of [
+      ['s3:GetObject', `arn:aws:s3:::${place.bucket}/control-plane/context`],
+      ['s3:PutObject', `arn:aws:s3:::${place.bucket}/control-plane/context`],
+      ['ec2:AttachVolume', `${ec2}:volume/vol-1`, tags],
+      ['ec2:AuthorizeSecurityGroupIngress', `${ec2}:security-group/sg-1`],
+      [
+        'route53:ChangeResourceRecordSets',
+        'arn:aws:route53:::hostedzone/Z1',
+        { 'route53:ChangeResourceRecordSetsNormalizedRecordNames': 'example.com' },
+      ],
+    ])
+      assert.notEqual(
+        evaluatePolicies([workerPolicy(host, place)], { action, resource, context }),
+        'allowed',
+        `${host} ${action}`,
+      );
 });
 
 suite('Temporal workers', () => {

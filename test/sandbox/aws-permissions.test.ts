@@ -39,8 +39,10 @@ const ROLE = `arn:aws:iam::${ACCOUNT}:role/worker-aws`;
 const PermissionsBoundary = permissionsBoundaryArn(place);
 const trust = { AssumeRolePolicyDocument: TRUSTS_ACCOUNT };
 const Path = '/zonewright/';
-const tags = (ResourceType: 'vpc' | 'instance', Key: string) => ({
-  TagSpecifications: [{ ResourceType, Tags: [{ Key, Value: 'x' }] }],
+const tags = (ResourceType: string, Key: string) => ({
+  TagSpecifications: [
+    { ResourceType, Tags: [...new Set([OURS, Key])].map((one) => ({ Key: one, Value: 'x' })) },
+  ],
 });
 const vpc = { CidrBlock: '172.16.0.0/23' };
 const OURS = 'zonewright:operation';
@@ -60,7 +62,7 @@ before(async () => {
   const policy = { RoleName: 'worker-aws', PolicyName: 'own', PolicyDocument: document('aws') };
   await front.iam.send(new PutRolePolicyCommand(policy));
   // The workers' policy allows any tag on new resources. This account denies one.
-  const Condition = { 'ForAllValues:StringLike': { 'aws:TagKeys': ['team'] } };
+  const Condition = { 'ForAnyValue:StringLike': { 'aws:TagKeys': ['team'] } };
   const Statement = [{ Effect: 'Deny', Action: ['ec2:CreateTags'], Resource: ['*'], Condition }];
   const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
   await front.iam.send(new PutRolePolicyCommand({ ...policy, PolicyName: 'no-team', PolicyDocument }));
@@ -101,14 +103,19 @@ test('roles can be created and passed to instances only under the path and with 
   assert.equal(await create('bound', { Path, PermissionsBoundary }), 'no error');
   await front.iam.send(new CreateRoleCommand({ RoleName: 'admin', ...trust }));
   const { Vpc } = await front.ec2.send(new CreateVpcCommand(vpc));
-  const subnet = new CreateSubnetCommand({ VpcId: Vpc!.VpcId!, CidrBlock: '172.16.0.0/26' });
+  const subnet = new CreateSubnetCommand({
+    VpcId: Vpc!.VpcId!,
+    CidrBlock: '172.16.0.0/26',
+    ...tags('subnet', OURS),
+  });
   const { Subnet } = await front.ec2.send(subnet);
   const launch = async (RoleName: string): Promise<string> => {
     const names = { RoleName, InstanceProfileName: RoleName };
     await front.iam.send(new CreateInstanceProfileCommand({ ...names, Path }));
     await front.iam.send(new AddRoleToInstanceProfileCommand(names));
     const machine = { ImageId: front.sourceImageId, SubnetId: Subnet!.SubnetId!, MinCount: 1, MaxCount: 1 };
-    const profile = { IamInstanceProfile: { Name: RoleName }, ...tags('instance', OURS) };
+    const TagSpecifications = ['instance', 'volume'].flatMap((type) => tags(type, OURS).TagSpecifications);
+    const profile = { IamInstanceProfile: { Name: RoleName }, TagSpecifications };
     return errorCodeOf(ec2.send(new RunInstancesCommand({ ...machine, ...profile })));
   };
   assert.equal(await launch('admin'), 'UnauthorizedOperation');

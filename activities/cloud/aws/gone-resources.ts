@@ -1,6 +1,6 @@
 /**
  * Turns EC2's `UnauthorizedOperation` back into `….NotFound` for resources that no longer exist. zonewright's IAM
- * policy allows deleting, stopping and tagging only resources that have its tags. A deleted resource has no tags, so
+ * policy allows changing and using only resources that have its tags. A deleted resource has no tags, so
  * EC2 denies the request where an administrator would get "not found".
  */
 import {
@@ -106,6 +106,26 @@ const TYPES: Readonly<Record<string, readonly [notFound: string, describe: Descr
     async (ec2, NetworkInterfaceIds) =>
       (await ec2.send(new DescribeNetworkInterfacesCommand({ NetworkInterfaceIds }))).NetworkInterfaces,
   ],
+  eipassoc: [
+    'InvalidAssociationID.NotFound',
+    async (ec2, Values) =>
+      (await ec2.send(new DescribeAddressesCommand({ Filters: [{ Name: 'association-id', Values }] })))
+        .Addresses,
+  ],
+  rtbassoc: [
+    'InvalidAssociationID.NotFound',
+    async (ec2, Values) => {
+      const Filters = [{ Name: 'association.route-table-association-id', Values }];
+      return (await ec2.send(new DescribeRouteTablesCommand({ Filters }))).RouteTables;
+    },
+  ],
+  aclassoc: [
+    'InvalidAssociationID.NotFound',
+    async (ec2, ids) =>
+      (await ec2.send(new DescribeNetworkAclsCommand({}))).NetworkAcls?.flatMap(({ Associations = [] }) =>
+        Associations.filter(({ NetworkAclAssociationId = '' }) => ids.includes(NetworkAclAssociationId)),
+      ),
+  ],
   eipalloc: [
     'InvalidAllocationID.NotFound',
     async (ec2, AllocationIds) => (await ec2.send(new DescribeAddressesCommand({ AllocationIds }))).Addresses,
@@ -127,14 +147,24 @@ export function withEc2NotFoundTranslation(ec2: EC2Client): EC2Client {
           return await next(args);
         } catch (error) {
           const action = `ec2:${commandName.replace(/Command$/, '')}`;
-          if (isUnauthorized(error) && TAG_RESTRICTED_ACTIONS.test(action))
-            await mustExist(ec2, args.input, error);
-          throw error;
+          if (!isUnauthorized(error) || !TAG_RESTRICTED_ACTIONS.test(action)) throw error;
+          const ids = resourceIdsIn(args.input);
+          await mustExist(ec2, ids, error);
+          if (!ids.some((id) => error.message.includes(id))) throw error;
+          // A new resource may have become visible only after the denial. A denied request had no effect.
+          return next(args);
         }
       },
     { name: 'reportGone', step: 'initialize' },
   );
   return ec2;
+}
+
+function resourceIdsIn(value: unknown): string[] {
+  if (typeof value === 'string') return /^[a-z-]+-[0-9a-f]{8,}$/.test(value) ? [value] : [];
+  return Object.entries(value ?? {}).flatMap(([key, inner]) =>
+    key.startsWith('Tag') ? [] : resourceIdsIn(inner),
+  );
 }
 
 const isUnauthorized = (error: unknown): error is Error =>
@@ -144,10 +174,7 @@ const isUnauthorized = (error: unknown): error is Error =>
  * Throws EC2's `….NotFound` error if a resource that the request names no longer exists. Returns normally if all of
  * them exist, or if the caller has no permission to describe them.
  */
-async function mustExist(ec2: EC2Client, input: object, refusal: Error): Promise<void> {
-  const named = Object.values(input)
-    .flat()
-    .filter((value) => typeof value === 'string');
+async function mustExist(ec2: EC2Client, named: readonly string[], refusal: Error): Promise<void> {
   for (const [prefix, [name, describe]] of Object.entries(TYPES)) {
     const ids = [...new Set(named.filter((id) => id.startsWith(`${prefix}-`)))];
     if (ids.length === 0) continue;

@@ -13,8 +13,9 @@ import type { ChangeSet } from '../../setup/change-set.ts';
 import type { AccountSetup } from '../../setup/account.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import type { Output } from '../../terminal/output.ts';
+import type { AllowedNetworkChanges } from '../../../domain/iam/allowed-networks.ts';
 
-export interface AwsSetupOptions {
+export interface AwsSetupOptions extends AllowedNetworkChanges {
   readonly trust?: readonly string[];
   readonly replica?: true;
   readonly template?: true;
@@ -52,7 +53,7 @@ async function propose(output: Output, clients: SetupClients, options: AwsSetupO
   const { planReplicaSetup } = await import('../../setup/replica.ts');
   const setup = options.replica
     ? await planReplicaSetup(cloudFormation, aws, context, options.trust)
-    : await planAccountSetup(cloudFormation, aws, context);
+    : await planAccountSetup(cloudFormation, aws, context, options);
   const { accountId, template } = setup;
   for (const warning of setup.warnings) output.progress(warning);
   if (options.template) {

@@ -7,15 +7,15 @@ import { output, type OutputReference, type PlannedStep, type StepName } from '.
 import type { MachinePlan, ZoneLayout } from '../layout/layout.ts';
 import { VPC_STEP } from '../steps/network-steps.ts';
 
-const DOMAIN = 'zone.local';
+export const PRIVATE_DOMAIN = 'zone.local';
 const PRIVATE_ZONE: StepName<'hosted-zone'> = 'dns/private-zone';
 /** Limit on weighted records per name: https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/DNSLimitations.html */
 const MAX_WEIGHTED_RECORDS = 100;
 
 export function privateHostedZoneSteps({ spec, domain }: ZoneLayout): PlannedStep[] {
   if (spec.dns.privateZone !== true) return [];
-  const plan = { domain: DOMAIN, vpc: { id: output(VPC_STEP), region: spec.region } };
-  const summary = `creating private hosted zone ${DOMAIN}`;
+  const plan = { domain: PRIVATE_DOMAIN, vpc: { id: output(VPC_STEP), region: spec.region } };
+  const summary = `creating private hosted zone ${PRIVATE_DOMAIN}`;
   return [{ step: PRIVATE_ZONE, kind: 'hosted-zone', name: domain, summary, plan }];
 }
 
@@ -30,10 +30,13 @@ export function privateDnsRecordSteps(
 ): PlannedStep[] {
   if (spec.dns.privateZone !== true) return [];
   const record = { type: 'A', ttlSeconds: spec.dns.ttlSeconds, values: [privateIp] } as const;
-  const groups = machineDnsLabels(name).map((group) => `${group}.${DOMAIN}`);
-  const shared = slot < MAX_WEIGHTED_RECORDS ? groups : [`${name}.${DOMAIN}`];
+  const groups = machineDnsLabels(name).map((group) => `${group}.${PRIVATE_DOMAIN}`);
+  const shared = slot < MAX_WEIGHTED_RECORDS ? groups : [`${name}.${PRIVATE_DOMAIN}`];
   const records = [
-    ...[DOMAIN, ...groups].map((above) => ({ ...record, name: { ...instanceId, format: `{}.${above}` } })),
+    ...[PRIVATE_DOMAIN, ...groups].map((above) => ({
+      ...record,
+      name: { ...instanceId, format: `{}.${above}` },
+    })),
     ...shared.map((group) => ({ ...record, name: group, weighted: { identifier: name, weight: 1 } })),
   ];
   return [

@@ -4,10 +4,12 @@
  */
 import { parseStructListParameter, type AwsCall } from '../proxy/call.ts';
 import type { Emulator } from '../proxy/emulator.ts';
-import { ec2ResourceKindOfId, EC2_RESOURCE_KINDS } from '../proxy/kinds.ts';
+import { EC2_RESOURCE_KINDS } from '../proxy/kinds.ts';
 import type { EmulatedAccount, ConditionKeys, RequiredPermission } from './permission.ts';
-import { xmlItems, xmlChild, xmlText } from '../proxy/xml.ts';
+import { parseXml, xmlItems, xmlChild, xmlText } from '../proxy/xml.ts';
 import { isSpotLaunch } from '../ec2/capacity.ts';
+import { parseChangeBatch } from '../route53/records.ts';
+import { existingEc2Resources } from './ec2-resources.ts';
 
 /** Returns all permissions that the call requires. */
 export async function requiredPermissions(
@@ -22,7 +24,23 @@ export async function requiredPermissions(
     return [...elbPermissions(call, account), ...dependentPermissions(call, account)];
   if (call.service !== 'route53') return [{ action, resource: call.params.get('RoleArn') ?? '*' }];
   const [, type, id] = /\/(hostedzone|change|healthcheck)\/([^/]+)/.exec(call.path) ?? [];
-  return [{ action, resource: type === undefined ? '*' : `arn:aws:route53:::${type}/${id}` }];
+  return [
+    {
+      action,
+      resource: type === undefined ? '*' : `arn:aws:route53:::${type}/${id}`,
+      context: recordContext(call),
+    },
+  ];
+}
+
+/** https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/specifying-conditions-route53.html */
+function recordContext({ action, body }: AwsCall): ConditionKeys {
+  if (action !== 'ChangeResourceRecordSets') return {};
+  const records = parseChangeBatch(parseXml(body.toString()).fields).map(({ record }) => record);
+  return {
+    [`route53:${action}NormalizedRecordNames`]: records.map(({ name }) => name.replace(/\.$/, '')),
+    [`route53:${action}RecordTypes`]: records.map(({ type }) => type),
+  };
 }
 
 /** https://docs.aws.amazon.com/elasticloadbalancing/latest/userguide/elb-api-permissions.html */
@@ -85,13 +103,10 @@ function elbResourceArn({ action, params }: AwsCall, { region, accountId }: Emul
  * https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazonec2.html
  */
 
-/** Resource types that a call affects without naming an id. For `CreateVpc` and similar, the action implies the type. */
-const TOUCHED: Readonly<Record<string, readonly string[]>> = {
+/** Resource types that a call creates. For `CreateVpc` and similar, the action implies the type. */
+const CREATED: Readonly<Record<string, readonly string[]>> = {
   RunInstances: ['instance', 'network-interface', 'volume'],
   AllocateAddress: ['elastic-ip'],
-  // These calls identify the resource by its association id.
-  DisassociateAddress: ['elastic-ip'],
-  DisassociateRouteTable: ['route-table'],
   CreateImage: ['image', 'snapshot'],
   CreateNatGateway: ['natgateway'],
   CreateTransitGatewayVpcAttachment: ['transit-gateway-attachment'],
@@ -100,20 +115,37 @@ const TOUCHED: Readonly<Record<string, readonly string[]>> = {
 async function ec2Permissions(call: AwsCall, account: EmulatedAccount): Promise<RequiredPermission[]> {
   const action = `ec2:${call.action}`;
   if (/^(Describe|GetEbs)/.test(call.action)) return [{ action, resource: '*' }];
-  const named = [...call.params.values()].flatMap((value) => {
-    const kind = ec2ResourceKindOfId(value);
-    return kind === undefined ? [] : arnOf(account, kind.resourceType, value);
-  });
-  const created = touchedBy(call.action).map((type) => arnOf(account, type, '*'));
-  const resources = [...new Set([...named, ...created])];
-  const context = tagContext(call.params);
+  const context = call.action.endsWith('Tags') ? tagContext(call.params) : {};
+  const existing = await existingEc2Resources(call, account.emulator);
+  const permissions = [
+    ...existing.map(({ type, id }) => ({ action, resource: arnOf(account, type, id), context })),
+    ...typesCreatedBy(call.action).map((type) => ({
+      action,
+      resource: arnOf(account, type, '*'),
+      context: newResourceContext(call, account, type),
+    })),
+  ];
   return [
-    ...(resources.length === 0 ? ['*'] : resources).map((resource) => ({ action, resource, context })),
+    ...(permissions.length === 0 ? [{ action, resource: '*' }] : permissions),
     ...tagOnCreatePermissions(call, account),
     ...volumeKeyPermissions(call, account),
     ...(call.action === 'RunInstances' ? await passRolePermissions(call, account) : []),
     ...(isSpotLaunch(call.params) ? [spotRolePermission(account)] : []),
   ];
+}
+
+/** A few actions have the parameter's name in the plural. */
+const tagSpecificationsOf = ({ params }: AwsCall) =>
+  ['TagSpecification', 'TagSpecifications'].flatMap((name) => parseStructListParameter(params, name));
+
+/** A request's tags are condition keys only for the new resource that gets them. */
+function newResourceContext(call: AwsCall, account: EmulatedAccount, type: string): ConditionKeys {
+  const tags = tagSpecificationsOf(call).find((one) => one.get('ResourceType') === type) ?? [];
+  const peer = call.params.get('PeerVpcId');
+  return {
+    ...keysAndTags([...tags]),
+    ...(peer !== null && { 'ec2:AccepterVpc': arnOf(account, 'vpc', peer) }),
+  };
 }
 
 /** Assumes the account's first spot launch, at which EC2 creates its service-linked role as the caller. */
@@ -146,10 +178,10 @@ function volumeKeyPermissions(
     .flatMap((resource) => actions.map((action) => ({ action: `kms:${action}`, resource, context })));
 }
 
-function touchedBy(action: string): readonly string[] {
+function typesCreatedBy(action: string): readonly string[] {
   const type = action.replace(/^Create/, '').replaceAll(/(?<=[a-z])(?=[A-Z])/g, '-');
   return (
-    TOUCHED[action] ??
+    CREATED[action] ??
     EC2_RESOURCE_KINDS.map(({ resourceType }) => resourceType).filter(
       (each) => action.startsWith('Create') && each === type.toLowerCase(),
     )
@@ -162,7 +194,7 @@ const arnOf = ({ region, accountId }: EmulatedAccount, type: string, id: string)
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/supported-iam-actions-tagging.html */
 function tagOnCreatePermissions(call: AwsCall, account: EmulatedAccount): RequiredPermission[] {
-  return parseStructListParameter(call.params, 'TagSpecification').map((specification) => ({
+  return tagSpecificationsOf(call).map((specification) => ({
     action: 'ec2:CreateTags',
     resource: arnOf(account, specification.get('ResourceType') ?? '', '*'),
     context: {

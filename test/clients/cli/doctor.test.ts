@@ -32,7 +32,7 @@ import { AwsProxyControl } from '../../faults/harness/aws-proxy-control.ts';
 const BUCKET = 'doctor-store';
 const EXAMPLE = join(import.meta.dirname, '../../../examples/zone.yaml');
 const ROLE = `arn:aws:iam::${ACCOUNT}:role/worker-aws`;
-const PLACE = { region: REGION, accountId: ACCOUNT, bucket: BUCKET };
+const PLACE = { region: REGION, accountId: ACCOUNT, bucket: BUCKET, domain: 'dev.zonewright.test' };
 const profile = { ...QUICK };
 
 let cloud: Cloud;
@@ -69,7 +69,7 @@ after(async () => {
 
 /** Grants the `aws` worker role those of its required actions that pass `filter`. */
 async function allow(filter: (action: string) => boolean): Promise<void> {
-  const { Version, Statement } = workerPolicy('aws', { region: REGION, accountId: ACCOUNT, bucket: BUCKET });
+  const { Version, Statement } = workerPolicy('aws', PLACE);
   const some = Statement.map((one) => ({ ...one, Action: one.Action.filter(filter) }));
   const PolicyDocument = JSON.stringify({
     Version,

@@ -18,6 +18,8 @@ import { good, sandbox } from '../../system/cli.ts';
 import { kubectl, machinesOf, withEc2, type Machine } from '../../system/machines.ts';
 import type { OwnZone } from '../own-zone.ts';
 import { sharedSandbox } from '../shared-zone.ts';
+import { iamArnParamsForSandbox, setAllowedNetworks } from '../../../sandbox/worker-roles.ts';
+import { readSandboxState } from '../../../sandbox/state.ts';
 
 /** Two addresses of the database in the sandbox's private network. The zone file leads only to the first. */
 const [HOST, OTHER_HOST] = ['10.254.0.10', '10.254.0.200'];
@@ -31,6 +33,9 @@ async function networkKeys(routed: string[], allowed: string[]) {
     return (existing ?? (await ec2.send(new CreateTransitGatewayCommand({}))).TransitGateway)
       .TransitGatewayId;
   });
+  await setAllowedNetworks(loadContext('sandbox').aws, iamArnParamsForSandbox(readSandboxState()), [
+    transitGateway,
+  ]);
   return {
     'network.routes': routed.map((host) => ({ cidr: `${host}/32`, transitGateway })),
     'network.egress': allowed.map((host) => ({ cidr: `${host}/32`, port: PORT })),

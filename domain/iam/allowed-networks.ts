@@ -1,0 +1,80 @@
+/**
+ * The VPCs, route tables and transit gateways that were named to `aws setup --allow`. Their only record is an inline
+ * policy of the `aws` worker's role, which that worker can read but not change.
+ * https://docs.aws.amazon.com/vpc/latest/peering/security-iam.html
+ */
+import type { AccountRegion } from '../aws/account-names.ts';
+import { InvalidInput } from '../errors.ts';
+import type { OutsideRoute } from '../zone/spec/outside-networks.ts';
+import { ec2Arn, IS_OWN_RESOURCE } from './ec2-statements.ts';
+import type { Policy, PolicyStatement } from './policy.ts';
+
+export const ALLOWED_NETWORKS_POLICY = 'allowed-networks';
+
+/** This many ids fit into the 10,240 characters that IAM allows for a role's inline policies. */
+const MAX_IDS = 60;
+
+export const networkIdsIn = (text: string): string[] => [
+  ...new Set(text.match(/\b(vpc|rtb|tgw)-[0-9a-f]{8,17}\b/g)),
+];
+
+export const networkIdsOfRoute = ({
+  transitGateway,
+  peerVpc,
+  peerRouteTables = [],
+}: OutsideRoute): string[] => [transitGateway, peerVpc, ...peerRouteTables].filter((id) => id !== undefined);
+
+export interface AllowedNetworkChanges {
+  readonly allow?: readonly string[];
+  readonly disallow?: readonly string[];
+}
+
+/** @throws {InvalidInput} for a malformed id, or too many ids */
+export function changeAllowedNetworks(
+  current: readonly string[],
+  { allow = [], disallow = [] }: AllowedNetworkChanges,
+): string[] {
+  const expected = 'the id of a VPC, route table or transit gateway, e.g. "vpc-0123456789abcdef0"';
+  const issues = Object.entries({ '--allow': allow, '--disallow': disallow }).flatMap(([path, given]) =>
+    given.filter((id) => networkIdsIn(id)[0] !== id).map((value) => ({ path, value, expected })),
+  );
+  const ids = [...new Set([...current, ...allow])].filter((id) => !disallow.includes(id));
+  if (ids.length > MAX_IDS)
+    issues.push({ path: '--allow', value: `${ids.length} ids`, expected: `at most ${MAX_IDS} ids in all` });
+  if (issues.length > 0) throw new InvalidInput('the command line', issues);
+  return ids.toSorted();
+}
+
+export function allowedNetworksPolicy(ids: readonly string[], place: AccountRegion): Policy {
+  const arnsOf = (prefix: string, type: string): string[] =>
+    ids.filter((id) => id.startsWith(prefix)).map((id) => ec2Arn(place, `${type}/${id}`));
+  const vpcs = arnsOf('vpc-', 'vpc');
+  const peerings = [ec2Arn(place, 'vpc-peering-connection/*')];
+  const statements: PolicyStatement[] = [
+    // IAM refuses an empty policy. This statement needs no id, and allows nothing without the next one.
+    {
+      Effect: 'Allow',
+      Action: ['ec2:AcceptVpcPeeringConnection'],
+      Resource: peerings,
+      Condition: IS_OWN_RESOURCE,
+    },
+    { Effect: 'Allow', Action: ['ec2:AcceptVpcPeeringConnection'], Resource: vpcs },
+    {
+      Effect: 'Allow',
+      Action: ['ec2:CreateVpcPeeringConnection'],
+      Resource: vpcs.length === 0 ? [] : peerings,
+      Condition: { ArnLike: { 'ec2:AccepterVpc': vpcs } },
+    },
+    {
+      Effect: 'Allow',
+      Action: ['ec2:CreateRoute', 'ec2:DeleteRoute'],
+      Resource: arnsOf('rtb-', 'route-table'),
+    },
+    {
+      Effect: 'Allow',
+      Action: ['ec2:CreateTransitGatewayVpcAttachment'],
+      Resource: arnsOf('tgw-', 'transit-gateway'),
+    },
+  ];
+  return { Version: '2012-10-17', Statement: statements.filter(({ Resource }) => Resource.length > 0) };
+}

@@ -1,0 +1,60 @@
+/** Reads which networks the `aws` worker's role may connect zones to, and checks a zone file against them. */
+import { loadIamSdk, type AwsClients } from '../../connections/aws.ts';
+import { iamNamingOf, workerRoleName } from '../../domain/aws/account-names.ts';
+import { InvalidInput } from '../../domain/errors.ts';
+import {
+  ALLOWED_NETWORKS_POLICY,
+  networkIdsIn,
+  networkIdsOfRoute,
+} from '../../domain/iam/allowed-networks.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import type { RequestDependencies } from '../sources.ts';
+
+/** Returns undefined if the role has no such list: it does not exist, is the user's own, or is of an earlier release. */
+export async function readAllowedNetworks(
+  { iam }: Pick<AwsClients, 'iam'>,
+  RoleName: string,
+): Promise<string[] | undefined> {
+  const { GetRolePolicyCommand, NoSuchEntityException } = loadIamSdk();
+  try {
+    const command = new GetRolePolicyCommand({ RoleName, PolicyName: ALLOWED_NETWORKS_POLICY });
+    const { PolicyDocument = '' } = await iam.send(command);
+    return networkIdsIn(decodeURIComponent(PolicyDocument));
+  } catch (error) {
+    if (error instanceof NoSuchEntityException) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Only warns if the context does not show that the `aws` worker uses its role: it may run as an administrator.
+ *
+ * @throws {InvalidInput} naming each route that the role may not create
+ */
+export async function assertNetworksAllowed(
+  { context, progress }: Pick<RequestDependencies, 'context' | 'progress'>,
+  aws: Pick<AwsClients, 'iam'>,
+  { network: { routes = [] } }: ZoneSpec,
+  file: string,
+): Promise<void> {
+  if (routes.length === 0) return;
+  const configured = context.aws.roles?.aws?.split('/').at(-1);
+  const role = configured ?? workerRoleName('aws', iamNamingOf(context.aws));
+  const allowed = await readAllowedNetworks(aws, role).catch((error: unknown) => {
+    if (!(error as Error).name.startsWith('AccessDenied')) throw error;
+    progress(`Cannot check whether role "${role}" may create "network.routes": iam:GetRolePolicy is denied`);
+    return undefined;
+  });
+  if (allowed === undefined) return;
+  const missing = [...new Set(routes.flatMap(networkIdsOfRoute))].filter((id) => !allowed.includes(id));
+  if (missing.length === 0) return;
+  const remedy = `run "zonewright aws setup --allow ${missing.join(' ')}" as an administrator`;
+  if (configured === undefined) {
+    progress(
+      `Warning: role "${role}" may not create "network.routes". If the aws worker uses that role, first ${remedy}.`,
+    );
+    return;
+  }
+  const expected = `networks that role "${role}" may connect a zone to: ${remedy}`;
+  throw new InvalidInput(file, [{ path: 'network.routes', value: missing, expected }]);
+}
