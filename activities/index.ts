@@ -92,6 +92,8 @@ import { issuerKeysHandler } from './pki/issuer-keys-handler.ts';
 import { builderPolicyHandler } from './iam/builder-policy-handler.ts';
 import { spotQueries } from './machine/spot-queries.ts';
 import { pingMutations } from './etcd/ping-mutations.ts';
+import { bundleQueries } from './pki/bundle-queries.ts';
+import { releaseScopeQueries } from './service/release-scope-queries.ts';
 
 type PkiHandlers = Pick<ResourceHandlers, 'authority' | 'machine-certificates'>;
 type AwsHandlers = Omit<ResourceHandlers, keyof PkiHandlers | keyof ZoneHandlers>;
@@ -193,6 +195,7 @@ export const createPkiActivities = (
     ...guardMutationsWithZoneLock(bundleMutations(clients, settings), permits),
     ...asReadOnlyActivities(borderAdminQueries(clients, settings)),
     ...guardMutationsWithZoneLock(rotationMutations(clients, settings), permits),
+    ...asReadOnlyActivities(bundleQueries(clients, settings)),
     ...asReadOnlyActivities(keyQueries(clients, settings)),
     ...asReadOnlyActivities(recoveryKeyQueries(clients, settings)),
     ...guardMutationsWithZoneLock(replicaMutations(clients, settings), permits),
@@ -204,6 +207,7 @@ export type QueryActivities = ReturnType<typeof createAwsQueries> &
   ReturnType<typeof createZoneQueries> &
   ReturnType<typeof objectRestoreQueries> &
   ReturnType<typeof borderAdminQueries> &
+  ReturnType<typeof bundleQueries> &
   ReturnType<typeof keyQueries> &
   ReturnType<typeof automationQueries> &
   ReturnType<typeof policyQueries> &
@@ -261,6 +265,7 @@ export const createAwsQueries = (
   ...accountQueries(clients),
   ...adoptionQueries(clients, handlers, settings),
   ...backupQueries(clients),
+  ...releaseScopeQueries(clients, settings),
   ...dnsQueries(settings),
   ...driftQueries(clients, handlers, settings),
   ...imageQueries(clients, settings),

@@ -9,7 +9,7 @@ import {
   S3ServiceException,
 } from '@aws-sdk/client-s3';
 import type { z } from 'zod';
-import { parseStoredJsonText, refuseNewerObjectFormat } from '../domain/store/formats.ts';
+import { FORMAT_METADATA, parseStoredJsonText, refuseNewerObjectFormat } from '../domain/store/formats.ts';
 import type { AwsClients } from './aws.ts';
 import { deleteUnlessLocked } from './backups/object-lock.ts';
 
@@ -59,11 +59,36 @@ export async function writeTextIfUnchanged(
     await s3.send(new PutObjectCommand(object));
     return true;
   } catch (error) {
-    const status = error instanceof S3ServiceException ? error.$metadata.httpStatusCode : undefined;
-    if (status === 409 || status === 412) return false;
+    if (isFailedCondition(error)) return false;
     throw error;
   }
 }
+
+/**
+ * Writes an object whose key is a hash of its content. An existing object is written again, which repairs it and delays
+ * its pruning, unless the caller is a pipeline, whose IAM policy only lets it create objects.
+ */
+export async function writeHashedObject(
+  { s3 }: S3,
+  Bucket: string,
+  Key: string,
+  Body: string,
+): Promise<void> {
+  const object = { Bucket, Key, Body, Metadata: FORMAT_METADATA };
+  try {
+    await s3.send(new PutObjectCommand({ ...object, IfNoneMatch: '*' }));
+  } catch (error) {
+    if (!isFailedCondition(error)) throw error;
+    await s3.send(new PutObjectCommand(object)).catch((refusal: unknown) => {
+      if (httpStatusOf(refusal) !== 403) throw refusal;
+    });
+  }
+}
+
+const httpStatusOf = (error: unknown): number | undefined =>
+  error instanceof S3ServiceException ? error.$metadata.httpStatusCode : undefined;
+
+const isFailedCondition = (error: unknown): boolean => [409, 412].includes(httpStatusOf(error) ?? 0);
 
 /**
  * Reads and validates a JSON document; `undefined` if it does not exist.

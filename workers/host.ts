@@ -161,7 +161,7 @@ async function optionsOf(
       workflowBundle: bundle,
       workerDeploymentOptions,
       sinks: tracing.sinks,
-      ...workflowWorkerActivities(context.approvals),
+      ...workflowWorkerActivities(context.approvals, context.people),
     };
   }
   const activities = await activitiesOf(host, context, tracing, overrides);

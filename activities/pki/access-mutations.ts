@@ -11,7 +11,7 @@ import {
   type AccessAuditRecord,
   type AccessUsers,
 } from '../../domain/access.ts';
-import { describePermissions } from '../../domain/approvals/permissions.ts';
+import { describePermissions, isConfinedUser } from '../../domain/approvals/permissions.ts';
 import type { ApprovalPolicy } from '../../domain/approvals/policy.ts';
 import { PROOF_PRIVATE_KEY } from '../../domain/approvals/proof-store.ts';
 import { sealedProofSchema, type VerifyActorInput } from '../../domain/approvals/proof.ts';
@@ -79,6 +79,11 @@ export const accessMutations = (
       throw new ZonewrightError(
         'GateFailed',
         `Cannot grant "${aws}" access to zone "${request.zone}": it is not listed under "people" in the context of the pki workers`,
+      );
+    if (isConfinedUser(approvals, listed))
+      throw new ZonewrightError(
+        'GateFailed',
+        `Cannot grant ${listed.person} access to zone "${request.zone}": the approval policy confines this user to some services, but "view" covers every namespace`,
       );
     const { zone, publicKey } = request;
     const issuedAt = new Date(info.scheduledTimestampMs);

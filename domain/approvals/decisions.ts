@@ -1,8 +1,18 @@
 /** The policy's verdict on a start or a control. Each function returns the reason for a refusal, or `undefined`. */
-import { approversOf, isPermitted, needsSecondPerson, permittedUsers, userOf } from './permissions.ts';
+import {
+  approversOf,
+  hasOnlyConfinedRules,
+  rulesFor,
+  rulesOf,
+  whyNotCovered,
+  isPermitted,
+  needsSecondPerson,
+  permittedUsers,
+  userOf,
+} from './permissions.ts';
 import { UNSIGNED_ACTIONS, type ApprovalPolicy } from './policy.ts';
 import type { VerifiedSigner } from './proof.ts';
-import { formatScope, type OperationScope } from './scope.ts';
+import { formatScope, type OperationScope, type ReleaseScope } from './scope.ts';
 
 /** A verified actor, or the reason why the sender is not verified. */
 export type Identity = { readonly actor: string } | { readonly refusal: string };
@@ -27,11 +37,34 @@ export function startRefusal(
   starter: string,
   needsApproval: boolean,
 ): string | undefined {
-  if (!isPermitted(policy, starter, 'start', scope))
-    return `the approval policy does not let ${starter} start ${formatScope(scope)} (${whoMay(permittedUsers(policy, 'start', scope))})`;
+  if (!isPermitted(policy, starter, 'start', scope)) {
+    const {
+      type,
+      zones: [zone = ''],
+      release,
+    } = scope;
+    const [rule] = rulesFor(policy, starter, 'start', type, zone);
+    const why = rule && release ? `: the release ${whyNotCovered(rule, release)}` : '';
+    return `the approval policy does not let ${starter} start ${formatScope(scope)}${why} (${whoMay(permittedUsers(policy, 'start', scope))})`;
+  }
   if ((needsApproval || needsSecondPerson(policy, scope)) && approversOf(policy, scope, starter).length === 0)
     return `the approval policy lets no user approve ${formatScope(scope)} if ${starter} starts it`;
   return undefined;
+}
+
+/** A confined rule lets its users plan the releases that it covers, even without `start` and `approve`. */
+export function comparisonRefusal(
+  policy: ApprovalPolicy,
+  zone: string,
+  release: ReleaseScope,
+  actor: string,
+): string | undefined {
+  const reasons = rulesOf(policy, actor)
+    .filter(({ zones }) => zones?.includes(zone) ?? true)
+    .map((rule) => whyNotCovered(rule, release));
+  if (reasons.includes(undefined)) return undefined;
+  const why = reasons.length === 0 ? '' : `: the release ${reasons[0]}`;
+  return `the approval policy does not let ${actor} plan it in ${zone}${why}`;
 }
 
 /** Planning a restore from another zone's backup already shows that backup to the zone's borders. */
@@ -72,7 +105,13 @@ export function controlRefusal(
   scope: OperationScope,
   { action, actor, starter }: ControlAttempt,
 ): string | undefined {
-  if (isAllowedUnsigned(policy, action)) return undefined;
+  // These actions stop the approved plan or carry on with it. Any other answer can go beyond it.
+  const staysWithinPlan = UNSIGNED_ACTIONS.some((one) => one === action);
+  // A confined starter can stop a release before the workers have found its scope.
+  const needsNoRule = hasOnlyConfinedRules(policy, actor)
+    ? staysWithinPlan && actor === starter
+    : isAllowedUnsigned(policy, action);
+  if (needsNoRule) return undefined;
   const what = formatScope(scope);
   if (action === 'approve') {
     const approvers = approversOf(policy, scope, starter);
@@ -82,8 +121,6 @@ export function controlRefusal(
       : `the approval policy does not let ${actor} approve ${what} (${whoMay(approvers)})`;
   }
   if (isPermitted(policy, actor, 'approve', scope)) return undefined;
-  // These actions stop the approved plan or carry on with it. Any other answer can go beyond it.
-  const staysWithinPlan = UNSIGNED_ACTIONS.some((one) => one === action);
   if (staysWithinPlan && isPermitted(policy, actor, 'start', scope)) return undefined;
   return `the approval policy does not let ${actor} ${staysWithinPlan ? 'start or approve' : 'answer the questions of'} ${what}`;
 }

@@ -1,7 +1,8 @@
 /** What the approval policy allows. A "user" is a name under `people`, or `slack:U…` for a Slack user tied to none. */
-import type { ApprovalPolicy } from './policy.ts';
-import { EVERY_ZONE, traitsOf, type OperationScope } from './scope.ts';
+import type { ApprovalPolicy, ApprovalRule } from './policy.ts';
+import { EVERY_ZONE, traitsOf, type OperationScope, type ReleaseScope } from './scope.ts';
 import type { OperationType } from '../operations.ts';
+import type { AccessLevel } from '../access.ts';
 
 export type Permission = 'start' | 'approve';
 
@@ -14,18 +15,61 @@ export function userOf({ slack }: ApprovalPolicy, actor: string): string {
 const lists = (types: readonly string[], type: string): boolean =>
   types.includes('*') || types.includes(type);
 
+export const rulesOf = (policy: ApprovalPolicy, actor: string): ApprovalRule[] =>
+  policy.rules.filter(({ who }) => who.some((name) => userOf(policy, name) === userOf(policy, actor)));
+
+export const isConfinedRule = ({ services, applications }: ApprovalRule): boolean =>
+  (services ?? applications) !== undefined;
+
+export function hasOnlyConfinedRules(policy: ApprovalPolicy, actor: string): boolean {
+  const rules = rulesOf(policy, actor);
+  return rules.length > 0 && rules.every(isConfinedRule);
+}
+
+/** True for a user who has no business outside the services that their rules name, such as a pipeline. */
+export const isConfinedUser = (
+  policy: ApprovalPolicy | undefined,
+  { person, may }: { readonly person: string; readonly may: AccessLevel },
+): boolean => policy !== undefined && may === 'view' && hasOnlyConfinedRules(policy, person);
+
+/** Says why a rule does not cover a release, or returns `undefined`. The reason completes "The release …". */
+export function whyNotCovered(rule: ApprovalRule, release: ReleaseScope | undefined): string | undefined {
+  if (!isConfinedRule(rule)) return undefined;
+  if (!release?.services.length) return release?.beyondService ?? 'names no service';
+  const foreign = release.services.find(
+    ({ service, application = '' }) =>
+      !rule.services?.includes(service) && !rule.applications?.includes(application),
+  );
+  if (foreign) return `touches service "${foreign.service}", which the rule does not name`;
+  const { beyondService, beyondImages } = release;
+  if (beyondService !== undefined) return beyondService;
+  return rule.imagesOnly && beyondImages ? `${beyondImages}, but the rule allows only images` : undefined;
+}
+
+/** The actor's rules that give a permission for an operation type in a zone, whichever services they name. */
+export const rulesFor = (
+  policy: ApprovalPolicy,
+  actor: string,
+  permission: Permission,
+  type: string,
+  zone: string,
+): ApprovalRule[] =>
+  rulesOf(policy, actor).filter(
+    (rule) => lists(rule[permission], type) && (rule.zones?.includes(zone) ?? true),
+  );
+
 /** True if the rules give the actor this permission in every zone of the operation. */
 export function isPermitted(
   policy: ApprovalPolicy,
   actor: string,
   permission: Permission,
-  { type, zones }: OperationScope,
+  { type, zones, release }: OperationScope,
 ): boolean {
-  const user = userOf(policy, actor);
-  const rules = policy.rules.filter(
-    (rule) => rule.who.some((name) => userOf(policy, name) === user) && lists(rule[permission], type),
+  return zones.every((zone) =>
+    rulesFor(policy, actor, permission, type, zone).some(
+      (rule) => whyNotCovered(rule, release) === undefined,
+    ),
   );
-  return zones.every((zone) => rules.some((rule) => rule.zones?.includes(zone) ?? true));
 }
 
 /** The users who have this permission for the operation, sorted by name. */
@@ -71,14 +115,21 @@ export function approversOf(policy: ApprovalPolicy, scope: OperationScope, start
 /** Describes a person's permissions, one line for each: `may start DestroyZone in zone03`. */
 export function describePermissions(policy: ApprovalPolicy, person: string): string[] {
   if (policy.slack?.bots.includes(person)) return ['may vouch for Slack users'];
-  const rules = policy.rules.filter(({ who }) => who.some((name) => userOf(policy, name) === person));
-  const lines = rules.flatMap((rule) =>
-    (['start', 'approve'] as const)
-      .filter((permission) => rule[permission].length > 0)
-      .map((permission) => {
-        const what = rule[permission].includes('*') ? 'every operation' : rule[permission].join(', ');
-        return `may ${permission} ${what} in ${rule.zones?.join(', ') ?? 'all zones'}`;
-      }),
-  );
+  const lines = rulesOf(policy, person).flatMap(describeRule);
   return lines.length > 0 ? lines : ['may not start or approve any operation'];
+}
+
+function describeRule(rule: ApprovalRule): string[] {
+  const { zones, services = [], applications = [], imagesOnly } = rule;
+  const isConfined = isConfinedRule(rule);
+  const target = isConfined ? ` of ${[...applications, ...services].join(', ')}` : '';
+  const where = `${target} in ${zones?.join(', ') ?? 'all zones'}${imagesOnly ? ' (images only)' : ''}`;
+  const all = isConfined ? 'releases' : 'every operation';
+  const lines = (['start', 'approve'] as const)
+    .filter((permission) => rule[permission].length > 0)
+    .map(
+      (permission) =>
+        `may ${permission} ${rule[permission].includes('*') ? all : rule[permission].join(', ')}${where}`,
+    );
+  return isConfined && lines.length === 0 ? [`may plan releases${where}`] : lines;
 }

@@ -1,8 +1,15 @@
 /** Finds unknown names in an approval policy, and rules under which an operation could never run. */
 import type { AccessUsers } from '../access.ts';
-import { approversOf, needsSecondPerson, permittedUsers, userOf } from './permissions.ts';
+import { approversOf, isConfinedRule, needsSecondPerson, permittedUsers, userOf } from './permissions.ts';
 import type { ApprovalPolicy } from './policy.ts';
-import { EVERY_ZONE, formatScope, OPERATION_TYPE_NAMES, traitsOf, type OperationScope } from './scope.ts';
+import {
+  EVERY_ZONE,
+  formatScope,
+  OPERATION_TYPE_NAMES,
+  RELEASE_TYPES,
+  traitsOf,
+  type OperationScope,
+} from './scope.ts';
 
 export interface PolicyIssue {
   /** The path of the value in the context. */
@@ -12,7 +19,11 @@ export interface PolicyIssue {
 }
 
 export function approvalPolicyIssues(policy: ApprovalPolicy, people: AccessUsers = {}): PolicyIssue[] {
-  const issues = [...nameIssues(policy, Object.keys(people)), ...sharedIdentityIssues(people)];
+  const issues = [
+    ...nameIssues(policy, Object.keys(people)),
+    ...sharedIdentityIssues(people),
+    ...confinementIssues(policy),
+  ];
   return issues.length > 0 ? issues : lockoutIssues(policy);
 }
 
@@ -41,6 +52,22 @@ function* nameIssues(policy: ApprovalPolicy, people: readonly string[]): Generat
     for (const [at, name] of who.entries()) {
       const message = name.startsWith('slack:') ? expectedSlackUser(name) : expectedPerson(name);
       if (message !== undefined) yield { path: ['approvals', 'rules', rule, 'who', at], message };
+    }
+  }
+}
+
+function* confinementIssues({ rules }: ApprovalPolicy): Generator<PolicyIssue> {
+  for (const [index, rule] of rules.entries()) {
+    const path = ['approvals', 'rules', index];
+    if (!isConfinedRule(rule)) {
+      if (rule.imagesOnly)
+        yield { path: [...path, 'imagesOnly'], message: '"services" or "applications" in the same rule' };
+      continue;
+    }
+    const message = `${RELEASE_TYPES.join(', ')} or "*" for both, because the rule names services or applications`;
+    for (const permission of ['start', 'approve'] as const) {
+      const at = rule[permission].findIndex((type) => type !== '*' && !RELEASE_TYPES.includes(type));
+      if (at >= 0) yield { path: [...path, permission, at], message };
     }
   }
 }

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { nearestWord } from '../text/spelling.ts';
 import { zoneNameSchema } from '../zone/spec/zone-names.ts';
 import { OPERATION_TYPE_NAMES } from './scope.ts';
+import { SERVICE_NAME } from '../discovery/keys.ts';
 
 /** What a policy can allow without a proof. Starting an operation and approving a plan always need one. */
 export const UNSIGNED_ACTIONS = ['pause', 'resume', 'abort', 'roll-back', 'retry', 'reject'] as const;
@@ -16,6 +17,10 @@ function expectedType(given: unknown): string {
 
 const types = z.array(z.enum(['*', ...OPERATION_TYPE_NAMES], { error: ({ input }) => expectedType(input) }));
 const zones = z.array(zoneNameSchema).min(1).exactOptional();
+const names = z
+  .array(z.string().regex(SERVICE_NAME, 'a name as "zonewright service list" prints it, without wildcards'))
+  .min(1)
+  .exactOptional();
 
 const ruleSchema = z.strictObject({
   who: z.array(z.string()).min(1).meta({
@@ -28,7 +33,20 @@ const ruleSchema = z.strictObject({
       'The operation types whose plans they may approve and whose questions they may answer, or "*" for all.',
   }),
   zones: zones.meta({ description: 'The zones in which this rule applies. Default: all.' }),
+  services: names.meta({
+    description:
+      'Confines the rule to releases of these services that gain no further access. Default: not confined.',
+  }),
+  applications: names.meta({
+    description:
+      'Like "services", for all services and Kubernetes objects of these applications. Default: not confined.',
+  }),
+  imagesOnly: z.boolean().exactOptional().meta({
+    description:
+      'With "services" or "applications": allow only a change of container images. Default: false.',
+  }),
 });
+export type ApprovalRule = z.output<typeof ruleSchema>;
 
 const secondPersonSchema = z.strictObject({
   operations: types
@@ -63,4 +81,8 @@ export const approvalPolicySchema = z.strictObject({
     description: 'What a signal or update without a proof may do, such as one sent from the Temporal UI.',
   }),
 });
-export type ApprovalPolicy = z.output<typeof approvalPolicySchema>;
+
+export interface ApprovalPolicy extends z.output<typeof approvalPolicySchema> {
+  /** The ARN of each person. The `workflows` worker adds them from `people`. */
+  readonly identities?: Readonly<Record<string, string>>;
+}

@@ -9,10 +9,28 @@ export const OPERATION_TYPE_NAMES = Object.keys(OPERATION_TRAITS) as readonly Op
 /** Stands for all zones, including those that do not exist yet. */
 export const EVERY_ZONE = '*';
 
+/** The operations that a rule with `services` or `applications` can allow. */
+export const RELEASE_TYPES: readonly string[] = ['ApplyServices', 'RollingServiceUpdate'];
+
+/** Each reason completes the sentence "The release …". */
+export interface ReleaseReach {
+  /** Set if it changes more than container images. */
+  readonly beyondImages?: string | undefined;
+  /** Set if it could reach something that does not belong to its services. */
+  readonly beyondService?: string | undefined;
+}
+
+export interface ReleaseScope extends ReleaseReach {
+  /** The services that it can change, each with the application that the zone has recorded for it. */
+  readonly services: readonly { readonly service: string; readonly application?: string | undefined }[];
+}
+
 export interface OperationScope {
   readonly type: string;
   /** The zones that the operation changes or reads from, or `[EVERY_ZONE]`. */
   readonly zones: readonly string[];
+  /** Without it, no rule that names services or applications applies. */
+  readonly release?: ReleaseScope | undefined;
 }
 
 export const traitsOf = (type: string): Partial<OperationTraits> =>

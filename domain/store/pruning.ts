@@ -85,7 +85,7 @@ export function unneededManifests(
   now: number,
 ): StoredVersion[] {
   return [...Map.groupBy(versions, ({ key }) => key)].flatMap(([key, all]) => {
-    const digest = /([0-9a-f]{64})\.sealed$/.exec(key)?.[1];
+    const digest = /([0-9a-f]{64})\.(sealed|receipt)$/.exec(key)?.[1];
     if (digest === undefined) return [];
     const isRecent = all.some(({ modifiedAt }) => modifiedAt.getTime() >= now - UNNAMED_MANIFESTS_DAYS * DAY);
     return isRecent || named.has(digest) ? all.slice(1) : all;

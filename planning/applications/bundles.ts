@@ -1,11 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { readObjectText, writeTextIfUnchanged } from '../../connections/zone-store.ts';
+import { readObjectText, writeHashedObject, writeTextIfUnchanged } from '../../connections/zone-store.ts';
 import { bundleKey, BUNDLES_FOLDER, objectKey } from '../../domain/services/spec/deployment.ts';
-import { uploadSealed } from '../secrets/resource-secrets.ts';
+import { sealText } from '../secrets/resource-secrets.ts';
 import { labelOf, type ManifestObject } from './read.ts';
 import { objectRefOf } from '../../domain/zone/kubernetes/initial-resources.ts';
+import { bundleReceiptKey } from '../../connections/bundle-receipts.ts';
 
 /** Holds the contents of services' Kubernetes manifests from when they are read until a plan or an operation needs them. */
 export class PendingBundles {
@@ -43,12 +44,15 @@ export class PendingBundles {
     return found && labelOf(found);
   }
 
-  /** Uploads each bundle once. */
-  async upload(): Promise<void> {
+  /** Uploads each bundle once, with its receipt for the zone. */
+  async upload(zone: string): Promise<void> {
     for (const [digest, text] of this.#texts) {
-      await withAws(this.#sources.context, (aws) =>
-        uploadSealed(aws, this.#sources.context.store.bucket, bundleKey(digest), text),
-      );
+      const { context } = this.#sources;
+      const [{ bucket }, key] = [context.store, bundleKey(digest)];
+      await withAws(context, async (aws) => {
+        await writeHashedObject(aws, bucket, key, await sealText(aws, text, `${bucket}/${key}`));
+        await writeHashedObject(aws, bucket, bundleReceiptKey(zone, text), '');
+      });
       this.#texts.delete(digest);
     }
   }

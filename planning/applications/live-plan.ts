@@ -10,6 +10,8 @@ import { printableMessage } from '../../domain/text/printable.ts';
 import type { PendingBundles } from './bundles.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { runQueryWorkflow } from '../zones/inspect.ts';
+import { trySign } from '../../connections/proofs.ts';
+import { startSubject } from '../../domain/approvals/proof.ts';
 
 export interface ComparedRelease {
   readonly plan: ReleasePlan;
@@ -39,7 +41,7 @@ export async function compareWithZone(
   { releases: plans = [], hash }: { readonly releases?: readonly ReleasePlan[]; readonly hash: string },
   bundles?: PendingBundles,
 ): Promise<ComparedReleases> {
-  const denied = plans.length === 0 ? undefined : await uploadUnlessDenied(bundles);
+  const denied = plans[0] && (await uploadUnlessDenied(plans[0].zone, bundles));
   const releases: ComparedRelease[] = [];
   for (const plan of plans)
     releases.push({ plan, live: denied === undefined ? await ask(sources, plan, bundles) : undefined });
@@ -73,9 +75,12 @@ export async function compareWithZone(
 }
 
 /** A user who may only read the zone store still gets a plan. Returns the reason if the upload was denied. */
-async function uploadUnlessDenied(bundles: PendingBundles | undefined): Promise<string | undefined> {
+async function uploadUnlessDenied(
+  zone: string,
+  bundles: PendingBundles | undefined,
+): Promise<string | undefined> {
   try {
-    await bundles?.upload();
+    await bundles?.upload(zone);
     return undefined;
   } catch (error) {
     if (!/AccessDenied|not authorized|Access Denied/.test(`${(error as Error).name} ${reasonOf(error)}`))
@@ -89,15 +94,15 @@ async function ask(
   { zone, request }: ReleasePlan,
   bundles: PendingBundles | undefined,
 ): Promise<LivePlan | undefined> {
-  const live = await runQueryWorkflow<LivePlan>(
-    await sources.temporal(),
-    'LookAtApplication',
-    { zone, request },
-    TIMEOUT_MS,
-  ).catch((error: unknown) => {
-    if (!(error instanceof WorkflowFailedError)) throw error;
-    throw new ClientError('refused', reasonOf(error.cause), { cause: error });
-  });
+  const [client, type, input] = [await sources.temporal(), 'LookAtApplication', { zone, request }];
+  const prove = async (workflowId: string): Promise<unknown> =>
+    (await trySign(client, startSubject({ workflowId, type }, input))).proof;
+  const live = await runQueryWorkflow<LivePlan>(client, type, input, TIMEOUT_MS, prove).catch(
+    (error: unknown) => {
+      if (!(error instanceof WorkflowFailedError)) throw error;
+      throw new ClientError('refused', reasonOf(error.cause), { cause: error });
+    },
+  );
   if (live === undefined || live.refusals.length === 0) return live;
   const reasons = live.refusals.map(
     ({ key, label, reason }) => `\n  ${bundles?.originOf(key) ?? label}: ${printableMessage(reason)}`,

@@ -175,7 +175,7 @@ async function requestApply(
       ...(locked.size > 0 && { applications: [...locked] }),
     },
     provide: async () => {
-      await bundles?.upload();
+      await bundles?.upload(zone);
       await withAws(context, (aws) => uploadServicesSpec(aws, bucket, services));
     },
     done: appliedText,

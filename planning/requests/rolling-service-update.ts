@@ -106,7 +106,7 @@ async function prepareRollingUpdate(
   );
   const state = await withRunningServices(sources, zoneState, [service]);
   const request = await prepareServiceChange(sources, state, { ...wanted, bundles: read?.bundles }, flags);
-  return read && given?.from ? { ...request, provide: () => read.bundles.upload() } : request;
+  return read && given?.from ? { ...request, provide: () => read.bundles.upload(zoneState.zone) } : request;
 }
 
 /** @throws {ClientError} if the zone has no such service */

@@ -108,8 +108,9 @@ export async function runQueryWorkflow<T>(
   type: string,
   input: Readonly<Record<string, unknown>> & { readonly zone: string },
   timeoutMs = QUERY_TIMEOUT_MS,
+  prove?: (workflowId: string) => Promise<unknown>,
 ): Promise<T | undefined> {
-  const handle = await startQueryWorkflow(client, type, input, timeoutMs);
+  const handle = await startQueryWorkflow(client, type, input, timeoutMs, prove);
   const pickupTimeout = AbortSignal.timeout(TASK_PICKUP_MS);
   try {
     return await client

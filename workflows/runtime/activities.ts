@@ -55,6 +55,7 @@ const PKI_ACTIVITIES: readonly string[] = [
   'recovery.keyOpens',
   'keys.ready',
   'manifests.deliver',
+  'manifests.inspect',
   'pki.advance',
   'pki.deliver',
   'secrets.open',

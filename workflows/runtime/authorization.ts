@@ -7,10 +7,24 @@ import {
   mayApproveOwnPlan,
   startRefusal,
 } from '../../domain/approvals/decisions.ts';
-import { approversOf, needsSecondPerson } from '../../domain/approvals/permissions.ts';
+import {
+  approversOf,
+  hasOnlyConfinedRules,
+  isConfinedRule,
+  isPermitted,
+  rulesFor,
+  rulesOf,
+  needsSecondPerson,
+} from '../../domain/approvals/permissions.ts';
 import type { ApprovalPolicy } from '../../domain/approvals/policy.ts';
 import { controlSubject, WANTS_PROOFS_MEMO } from '../../domain/approvals/proof.ts';
-import { scopeOf, type OperationScope } from '../../domain/approvals/scope.ts';
+import {
+  EVERY_ZONE,
+  RELEASE_TYPES,
+  scopeOf,
+  type OperationScope,
+  type ReleaseScope,
+} from '../../domain/approvals/scope.ts';
 import type { LockScopeInput } from '../../domain/lock/scope.ts';
 import type { ControlMessage } from '../../domain/operations/control-messages.ts';
 import {
@@ -33,6 +47,11 @@ import {
 import { createDeclinedFailure } from './questions.ts';
 import type { OperationStatus } from './status.ts';
 import { isForSpotInterruption } from '../../domain/lock/urgency.ts';
+import type { ReleaseInput } from '../../activities/service/release-scope-queries.ts';
+import { isEqualJson } from '../../domain/hash.ts';
+import { isHandWrittenInput } from '../../domain/operations/hand-written-inputs.ts';
+import { checksBundles, findReleaseScope } from './release-scope.ts';
+import { samePersonRefusal } from './second-person.ts';
 
 /** The memo field in which a parent tells its child who started and approved it. */
 export const PARENT_ACTORS_MEMO = 'parentActors';
@@ -45,6 +64,8 @@ export class Authorization {
   readonly #reading: Promise<void> | undefined;
   /** `null` if there is no policy, `undefined` until it is known. */
   #policy: ApprovalPolicy | null | undefined = null;
+  /** Set if the starter has a rule that names services or applications. It is carried across continue-as-new. */
+  release: ReleaseScope | undefined;
 
   constructor(row: OperationDefinition, input: OperationInput & LockScopeInput, status: OperationStatus) {
     this.#row = row;
@@ -60,7 +81,7 @@ export class Authorization {
   }
 
   get #scope(): OperationScope {
-    return scopeOf(workflowInfo().workflowType, this.#input);
+    return { ...scopeOf(workflowInfo().workflowType, this.#input), release: this.release };
   }
 
   /** The policy, if there is one and a user started this operation directly. */
@@ -125,6 +146,50 @@ export class Authorization {
     const starter = await this.#status.whileWaiting(wait, () => identifyStarter(policy, raw));
     Object.assign(this.#input, verifiedSender(starter, this.#input));
     this.#status.setActors({ verified: true });
+    if (!isHandWrittenInput(workflowInfo().workflowType, raw)) {
+      if (this.#needsConfinedRule(policy)) await this.#confine();
+    } else if (hasOnlyConfinedRules(policy, starter))
+      throw refuseStart(
+        `${starter} must use the CLI or the library: a worker plans a hand-written input with its own permissions`,
+      );
+  }
+
+  #needsConfinedRule(policy: ApprovalPolicy): boolean {
+    const [{ type }, { actor, zone = '' }] = [this.#scope, this.#input];
+    const rules = rulesFor(policy, actor, 'start', type, zone);
+    return RELEASE_TYPES.includes(type) && rules.length > 0 && rules.every(isConfinedRule);
+  }
+
+  async #confine(): Promise<void> {
+    // An urgent rollback would preempt the operations of other users.
+    Reflect.deleteProperty(this.#input, 'urgent');
+    this.release = await findReleaseScope(this.#input as ReleaseInput, true);
+  }
+
+  /**
+   * Checks a release against the zone's current state, unless its starter may release anything anywhere. A release calls
+   * this before it plans, and so also under the zone lock.
+   *
+   * @throws {ApplicationFailure} `Declined`
+   */
+  async checkRelease(input: ReleaseInput): Promise<void> {
+    const [policy, { actor }] = [this.#policyForUser, this.#input];
+    if (policy === undefined) return;
+    if (rulesOf(policy, actor).some(isConfinedRule)) {
+      const before = this.release;
+      this.release = await findReleaseScope(input, true);
+      this.assertStartPermitted();
+      const approversWith = (release: ReleaseScope): string[] =>
+        approversOf(policy, { ...this.#scope, release }, actor);
+      if (before && !isEqualJson(approversWith(before), approversWith(this.release)))
+        throw refuseStart(
+          'its services have changed, so that it needs another approval; review the plan again',
+        );
+    } else if (
+      !isPermitted(policy, actor, 'start', { ...this.#scope, zones: [EVERY_ZONE] }) &&
+      checksBundles()
+    )
+      await findReleaseScope(input, false);
   }
 
   /** @throws {ApplicationFailure} `Declined` if the policy does not let the verified starter run this operation */
@@ -171,6 +236,10 @@ export class Authorization {
     const attempt = { action, actor: identity.actor, starter: this.#input.actor };
     const refusal = controlRefusal(policy, this.#scope, attempt);
     if (refusal !== undefined) throw refuse(refusal);
+    if (action === 'approve' && policy.identities && needsSecondPerson(policy, this.#scope)) {
+      const doubt = await samePersonRefusal(policy, attempt.starter, attempt.actor);
+      if (doubt !== undefined) throw refuse(doubt);
+    }
     return { ...verifiedSender(identity.actor, message), verified: true };
   }
 

@@ -24,6 +24,7 @@ import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
 import type { SavedUndoStack } from './undo.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import type { ReleaseScope } from '../../domain/approvals/scope.ts';
 
 /** History length, in events, at which an operation continues as new. Work between two checks adds a few hundred. */
 const MAX_EVENTS = 1_000;
@@ -38,6 +39,7 @@ export function isHistoryLong(most = MAX_EVENTS): boolean {
 interface SavedState {
   readonly status: ContinueAsNewStatus;
   readonly actors?: OperationActors;
+  readonly release?: ReleaseScope | undefined;
   readonly undos: SavedUndoStack;
   readonly fence?: Fence | undefined;
   /** The workflow's checkpoint. */
@@ -63,6 +65,7 @@ export async function continueAsNewIfHistoryIsLong<Checkpoint extends object>(
   const saved: SavedState = {
     status: status.past,
     actors: status.actors,
+    release: operation.authorization.release,
     undos: undos.left,
     fence,
     left: checkpoint,
@@ -88,11 +91,12 @@ export async function restoreStateAfterContinueAsNew(
   admission: ZoneLockClient,
   earlier: Earlier,
 ): Promise<void> {
-  const { status, actors, undos, fence, left } = await CancellationScope.nonCancellable(() =>
+  const { status, actors, release, undos, fence, left } = await CancellationScope.nonCancellable(() =>
     readSavedState(operation, earlier),
   );
   operation.status.restore(status);
   if (actors !== undefined) operation.status.setActors(actors);
+  operation.authorization.release = release;
   operation.undos.restore(undos);
   operation.checkpoint = left;
   admission.restore(fence);

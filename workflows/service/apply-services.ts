@@ -54,6 +54,7 @@ export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
   runOperation(operations.ApplyServices, raw, {
     async plan(operation, input) {
       await storeInlineServices(operation, input, raw);
+      await operation.authorization.checkRelease(input);
       return planChanges(operation, input);
     },
 

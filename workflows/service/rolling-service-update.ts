@@ -41,6 +41,7 @@ type Input = InputOf<'RollingServiceUpdate'>;
 export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
   runOperation(operations.RollingServiceUpdate, raw, {
     async plan(operation, input): Promise<Proposal<ServiceChange | undefined>> {
+      await operation.authorization.checkRelease(input);
       const action = `roll ${input.service} of ${input.zone}`;
       // The plan of a queued roll depends on the roll before it, so the user approves the request instead.
       if (input.queued) return { plan: undefined, hash: queuedChangeHash(input.zone, input), action };

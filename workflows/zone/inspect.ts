@@ -21,6 +21,7 @@ import type { LivePlan, ReleaseRequest } from '../../domain/applications/release
 import { serviceName } from '../../domain/discovery/values.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { workflowInfo } from '@temporalio/workflow';
+import { authorizeComparison } from '../runtime/release-scope.ts';
 
 const nodeInput = z.strictObject({
   zone: z.string().min(1),
@@ -110,6 +111,7 @@ export async function inspectPodTemplates(raw: unknown): Promise<ReadActivityRes
 }
 
 const releaseInput = zoneInput.extend({
+  proof: z.unknown().optional(),
   request: z.custom<ReleaseRequest>(
     (value) =>
       z.object({ application: serviceName, deployments: z.array(z.unknown()) }).safeParse(value).success,
@@ -119,6 +121,7 @@ const releaseInput = zoneInput.extend({
 /** Compares an application with the cluster, for a plan. Its bundle must be in the zone store. */
 export async function inspectApplication(raw: unknown): Promise<LivePlan> {
   const { zone, request } = parse(releaseInput, raw, 'the input of LookAtApplication');
+  await authorizeComparison(zone, request, raw as object);
   const { application: service, bundle: wanted } = request;
   const lease = { none: workflowInfo().workflowId };
   const delivering = shortTimeouts(`delivering the manifests of ${service}`, MINUTE);

@@ -1,0 +1,10 @@
+import { createHmac } from 'node:crypto';
+import { BUNDLES_FOLDER } from '../domain/services/spec/deployment.ts';
+
+/**
+ * The key of an empty object which shows that a bundle was uploaded for a zone. It cannot be computed from the bundle's
+ * digest, so a user who lacks the manifests cannot have their Secrets delivered to another zone.
+ */
+export const bundleReceiptKey = (zone: string, text: string): string =>
+  // The text must not be the HMAC's key: a long key is replaced by its SHA-256, which is the digest.
+  `${BUNDLES_FOLDER}${createHmac('sha256', zone).update(text).digest('hex')}.receipt`;

@@ -1,0 +1,52 @@
+/** Tells whether one human could be behind two AWS identities. */
+import { canonicalJson } from '../hash.ts';
+
+/** Returns `<account>/<role>` for the session of a role. Identity Center's roles are exempt: it sets session names itself. */
+export function roleWithChosenSessionNames(arn: string): string | undefined {
+  const [, account, role] = /:(\d+):assumed-role\/(?!AWSReservedSSO_)([^/]+)\//.exec(arn) ?? [];
+  return role && `${account}/${role}`;
+}
+
+/** The name of an IAM or Identity Center user. */
+const userNameOf = (arn: string): string | undefined =>
+  /:(?:user|assumed-role\/AWSReservedSSO_[^/]+)\/(?:.*\/)?([^/]+)$/.exec(arn)?.[1];
+
+const isNamedAfter = (arn: string, user: string): boolean =>
+  arn.includes(':assumed-role/') && arn.split('/').at(-1) === userNameOf(user);
+
+/** True for a user and a session with that user's name, such as one Identity Center user with two permission sets. */
+export const isSameUser = (one: string, other: string): boolean =>
+  isNamedAfter(one, other) || isNamedAfter(other, one);
+
+interface TrustStatement {
+  readonly Effect: string;
+  readonly Action?: string | string[];
+  readonly Principal?: { readonly Service?: unknown };
+  readonly Condition?: Readonly<Record<string, Readonly<Record<string, string | string[]>>>>;
+}
+
+/** With SAML the identity provider sets the session name. An AWS service also sets the session name itself. */
+const takesSessionName = ({ Effect, Action = '*', Principal = {} }: TrustStatement): boolean =>
+  Effect === 'Allow' &&
+  [Action].flat().some((action) => /\*|AssumeRole(WithWebIdentity)?$/i.test(action)) &&
+  Object.keys(Principal).join() !== 'Service';
+
+const isSessionName = ([key]: readonly [string, unknown]): boolean =>
+  key.toLowerCase() === 'sts:rolesessionname';
+
+/** @param document a role's trust policy, URL-encoded as IAM returns it */
+export function letsCallerChooseSessionName(document: string): boolean {
+  const { Statement = [] } = JSON.parse(decodeURIComponent(document)) as {
+    readonly Statement?: TrustStatement | TrustStatement[];
+  };
+  const namesByCaller = new Map<string, string>();
+  for (const { Principal, Condition = {} } of [Statement].flat().filter(takesSessionName)) {
+    const { StringLike, StringEquals, ...others } = Condition;
+    const conditions = Object.entries({ ...StringLike, ...StringEquals });
+    const name = String(conditions.find(isSessionName)?.[1] ?? '*');
+    const caller = canonicalJson([Principal, others, conditions.filter((one) => !isSessionName(one))]);
+    if (/[*?,]/.test(name) || (namesByCaller.get(caller) ?? name) !== name) return true;
+    namesByCaller.set(caller, name);
+  }
+  return false;
+}
