@@ -75,6 +75,15 @@ export async function findMissingTemporalWorkerPermissions(
   }
 }
 
+/** Returns the actions of these statements that IAM's simulator denies to the caller. */
+export async function findActionsDeniedToCaller(
+  { aws, context, caller }: DoctorContext,
+  statements: readonly PolicyStatement[],
+): Promise<string[]> {
+  const place = { region: context.aws.region, accountId: caller.accountId, bucket: context.store.bucket };
+  return simulateAll(aws, place, await principalOf(aws, caller.arn), statements);
+}
+
 async function mayAssume(context: ZonewrightContext, host: WorkerRole): Promise<boolean> {
   try {
     await withAws(context, getCallerIdentity, host);

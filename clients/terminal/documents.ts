@@ -41,6 +41,7 @@ import type { OperationFailure } from '../../planning/runs/outcome.ts';
 import type { OperationRecord } from '../runs/records.ts';
 import type { MachinesOverview, ZoneOverview } from '../overview/zone.ts';
 import type { Project } from '../project/create-project.ts';
+import type { SelfTestReport } from '../self-test/report.ts';
 import type { ServiceSummary } from '../services/summary.ts';
 import type { TemporalSetup } from '../setup/temporal.ts';
 import type { AccountSetupReport } from '../setup/account.ts';
@@ -336,6 +337,12 @@ export interface Documents {
   };
   /** `doctor`: what the environment is missing, by check. The exit code is 3 if anything is missing. */
   'diagnosis/1': DoctorReport;
+  /** `aws self-test`: the report, which is safe to publish. The exit code is 1 unless it passed. */
+  'self-test/1': SelfTestReport;
+  /** `aws self-test --plan`: the temporary zone, the deadline, and the plan as it is printed. */
+  'self-test-plan/1': { readonly zone: string; readonly expiresAt: string; readonly text: string };
+  /** `aws self-test --wipe`: the self-test's zone, or null if there was nothing to wipe. */
+  'wiped-self-test/1': { readonly zone: string | null };
 
   /** `zone kubeconfig`: the file that was written, its user and its expiry. `port` is the local port of `zone tunnel`. */
   'kubeconfig/1': Pick<UserAccessCertificates, 'person' | 'may' | 'expiresAt'> & {

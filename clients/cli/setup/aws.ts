@@ -5,6 +5,7 @@ import type { CliCommand } from '../shared/command.ts';
 import { ALL_WORKER_ROLES, iamPolicyNamesFor, type IamPolicyName } from '../../../domain/aws/worker-roles.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import type { AwsIssuerOptions } from './aws-issuer.ts';
+import type { SelfTestOptions } from './aws-self-test.ts';
 import type { AwsSetupOptions } from './aws-setup.ts';
 
 export function addAwsCommands(program: CliCommand): void {
@@ -46,6 +47,27 @@ export function addAwsCommands(program: CliCommand): void {
       ),
     );
   addIssuerCommand(aws);
+  addSelfTestCommand(aws);
+}
+
+function addSelfTestCommand(aws: CliCommand): void {
+  aws
+    .command('self-test')
+    .option('--deadline <duration>', 'time after which the test stops and its machines end themselves', '2h')
+    .option('--report <file>', 'where to write the report', 'self-test-report.json')
+    .option('--plan', 'check permissions and quotas, print the price, and create nothing')
+    .addOption(
+      new Option('--wipe', 'end an earlier self-test, and delete what it has left').conflicts('plan'),
+    )
+    .option('-y, --yes', 'do not ask for confirmation')
+    .description('test the main operations in a temporary zone, and write a report that is safe to publish')
+    .example('aws self-test')
+    .example('aws self-test --wipe', 'Clean up after a self-test whose computer was turned off')
+    .action(
+      commandAction(async (output, options: SelfTestOptions) =>
+        (await import('./aws-self-test.ts')).selfTest(output, options),
+      ),
+    );
 }
 
 function addIssuerCommand(aws: CliCommand): void {

@@ -69,6 +69,7 @@ const nameOf = ({ domain }: ZoneLayout, { name }: MachinePlan): string => `${dom
 
 function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUserData): PlannedStep {
   const { name, role, subnet, privateIp, instanceType, rootVolume } = machine;
+  const { expiresAt } = layout.facts;
   return {
     step: instanceStep(name),
     kind: 'instance',
@@ -89,8 +90,8 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUs
       ...(role !== 'border' && !hasNatGateway(layout) && { publicIp: true }),
       securityGroupIds: [output(securityGroupStep(role))],
       profileName: output(instanceProfileStep(role), 'profileName'),
-      userData: userDataOf(machineConfig(layout, machine)),
-      shutdownBehavior: 'stop',
+      userData: userDataOf({ ...machineConfig(layout, machine), ...(expiresAt && { expiresAt }) }),
+      shutdownBehavior: expiresAt === undefined ? 'stop' : 'terminate',
       // Worker nodes forward the packets of their pods, so they need EC2's source/destination check disabled.
       sourceDestCheck: role !== 'worker',
     },
