@@ -13,6 +13,7 @@ import { committedVersionOf } from '../services/state/committed.ts';
 import type { ZoneState } from '../services/state/zone-state.ts';
 import { isChangeableKind, privilegesOf, withoutImages, type ApplicationBounds } from './confined-objects.ts';
 import type { ReleaseReach, ReleaseScope } from './scope.ts';
+import type { ListedObject } from '../resources/service-objects.ts';
 
 /** A bundle of Kubernetes manifests that a release names. Only the pki worker can open it. */
 export interface BundleUse {
@@ -179,6 +180,10 @@ function protectedSettings(spec: ServiceSpec): object {
 const templatePrivileges = ({ name, template }: ServiceDeployment): string[] =>
   privilegesOf({ apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name }, spec: { template } });
 
+/** A service also lists the service account and the volume claims that only its pods use. */
+const isListable = (one: ListedObject): boolean =>
+  isChangeableKind(one) || one.keep === true || (one.apiVersion === 'v1' && one.kind === 'ServiceAccount');
+
 /** The client writes this summary of the bundle. Its `objects` are deleted when an administrator removes the service. */
 function deploymentProblem(
   zone: ZoneState,
@@ -195,6 +200,6 @@ function deploymentProblem(
   const known = new Set(committed.objects.map((one) => `${objectKey(one)} ${one.keep}`));
   const foreign = wanted.objects
     .filter((one) => !known.has(`${objectKey(one)} ${one.keep}`))
-    .find((one) => isShared || !isChangeableKind(one) || one.namespace !== committed.namespace);
+    .find((one) => isShared || !isListable(one) || one.namespace !== committed.namespace);
   return foreign && `claims ${foreign.kind} "${foreign.name}" in namespace "${foreign.namespace}"`;
 }
