@@ -7,20 +7,11 @@ import { commandAction, type Output } from '../../terminal/output.ts';
 import type { AwsIssuerOptions } from './aws-issuer.ts';
 import type { SelfTestOptions } from './aws-self-test.ts';
 import type { AwsSetupOptions } from './aws-setup.ts';
+import type { ClientPolicyOptions } from './aws-client-policy.ts';
 
 export function addAwsCommands(program: CliCommand): void {
   const aws = program.command('aws').description('set up an AWS account and print IAM policies');
-  aws
-    .command('policy')
-    .addOption(
-      new Option(
-        '--host <host>',
-        'only the policies of this Temporal worker role; "zone" is the permissions boundary of zone machines',
-      ).choices([...ALL_WORKER_ROLES, 'zone']),
-    )
-    .description('print the IAM policies that the Temporal workers need, as JSON')
-    .example('aws policy --host aws')
-    .action(commandAction(policy));
+  addPolicyCommand(aws);
   aws
     .command('setup')
     .option(
@@ -66,6 +57,40 @@ function addSelfTestCommand(aws: CliCommand): void {
     .action(
       commandAction(async (output, options: SelfTestOptions) =>
         (await import('./aws-self-test.ts')).selfTest(output, options),
+      ),
+    );
+}
+
+function addPolicyCommand(aws: CliCommand): void {
+  aws
+    .command('policy')
+    .addOption(
+      new Option(
+        '--host <host>',
+        'only the policies of this Temporal worker role; "zone" is the permissions boundary of zone machines',
+      ).choices([...ALL_WORKER_ROLES, 'zone']),
+    )
+    .addOption(
+      new Option('--for <client>', 'the policy of a user or a pipeline instead')
+        .choices(['user', 'pipeline'])
+        .conflicts('host'),
+    )
+    .option('--zone <zone...>', 'with --for pipeline: the zones whose services it may read (default: all)')
+    .addOption(
+      new Option(
+        '--github <repository>',
+        'with --for pipeline: the trust policy for OWNER/REPOSITORY[:BRANCH] instead (default branch: main)',
+      ).conflicts('zone'),
+    )
+    .description('print the IAM policies of the Temporal workers, a user or a pipeline, as JSON')
+    .example('aws policy --host aws')
+    .example('aws policy --for user', 'Print the policy for a colleague')
+    .example('aws policy --for pipeline --github acme/hello', 'Print the trust policy for GitHub Actions')
+    .action(
+      commandAction(async (output, options: ClientPolicyOptions & { readonly host?: IamPolicyName }) =>
+        (options.for ?? options.zone ?? options.github) === undefined
+          ? policy(output, options)
+          : (await import('./aws-client-policy.ts')).printClientPolicy(output, options),
       ),
     );
 }

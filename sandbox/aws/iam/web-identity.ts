@@ -64,7 +64,11 @@ export async function authorizeWebIdentity(
     throw invalid('Incorrect token audience');
   if (exp * 1_000 < Date.now()) throw new AwsError('ExpiredTokenException', 'Token expired');
   if (nbf * 1_000 > Date.now()) throw invalid('Token is not valid yet');
-  await assertRoleTrusts(world, params, arn, { [`${name}:sub`]: sub, [`${name}:aud`]: aud });
+  await assertRoleTrusts(world, params, arn, {
+    [`${name}:sub`]: sub,
+    [`${name}:aud`]: aud,
+    'sts:RoleSessionName': params.get('RoleSessionName') ?? '',
+  });
   return { SubjectFromWebIdentityToken: sub, Audience: aud, Provider: arn };
 }
 

@@ -52,7 +52,7 @@ export async function handleS3Request(
   let body: IncomingMessage | Buffer = request;
   if (operation.name === 'DeleteObjects') body = await readMessageBody(request);
   const needs = Buffer.isBuffer(body) ? permissionsForDeleteObjects(operation, body) : operation.needs;
-  await parts.access.require('s3', identity, needs, conditionKeysOfS3ListRequest(query));
+  await parts.access.require('s3', identity, needs, conditionKeysOf(request, query));
   await requireKey(parts, identity, operation, claim);
   const result = await runWithFaults({
     service: 's3',
@@ -342,4 +342,10 @@ function responseHeaders(result: IncomingMessage, id: string): Record<string, st
     if (name !== 'x-amz-request-id') headers[name] = String(value);
   }
   return headers;
+}
+
+/** https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes-enforce.html */
+function conditionKeysOf({ headers }: IncomingMessage, query: URLSearchParams): Record<string, string> {
+  const ifNoneMatch = headers['if-none-match'];
+  return { ...conditionKeysOfS3ListRequest(query), ...(ifNoneMatch && { 's3:if-none-match': ifNoneMatch }) };
 }
