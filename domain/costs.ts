@@ -11,7 +11,8 @@ const SPOT_INSTANCE = 'spot instance';
 
 /** A resource to price, taken from a plan step or from an entry of the zone manifest. */
 interface PricedResource {
-  readonly kind: Kind;
+  /** The KMS key belongs to the account's stack, so no step creates it. */
+  readonly kind: Kind | 'kms-key';
   readonly plan: unknown;
 }
 
@@ -105,6 +106,8 @@ function itemsOf({ kind, plan }: PricedResource, prices: RegionPrices): Item[] {
       return [{ what: 'Elastic IP', monthly: hourly(prices.publicAddress) }];
     case 'hosted-zone':
       return [{ what: 'hosted zone', monthly: prices.hostedZone }];
+    case 'kms-key':
+      return [{ what: 'KMS key', monthly: prices.kmsKey }];
     default:
       return [];
   }
@@ -179,6 +182,7 @@ const region = z
     }),
     publicAddress: price.meta({ description: 'Hourly price of a public IPv4 address.' }),
     hostedZone: price.meta({ description: 'Monthly price of a hosted zone.' }),
+    kmsKey: price.meta({ description: 'Monthly price of a KMS key.' }),
   })
   .partial();
 

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { readPrices } from '../../planning/account/prices.ts';
 import { readZoneSpec } from '../../planning/zones/read-spec.ts';
+import { controlPlaneCosts } from '../../domain/control-plane/costs.ts';
 import { costsText, monthlyCosts } from '../../domain/costs.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { planOf } from './zone-fixtures.ts';
@@ -20,7 +21,7 @@ test("a zone's monthly cost is 730 hours of its instances, volumes, gateways, ad
   assert.deepEqual(costs, {
     monthly: 125.53,
     region: 'us-east-1',
-    asOf: '2026-01-19',
+    asOf: '2025-11-04',
     parts: [
       { what: 'Elastic IP', count: 2, monthly: 7.3 }, // 2 × 730 × 0.005
       { what: 'NAT gateway', count: 1, monthly: 32.85 }, // 730 × 0.045
@@ -66,10 +67,29 @@ test('a resource without a price is named and excluded from the total', () => {
 });
 
 test('the cost in a region without prices is unknown, not zero', () => {
-  const region = 'eu-central-1';
+  const region = 'cn-north-1';
   const costs = costsOf({ region, availabilityZones: ['a', 'b', 'c'].map((letter) => region + letter) });
   assert.equal(costs.monthly, null);
-  assert.equal(costsText(costs), 'unknown: the price list of 2026-01-19 has no prices for eu-central-1');
+  assert.equal(costsText(costs), 'unknown: the price list of 2025-11-04 has no prices for cn-north-1');
+});
+
+test('without a NAT gateway, the public addresses of directors and worker nodes are counted', () => {
+  // 125.53 − 32.85 − 3.65 for the gateway's address + 2 × 3.65
+  assert.equal(costsOf({ network: { nat: 'none' } }).monthly, 96.33);
+});
+
+test('the control plane is priced by region and instance type', () => {
+  // 730 × (0.024 + 0.005) + 22 × 0.0952 + 0.5 + 1
+  assert.equal(controlPlaneCosts('eu-central-1', prices).monthly, 24.76);
+  // 730 × (0.0416 + 0.005) + 22 × 0.08 + 0.5 + 1
+  assert.equal(controlPlaneCosts('us-east-1', prices, 't3.medium').monthly, 37.28);
+  assert.deepEqual(controlPlaneCosts('us-east-1', prices, 'm7i.large').unpriced, ['m7i.large']);
+});
+
+test('every listed region has prices for the machines and the network that init writes', () => {
+  for (const [region, { instances, natGateway, publicAddress }] of Object.entries(prices.regions))
+    for (const price of [instances['t3.small'], instances['t3.medium'], natGateway, publicAddress])
+      assert.ok(price > 0, region);
 });
 
 test('the built-in price list covers the example zone', async () => {
