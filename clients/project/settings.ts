@@ -1,6 +1,6 @@
 /** The settings of a new project: the user's options plus defaults, validated with the schemas of the target files. */
 import { z } from 'zod';
-import { SANDBOX_CONTEXT_NAME } from '../../connections/contexts.ts';
+import { SANDBOX_CONTEXT_NAME, type ZonewrightContext } from '../../connections/contexts.ts';
 import { regionSpellingProblem } from '../../domain/aws/partitions.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
@@ -142,7 +142,13 @@ export function projectSettings(options: ProjectOptions): ProjectSettings {
 }
 
 /** The zone proxy's address until `control-plane up` or the user replaces it. */
-export const placeholderProxyAddress = (domain: string): string => `zone-proxy.${domain}:7234`;
+const placeholderProxyAddress = (domain: string): string => `zone-proxy.${domain}:7234`;
+
+/** Whether a context has the user's own Temporal or zone proxy, instead of those of `control-plane up`. */
+export function isSelfHosted({ temporal, zoneProxy, environment }: ZonewrightContext): boolean {
+  if (temporal.awsIdentity === true) return false;
+  return temporal.embedded !== true || zoneProxy?.address !== placeholderProxyAddress(environment.domain);
+}
 
 /** Derives the environment's default name from its domain, e.g. `prod` for `prod.example.com`. */
 function defaultName(domain: string): string {

@@ -266,19 +266,9 @@ async function validateResources(
   });
 }
 
-/** Placeholders for what a plan takes from the account. They affect neither the machines nor their cost. */
-const PLACEHOLDER_FACTS = {
-  accountId: '000000000000',
-  bucket: 'zone-store',
-  storePrefix: '',
-  imageId: 'ami-00000000',
-  temporal: { address: 'temporal.invalid:7233', namespace: 'default' },
-};
-
 async function addMachinesAndCosts(spec: ZoneSpec, { prices, result }: Validation): Promise<void> {
-  const { planZone } = await import('../../domain/plans/zone/create.ts');
-  const { nodeUserData } = await import('../../machine/node-user-data.ts');
-  const { machines, steps, region } = planZone(spec, PLACEHOLDER_FACTS, nodeUserData);
+  const { planZoneOffline } = await import('../../planning/zones/offline-plan.ts');
+  const { machines, steps, region } = planZoneOffline(spec);
   result.machines = machines.map(({ name, role, instanceType, availabilityZone }) => ({
     name,
     role,

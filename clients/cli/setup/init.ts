@@ -1,20 +1,21 @@
 /** `zonewright init`: writes the files of a new project and prints the next steps. */
-import { createInterface } from 'node:readline/promises';
 import { Option } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError } from '../../../connections/errors.ts';
 import type { Project } from '../../project/create-project.ts';
-import type { ProjectOptions } from '../../project/settings.ts';
+import type { ProjectOptions, ProjectSettings } from '../../project/settings.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import { commandLine, formatCommandsWithComments, commandName, displayPath } from '../shell/invocation.ts';
 
 type InitOptions = Partial<ProjectOptions> & { readonly sandbox?: true };
 
-const QUESTIONS = {
-  region: 'AWS region (e.g. eu-central-1): ',
-  domain: 'Domain of the environment; each zone gets a subdomain (e.g. prod.example.com): ',
-} as const;
-type RequiredOption = keyof typeof QUESTIONS;
+interface NewProject {
+  readonly project: Project;
+  /** The lines to print below the list of files. */
+  readonly advice: readonly string[];
+}
+
+type Step = [command: string, comment: string];
 
 const commaList = (text: string, earlier: readonly string[] = []): string[] => [
   ...earlier,
@@ -49,7 +50,7 @@ export function addInitCommand(program: CliCommand): void {
     .option('--namespace <name>', 'Temporal namespace (default: default)')
     .option(
       '--zone-proxy <host:port>',
-      'address of the zone proxy, which connects zones to Temporal (default: zone-proxy.<domain>:7234)',
+      'address at which zones reach "serve", if you run it yourself (default: zone-proxy.<domain>:7234, which "control-plane up" replaces)',
     );
   const awsOptions = init.options.map((option) => option.attributeName());
   init
@@ -59,22 +60,22 @@ export function addInitCommand(program: CliCommand): void {
     )
     .description('create a project: a context, a zone file and a services file')
     .example('init --region eu-central-1 --domain prod.example.com')
+    .example('init --region eu-central-1 --domain prod.example.com --small', 'Start with a cheaper zone')
     .example('init demo --sandbox', 'Create a project for the local sandbox in ./demo')
     .action(commandAction(initProject));
 }
 
 async function initProject(output: Output, directory: string, options: InitOptions): Promise<void> {
   assertNotListItem(directory, options);
-  const project = options.sandbox
+  const { project, advice } = options.sandbox
     ? await forSandbox(directory, options)
     : await forAws(output, directory, options);
-  const steps = options.sandbox ? sandboxSteps(project) : awsSteps(project);
   const reused = project.contextFile !== null && !project.written.includes(project.contextFile);
   const lines = [
     ...(reused ? [`Kept the existing context ${displayPath(project.contextFile)}`] : []),
     ...project.written.map((path) => `Wrote ${displayPath(path)}`),
     '',
-    ...steps,
+    ...advice,
   ];
   output.result({ format: 'project/1', ...project }, lines.join('\n'));
 }
@@ -90,13 +91,13 @@ function assertNotListItem(directory: string, { sshFrom, availabilityZones }: In
   });
 }
 
-async function forSandbox(directory: string, { small = false }: InitOptions): Promise<Project> {
+async function forSandbox(directory: string, { small = false }: InitOptions): Promise<NewProject> {
   const { SANDBOX_CONTEXT_NAME } = await import('../../../connections/contexts.ts');
   const { SANDBOX_ENVIRONMENT } = await import('../../../sandbox/settings.ts');
   const { createProjectForContext } = await import('../../project/create-project.ts');
   const { defaultAvailabilityZones } = await import('../../project/settings.ts');
   const { name, domain, region, kubernetesVersion, hostRange } = SANDBOX_ENVIRONMENT;
-  return createProjectForContext(directory, SANDBOX_CONTEXT_NAME, {
+  const project = createProjectForContext(directory, SANDBOX_CONTEXT_NAME, {
     name,
     domain,
     region,
@@ -107,24 +108,47 @@ async function forSandbox(directory: string, { small = false }: InitOptions): Pr
     // The sandbox cannot reach Let's Encrypt.
     contact: undefined,
   });
+  return { project, advice: sandboxSteps(project) };
 }
 
-async function forAws(output: Output, directory: string, options: InitOptions): Promise<Project> {
+async function forAws(output: Output, directory: string, given: InitOptions): Promise<NewProject> {
+  const { loadContext } = await import('../../../connections/contexts.ts');
   const { assertNoProjectFiles, createAwsProject } = await import('../../project/create-project.ts');
-  const { assertValidProjectOptions } = await import('../../project/settings.ts');
+  const { assertValidProjectOptions, isSelfHosted, projectSettings } =
+    await import('../../project/settings.ts');
   // Validate before prompting, so that the user does not type answers only to get an error.
-  assertValidProjectOptions(options);
+  assertValidProjectOptions(given);
   assertNoProjectFiles(directory);
-  return createAwsProject(directory, { ...options, ...(await askForMissing(output, options)) });
+  const options = await completeOptions(output, given);
+  const project = createAwsProject(directory, options);
+  // A context that already existed may have a control plane that the flags do not mention.
+  const context = loadContext(project.context);
+  const requested = projectSettings(options);
+  const settings = { ...requested, selfHosted: requested.selfHosted || isSelfHosted(context) };
+  const steps: Step[] = [
+    [commandLine(['context', 'use', project.context]), 'select the context'],
+    ...(context.temporal.awsIdentity === true ? [] : controlPlaneSteps(project, settings)),
+    ...zoneSteps(project),
+    requestStep(project, settings),
+  ];
+  const advice = [
+    ...(await awsNotes(settings)),
+    'Next steps (details in docs/start/aws.md):',
+    ...formatCommandsWithComments(steps),
+  ];
+  return { project, advice };
 }
 
-/** Prompts for the region and domain if they were not given. @throws {ClientError} if there is no terminal */
-async function askForMissing(output: Output, options: InitOptions): Promise<Record<RequiredOption, string>> {
-  const { projectOptionIssues } = await import('../../project/settings.ts');
-  const answers = { region: options.region ?? '', domain: options.domain ?? '' };
-  const missing = (['region', 'domain'] as const).filter((option) => options[option] === undefined);
-  if (missing.length === 0) return answers;
+/**
+ * Prompts only if the region or the domain is missing, so that a script that gives both never waits for an answer.
+ *
+ * @throws {ClientError} if there is no terminal
+ */
+async function completeOptions(output: Output, options: InitOptions): Promise<ProjectOptions> {
+  const { region, domain } = options;
+  if (region !== undefined && domain !== undefined) return { ...options, region, domain };
   if (output.json || !process.stdin.isTTY || !process.stderr.isTTY) {
+    const missing = (['region', 'domain'] as const).filter((option) => options[option] === undefined);
     const flags = missing.map((option) => `--${option}`).join(' and ');
     throw new ClientError(
       'usage',
@@ -138,32 +162,62 @@ async function askForMissing(output: Output, options: InitOptions): Promise<Reco
   output.progress(
     `This creates a project for AWS. For the local sandbox, run "${commandName()} init --sandbox".`,
   );
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  // Unlike question(), the iterator keeps lines that were pasted ahead, and ends on Ctrl-C and Ctrl-D.
-  const lines = terminal[Symbol.asyncIterator]();
-  try {
-    for (const option of missing) {
-      for (;;) {
-        terminal.setPrompt(QUESTIONS[option]);
-        terminal.prompt();
-        const line = await lines.next();
-        if (line.done === true) throw new ClientError('refused', 'Cancelled: no file was created');
-        answers[option] = line.value.trim();
-        const [issue] = projectOptionIssues({ [option]: answers[option] });
-        if (issue === undefined) break;
-        output.progress(`  expected ${issue.expected}`);
-      }
-    }
-    return answers;
-  } finally {
-    terminal.close();
-  }
+  const { askForOptions } = await import('../../project/questions.ts');
+  return askForOptions(output, options);
 }
 
-const zoneSteps = ({ zoneFile, servicesFile, zone }: Project): [string, string][] => [
-  [commandLine(['zone', 'plan', displayPath(zoneFile)]), 'show the resources and their cost'],
-  [commandLine(['zone', 'create', displayPath(zoneFile)]), `bake the image and create ${zone}`],
+/** What the user should know before creating anything, as paragraphs that each end with an empty line. */
+async function awsNotes(settings: ProjectSettings): Promise<string[]> {
+  const { readPrices } = await import('../../../planning/account/prices.ts');
+  const { estimateText } = await import('../../project/estimate.ts');
+  const { LETS_ENCRYPT_TERMS_URL } = await import('../../project/templates.ts');
+  const { region, small, contact, selfHosted } = settings;
+  const prices = await readPrices();
+  const lines = [
+    `Estimated cost in ${region}: ${estimateText(settings, prices)}.`,
+    small
+      ? 'The small zone has one worker node, and public addresses instead of a NAT gateway (docs/zones/create.md).'
+      : `With "init --small": ${estimateText({ ...settings, small: true }, prices)}.`,
+    `The price list is from ${prices.asOf}. Traffic, requests, stored images and backups, and taxes are extra.`,
+    '',
+  ];
+  if (contact !== undefined)
+    lines.push(
+      `The zone gets its certificates from Let's Encrypt, as ${contact}. By creating the zone, you accept`,
+      `the Subscriber Agreement at ${LETS_ENCRYPT_TERMS_URL}. To decline, remove "https" from zone.yaml.`,
+      '',
+    );
+  if (selfHosted)
+    lines.push(
+      'Check "temporal" and "zoneProxy" in the context: zones must be able to reach the machine that runs',
+      '"serve" at "zoneProxy.address".',
+      '',
+    );
+  return lines;
+}
+
+function controlPlaneSteps({ zoneFile }: Project, { selfHosted }: ProjectSettings): Step[] {
+  if (!selfHosted)
+    return [[commandLine(['control-plane', 'up']), 'set up the account and start the control plane']];
+  return [
+    [commandLine(['aws', 'setup']), 'create the bucket, key, hosted zone and IAM roles'],
+    [commandLine(['serve']), 'keep running: executes the operations'],
+    [commandLine(['doctor', displayPath(zoneFile)]), 'list what is still missing'],
+  ];
+}
+
+const zoneSteps = ({ zoneFile, servicesFile, zone }: Project): Step[] => [
+  [
+    commandLine(['zone', 'create', displayPath(zoneFile)]),
+    `show the plan, bake the image and create ${zone}`,
+  ],
   [commandLine(['service', 'apply', displayPath(servicesFile), '--zone', zone]), 'start the example service'],
+];
+
+/** Only a zone with HTTPS has DNS records for the names of its services. */
+const requestStep = ({ domain }: Project, { contact }: ProjectSettings): Step => [
+  contact === undefined ? `curl http://border.${domain}/hello` : `curl https://hello.${domain}/`,
+  'call the service',
 ];
 
 const sandboxSteps = (project: Project): string[] => [
@@ -171,18 +225,6 @@ const sandboxSteps = (project: Project): string[] => [
   ...formatCommandsWithComments([
     [commandLine(['sandbox', 'up']), 'start the sandbox, unless it is running'],
     [`export ZONEWRIGHT_CONTEXT=${project.context}`, 'use the sandbox in this shell'],
-    ...zoneSteps(project),
-  ]),
-];
-
-const awsSteps = (project: Project): string[] => [
-  'Check "temporal" and "zoneProxy" in the context: zones must be able to reach the machine that runs',
-  '"serve" at "zoneProxy.address". Next steps (details in docs/start/aws.md):',
-  ...formatCommandsWithComments([
-    [commandLine(['context', 'use', project.context]), 'select the context'],
-    [commandLine(['aws', 'setup']), 'create the bucket, key, hosted zone and IAM roles'],
-    [commandLine(['serve']), 'keep running: executes the operations'],
-    [commandLine(['doctor', displayPath(project.zoneFile)]), 'list what is still missing'],
     ...zoneSteps(project),
   ]),
 ];

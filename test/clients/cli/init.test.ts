@@ -69,9 +69,62 @@ test('init writes a valid and consistent context, zone file and services file', 
   assert.deepEqual(Object.keys(await readServices(servicesFile)), ['hello']);
   assert.ok(stdout.includes(`Wrote ${contextFile}\n`), stdout);
   assert.ok(stdout.includes(`zonewright zone create '${zoneFile}'`), stdout);
-  assert.match(stdout, /context use prod[^]*aws setup[^]*serve[^]*doctor[^]*service apply .* --zone zone01/);
+  assert.match(
+    stdout,
+    /context use prod.*\n.*control-plane up.*\n.*zone create.*\n.*service apply .* --zone zone01/,
+  );
   assert.ok(!existsSync(join(dirname(contextFile), '../current-context')), 'it selects no context');
 });
+
+test('init enables HTTPS, and says whose terms that accepts', async (t) => {
+  const { init, zoneFile } = newUser(t);
+  const { stdout } = await init(...AWS);
+  const { https } = (await readZoneSpec(zoneFile)).spec;
+  assert.equal(https.contact, 'hostmaster@prod.example.com');
+  assert.equal(https.directory, 'https://acme-v02.api.letsencrypt.org/directory');
+  for (const text of [stdout, readFileSync(zoneFile, 'utf8')])
+    assert.match(text, /Subscriber Agreement.*https:\/\/letsencrypt\.org\/repository\//);
+  assert.ok(stdout.includes('curl https://hello.zone01.prod.example.com/ '), stdout);
+});
+
+for (const args of [[...AWS, '--no-https'], ['--sandbox'], ['--sandbox', '--small']]) {
+  test(`init does not use Let's Encrypt with ${args.join(' ')}`, async (t) => {
+    const { init, zoneFile } = newUser(t);
+    assert.doesNotMatch((await init(...args)).stdout, /Encrypt|curl https/);
+    assert.equal((await readZoneSpec(zoneFile)).spec.https, undefined);
+  });
+}
+
+for (const [args, estimate] of [
+  // The zone: 730 × 3 × (0.024 + 0.005) + 52 × 0.0952 + 0.5
+  [['eu-central-1', '--small'], /eu-central-1: about \$94 a month: the zone \$69, the control plane \$25\./],
+  // The zone: 730 × (0.024 + 3 × 0.048 + 0.052 + 2 × 0.005) + 176 × 0.0952 + 0.5
+  [['eu-central-1'], /about \$210 a month: the zone \$185,[^]*"init --small": about \$94 /],
+  [['us-east-1', '--small'], /us-east-1: about \$83 a month/],
+  [['mx-central-1'], /\(no price for gp3 16 GiB, /],
+  [['cn-north-1'], /unknown: .* has no prices for cn-north-1/],
+] as const) {
+  test(`init estimates the monthly cost: ${args.join(' ')}`, async (t) => {
+    const { stdout } = await newUser(t).init('--domain', 'prod.example.com', '--region', ...args);
+    assert.match(stdout, estimate);
+  });
+}
+
+for (const flag of ['--zone-proxy', '--temporal']) {
+  test(`with ${flag}, the user runs serve, also for a second project`, async (t) => {
+    const { init, env, folder } = newUser(t);
+    const first = await init(...AWS, flag, 'own.example.com:7234');
+    const second = await runWithEnv(env, 'init', join(folder, 'second'), ...AWS);
+    for (const { stdout } of [first, second]) {
+      assert.match(
+        stdout,
+        /context use prod[^]*aws setup[^]*serve[^]*doctor[^]*service apply .* --zone zone01/,
+      );
+      assert.match(stdout, /about \$185 a month for the zone, plus your machine/);
+      assert.doesNotMatch(stdout, /control-plane up/);
+    }
+  });
+}
 
 test('every flag reaches its file, and --json lists the files', async (t) => {
   const { init, folder, zoneFile, servicesFile } = newUser(t);
@@ -95,6 +148,8 @@ test('every flag reaches its file, and --json lists the files', async (t) => {
     '192.0.2.0/24',
     '--ssh-from',
     '198.51.100.7/32',
+    '--contact',
+    'ops@example.org',
     '--json',
   );
   const contextFile = join(folder, 'config/contexts/null.yaml');
@@ -119,6 +174,7 @@ test('every flag reaches its file, and --json lists the files', async (t) => {
   const { spec } = await readZoneSpec(zoneFile);
   assert.deepEqual(spec.availabilityZones, ['eu-central-1c', 'eu-central-1a', 'eu-central-1b']);
   assert.deepEqual(spec.border.sshFrom, ['192.0.2.0/24', '198.51.100.7/32']);
+  assert.equal(spec.https.contact, 'ops@example.org');
 });
 
 test('the defaults are valid for a region without availability zone b and a domain that starts with a digit', async (t) => {
@@ -163,6 +219,11 @@ for (const [args, message] of [
   [
     [...AWS, '--availability-zones', 'eu-central-1a,eu-central-1b,us-east-1c'],
     /"us-east-1c" — expected an availability zone of eu-central-1/,
+  ],
+  [[...AWS, '--contact', 'ops'], /--contact: "ops" — expected an e-mail address/],
+  [
+    [...AWS, '--contact', 'ops@example.org', '--no-https'],
+    /'--no-https' cannot be used with option '--contact/,
   ],
   [['--sandbox', '--region', 'eu-central-1'], /'--sandbox' cannot be used with option '--region/],
 ] as const) {
@@ -242,8 +303,14 @@ test('if a file cannot be written, init removes the files that it already wrote'
 const noTerminal = spawnSync('script', ['--version']).status !== 0 && 'needs "script" from util-linux';
 
 /** Runs `init` on a terminal and types one answer after each question. */
-async function onTerminal({ project, env }: ReturnType<typeof newUser>, answers: readonly string[]) {
-  const command = [process.execPath, join(ROOT, 'clients/cli/main.ts'), 'init', project].map(quoteShellWord);
+async function onTerminal(
+  { project, env }: ReturnType<typeof newUser>,
+  answers: readonly string[],
+  args: readonly string[] = [],
+) {
+  const command = [process.execPath, join(ROOT, 'clients/cli/main.ts'), 'init', project, ...args].map(
+    quoteShellWord,
+  );
   const child = spawn('script', ['--quiet', '--return', '--command', command.join(' '), '/dev/null'], {
     env: { ...process.env, ...env },
   });
@@ -262,11 +329,35 @@ test(
   { skip: noTerminal, timeout: deadlineMs(60) },
   async (t) => {
     const user = newUser(t);
-    const { code, screen } = await onTerminal(user, ['Frankfurt\n', 'eu-central-1\n', 'prod.example.com\n']);
+    const { code, screen } = await onTerminal(user, [
+      'Frankfurt\n',
+      'eu-central-1\n',
+      'prod.example.com\n',
+      'tiny\n',
+      '\n',
+    ]);
     assert.equal(code, 0, screen);
     assert.match(screen, /expected an AWS region/);
     const { spec } = await readZoneSpec(user.zoneFile);
     assert.deepEqual([spec.region, spec.environment.domain], ['eu-central-1', 'prod.example.com']);
+    assert.match(screen, /about \$94 [^]*about \$210 [^]*small zone\?[^]*expected "y" or "n"/);
+    assert.equal(spec.network.nat, 'none');
+  },
+);
+
+test(
+  'on a terminal, init writes the standard zone after "n", or without a question if the flags are complete',
+  { skip: noTerminal, timeout: deadlineMs(60) },
+  async (t) => {
+    for (const [answers, args] of [
+      [['eu-central-1\n', 'prod.example.com\n', 'n\n'], []],
+      [[], AWS],
+    ]) {
+      const user = newUser(t);
+      const { code, screen } = await onTerminal(user, answers, args);
+      assert.equal(code, 0, screen);
+      assert.equal((await readZoneSpec(user.zoneFile)).spec.network.nat, 'single');
+    }
   },
 );
 
