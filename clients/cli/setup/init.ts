@@ -116,6 +116,7 @@ async function forAws(output: Output, directory: string, given: InitOptions): Pr
   const { assertNoProjectFiles, createAwsProject } = await import('../../project/create-project.ts');
   const { assertValidProjectOptions, isSelfHosted, projectSettings } =
     await import('../../project/settings.ts');
+  const { onlyUnselectedContext } = await import('../../project/only-context.ts');
   // Validate before prompting, so that the user does not type answers only to get an error.
   assertValidProjectOptions(given);
   assertNoProjectFiles(directory);
@@ -125,9 +126,12 @@ async function forAws(output: Output, directory: string, given: InitOptions): Pr
   const context = loadContext(project.context);
   const requested = projectSettings(options);
   const settings = { ...requested, selfHosted: requested.selfHosted || isSelfHosted(context) };
-  const steps: Step[] = [
-    [commandLine(['context', 'use', project.context]), 'select the context'],
-    ...(context.temporal.awsIdentity === true ? [] : controlPlaneSteps(project, settings)),
+  const hasControlPlane = context.temporal.awsIdentity === true;
+  const upSelectsContext = !hasControlPlane && !settings.selfHosted && onlyUnselectedContext() !== undefined;
+  const select: Step = [commandLine(['context', 'use', project.context]), 'select the context'];
+  const steps = [
+    ...(upSelectsContext ? [] : [select]),
+    ...(hasControlPlane ? [] : controlPlaneSteps(project, settings)),
     ...zoneSteps(project),
     requestStep(project, settings),
   ];

@@ -18,6 +18,7 @@ import { createServer, type AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { quoteShellWord } from '../../../clients/cli/shell/invocation.ts';
+import { selectOnlyContext } from '../../../clients/project/only-context.ts';
 import { debianImagePattern, findSourceImage } from '../../../planning/images/source-image.ts';
 import { planOperation } from '../../../planning/plan-operation.ts';
 import { readServices } from '../../../planning/services/read-services.ts';
@@ -71,9 +72,23 @@ test('init writes a valid and consistent context, zone file and services file', 
   assert.ok(stdout.includes(`zonewright zone create '${zoneFile}'`), stdout);
   assert.match(
     stdout,
-    /context use prod.*\n.*control-plane up.*\n.*zone create.*\n.*service apply .* --zone zone01/,
+    /Next steps.*\n.*control-plane up.*\n.*zone create.*\n.*service apply .* --zone zone01/,
   );
   assert.ok(!existsSync(join(dirname(contextFile), '../current-context')), 'it selects no context');
+});
+
+test('a first context can be selected for the user', async (t) => {
+  await newUser(t).init(...AWS);
+  assert.equal(selectOnlyContext(), 'prod');
+  assert.equal(loadContext().name, 'prod');
+});
+
+test('with two contexts, the user has to select one', async (t) => {
+  const { init, env, folder } = newUser(t);
+  await init(...AWS);
+  const { stdout } = await runWithEnv(env, 'init', join(folder, 'second'), ...AWS, '--name', 'other');
+  assert.match(stdout, /context use other.*\n.*control-plane up/);
+  assert.equal(selectOnlyContext(), undefined);
 });
 
 test('init enables HTTPS, and says whose terms that accepts', async (t) => {
@@ -430,7 +445,7 @@ test(
     };
     const { plan, needs } = await planOperation(sources, 'CreateZone', { file: zoneFile });
     assert.match(plan, /^Zone zone01\.prod\.example\.com in us-east-1/);
-    assert.match(plan, /Kubernetes 1\.36\.3/);
+    assert.match(plan, /Kubernetes 1\.34\.3/);
     assert.match(
       needs?.bake.plan ?? '',
       new RegExp(`^source +${release}: debian-12-amd64-20260821-2577,`, 'm'),
