@@ -1,14 +1,17 @@
 /** The project of `init --small` on machines: a zone without a NAT gateway that serves HTTPS. Only its ACME server differs. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { parseDocument } from 'yaml';
+import { loadContext } from '../../connections/contexts.ts';
+import { connectTemporal } from '../../connections/temporal.ts';
 import { SANDBOX_ENVIRONMENT } from '../../sandbox/settings.ts';
-import { good, inventory, OUTLIVES_ZONE, sandbox } from '../system/cli.ts';
+import { good, inventory, OUTLIVES_ZONE, json, sandbox, until } from '../system/cli.ts';
 import { inside, machinesOf, type Machine } from '../system/machines.ts';
 import { startAcmeFor, type SandboxHttps } from '../system/sandbox-https.ts';
 import { sharedSandbox } from './shared-zone.ts';
@@ -45,6 +48,13 @@ suite('the small zone of init', { timeout: 1_800_000 }, () => {
   let https: SandboxHttps;
   let earlier: string[];
   const added = async () => (await inventory()).filter((item) => !earlier.includes(item));
+
+  function changeZoneFile(path: string, value: unknown): string {
+    const document = parseDocument(readFileSync(zoneFile, 'utf8'));
+    document.setIn(path.split('.'), value);
+    writeFileSync(zoneFile, document.toString());
+    return zoneFile;
+  }
 
   before(async () => {
     await sharedSandbox();
@@ -97,9 +107,37 @@ suite('the small zone of init', { timeout: 1_800_000 }, () => {
     });
   }
 
-  test('the zone has not drifted, and destroying it leaves nothing', async () => {
+  test('an update adds a worker node, and keeps the other machines', async () => {
+    const machines = await machinesOf(ZONE);
+    await good('zone', 'update', changeZoneFile('workers.0.count', 2), ...NO_QUESTIONS);
+    const grown = await machinesOf(ZONE);
+    assert.equal(grown.size, 4);
+    for (const [name, { id }] of machines) assert.equal(grown.get(name).id, id);
     assert.match((await good('zone', 'drift', ZONE)).stdout, /matches its zone manifest/);
+  });
+
+  test('the zone is recovered from its backup', async () => {
     await good('zone', 'destroy', ZONE, ...NO_QUESTIONS);
+    changeZoneFile('workers.0.count', 1);
+    await good('zone', 'create', changeZoneFile('zone', 2), '--from-backup', ZONE, ...NO_QUESTIONS);
+    assert.match(await https.curl(`https://hello.zone02.${domain}/`), /^Hello from hello-/);
+  });
+
+  test('an upgrade moves the service to a zone with a NAT gateway', async () => {
+    const id = 'upgrade-zone02';
+    changeZoneFile('network.nat', 'single');
+    const command = ['zone', 'upgrade', 'zone02', '--file', changeZoneFile('zone', 3), '--soak', '1s'];
+    const asks = async () => (await json('op', 'explain', id)).explanation.question !== undefined;
+    await good(...command, ...NO_QUESTIONS, '--detach');
+    await until('the question about the old zone', 600, asks, 10_000);
+    await good('op', 'approve', id);
+    const client = await connectTemporal(loadContext('sandbox'));
+    await client.workflow.result(id).finally(() => client.connection.close());
+    assert.match(await https.curl(`https://hello.zone03.${domain}/`), /^Hello from hello-/);
+  });
+
+  test('destroying the last zone leaves nothing', async () => {
+    await good('zone', 'destroy', 'zone03', ...NO_QUESTIONS);
     assert.deepEqual(
       (await added()).filter((item) => !OUTLIVES_ZONE.test(item)),
       [],
