@@ -3,7 +3,7 @@
  * layout with every `.ts` file compiled to `.js` and every other file copied (see `build.mjs`). So a path to an asset that is
  * relative to `import.meta.dirname` works in both; a module that is started or read by name needs `modulePath`.
  */
-import { existsSync, realpathSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname, extname, isAbsolute, join } from 'node:path';
 
 /** The checkout, or the package's `dist/`. */
