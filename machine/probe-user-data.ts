@@ -7,7 +7,7 @@ import { compactPython, onceAfterCloudInit, renderCloudConfig } from './user-dat
 const RETRY_SECONDS = 30;
 
 /** User data of an instance that connects to the zone proxy. It writes a `bootTestResultSchema` document and powers off. */
-export function probeUserData({ address, ...parameters }: ProbeParameters): string {
+export function probeUserData({ address, expiresAt, ...parameters }: ProbeParameters): string {
   return renderCloudConfig(
     `probe of "${address}"`,
     onceAfterCloudInit('probe', compactPython(pythonProgram('store', 'session', 'probe')), {
@@ -15,5 +15,6 @@ export function probeUserData({ address, ...parameters }: ProbeParameters): stri
       ...splitHostPort(address),
       retrySeconds: RETRY_SECONDS,
     }),
+    expiresAt,
   );
 }

@@ -14,7 +14,8 @@ import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { listAvailabilityZones } from '../../planning/account/offers.ts';
 import { assertWithinQuotas, formatQuotaUsage, quotaNeedsOf } from '../../planning/account/quotas.ts';
 import type { BakeRequest } from '../../planning/images/request-bake.ts';
-import { prepareNewZone, type PricedZone } from '../../planning/requests/create-zone.ts';
+import type { OperationRequest } from '../../planning/request.ts';
+import { createZoneRequest, prepareNewZone, type PricedZone } from '../../planning/requests/create-zone.ts';
 import { queryWipePlan } from '../../planning/zones/inspect.ts';
 import { planPreparedZone, UNBAKED_IMAGE_ID } from '../../planning/zones/prepare.ts';
 import { readZoneSpec } from '../../planning/zones/read-spec.ts';
@@ -26,7 +27,7 @@ import { OPERATION_STAGES } from './report.ts';
 
 export interface SelfTestPlan {
   readonly record: SelfTestRecord;
-  readonly bake: BakeRequest;
+  readonly bake: OperationRequest<'BakeAmi'>;
   readonly zone: PricedZone;
   readonly text: string;
 }
@@ -47,7 +48,7 @@ export async function planSelfTest(session: SelfTestSession, limitMs: number): P
   const steps = stepsAtPeak(prepared);
   const quotas = await withAws(context, (aws) => assertWithinQuotas(aws, context, WHAT, quotaNeedsOf(steps)));
   const expiresAt = new Date(Date.now() + limitMs).toISOString();
-  const bake = ownBake(prepared, expiresAt);
+  const bake = await planOwnBake(session, prepared, expiresAt);
   const lines = [
     `self-test in the temporary zone ${prepared.naming.domain}, ${context.aws.region}`,
     `runs      ${OPERATION_STAGES.join(', ')}`,
@@ -59,7 +60,8 @@ export async function planSelfTest(session: SelfTestSession, limitMs: number): P
   return {
     record: { zone: name, bakeId: bakeId(bake.input.content), expiresAt },
     bake,
-    zone: { ...prepared, facts: { ...prepared.facts, expiresAt } },
+    // The bake probes the zone proxy, if that is needed.
+    zone: { ...prepared, isProxyUntried: false, facts: { ...prepared.facts, expiresAt } },
     text: lines.join('\n'),
   };
 }
@@ -128,9 +130,20 @@ function stepsAtPeak(zone: PricedZone): PlannedStep[] {
   return [...steps, ...steps.filter(({ kind, role }) => kind === 'instance' && role === 'director')];
 }
 
+/** Plans the bake as "zone create" would, if the account had no image. */
+async function planOwnBake(
+  session: SelfTestSession,
+  { imageId: _, ...zone }: PricedZone,
+  expiresAt: string,
+): Promise<OperationRequest<'BakeAmi'>> {
+  const bake = zone.bake && withOwnId(zone.bake, expiresAt);
+  const request = bake && (await createZoneRequest(session, { ...zone, bake }));
+  if (request?.needs === undefined) throw new TypeError(`Cannot bake: ${WHAT} has no recipe`);
+  return request.needs.bake;
+}
+
 /** Gives the bake an id of its own, so that the self-test neither reuses nor deletes an image of the user. */
-function ownBake({ bake }: PricedZone, expiresAt: string): BakeRequest {
-  if (bake === undefined) throw new TypeError(`Cannot bake: ${WHAT} has no recipe`);
+function withOwnId(bake: BakeRequest, expiresAt: string): BakeRequest {
   const { securityUpdates: _, recipe, ...source } = bake.input.content;
   const content = { ...source, recipe: { ...recipe, name: SELF_TEST_RECIPE }, expiresAt };
   return {

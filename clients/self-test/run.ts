@@ -4,7 +4,6 @@ import { describeInstances } from '../../connections/ec2-readers.ts';
 import { formatDuration } from '../../domain/durations.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { buildBakeOperationRequest } from '../../planning/requests/bake-ami.ts';
 import { createZoneRequest } from '../../planning/requests/create-zone.ts';
 import { planAndRun, runRequest, type OperationRunner, type SelfTestSession } from './operations.ts';
 import type { SelfTestPlan } from './plan.ts';
@@ -37,9 +36,7 @@ export async function runSelfTest(
 }
 
 async function runStages(run: Run, plan: SelfTestPlan): Promise<void> {
-  const { imageId } = await stage(run, 'BakeAmi', () =>
-    runRequest(run, buildBakeOperationRequest(run, plan.bake)),
-  );
+  const { imageId } = await stage(run, 'BakeAmi', () => runRequest(run, plan.bake));
   const { zone, domain, borders } = await stage(run, 'CreateZone', async () =>
     runRequest(run, await createZoneRequest(run, { ...plan.zone, imageId })),
   );

@@ -6,6 +6,8 @@ import { test } from 'node:test';
 import { buildReport } from '../../clients/self-test/report.ts';
 import { expectVersion, withoutFailedRequests } from '../../clients/self-test/service.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
+import { planProbeBeforeBake } from '../../domain/plans/zone/proxy-probe.ts';
+import { probeUserData } from '../../machine/probe-user-data.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { untilValue } from '../waiting.ts';
 import { createTestUser, useTemporal, zonewright } from './cli/cli.ts';
@@ -19,18 +21,39 @@ function reportWith(text: string) {
     { stage: 'clean-up', result: 'failed', ms: 0, error: text },
     { stage: text, result: 'passed', ms: 0 },
   ];
-  return buildReport({ stages, requests: { sent: 3, failed: 1, text }, text }, { region: text, endpoint: text, profile: text });
+  return buildReport(
+    { stages, requests: { sent: 3, failed: 1, text }, text },
+    { region: text, endpoint: text, profile: text },
+  );
 }
 
 test('no account id, name, address or free text changes the report', () => {
-  for (const text of ['123456789012', 'arn:aws:iam::123456789012:user/alice', 'alice@example.com', '192.0.2.7', 'zone15.prod.example.com', 'us-acme-1', 'us-east-123456789012', 'us-east-1\nacme', 'AcmeLimitExceeded', 'ec2:Acme', 'constructor', 'the password is swordfish'])
+  for (const text of [
+    '123456789012',
+    'arn:aws:iam::123456789012:user/alice',
+    'alice@example.com',
+    '192.0.2.7',
+    'zone15.prod.example.com',
+    'us-acme-1',
+    'us-east-123456789012',
+    'us-east-1\nacme',
+    'AcmeLimitExceeded',
+    'ec2:Acme',
+    'constructor',
+    'the password is swordfish',
+  ])
     assert.deepEqual(reportWith(text), reportWith(''), text);
 });
 
 test('the report has only the listed fields', () => {
   const { zonewright: version, kubernetes, stages, ...rest } = reportWith('eu-central-1');
   assert.match(`${version} ${kubernetes}`, /^[\d.]+ [\d.]+$/);
-  assert.deepEqual(rest, { passed: false, region: 'eu-central-1', customEndpoint: true, requests: { sent: 3, failed: 1 } });
+  assert.deepEqual(rest, {
+    passed: false,
+    region: 'eu-central-1',
+    customEndpoint: true,
+    requests: { sent: 3, failed: 1 },
+  });
   const failure = { type: 'other', awsErrors: ['AccessDenied'], awsActions: ['iam:PassRole'] };
   assert.deepEqual(stages.slice(0, 2), [
     { stage: 'BakeAmi', result: 'failed', seconds: 2, failure },
@@ -57,15 +80,41 @@ test('a restore fails if one instance still runs the later version', async (t) =
 test('one failed request fails an operation that succeeded', async (t) => {
   const border = await borderThatAnswers(t, (nth) => [nth === 2 ? 503 : 200, 'first']);
   const counts = { sent: 0, failed: 0 };
-  await assert.rejects(withoutFailedRequests(border, counts, () => untilValue(() => counts.sent > 2)), /status 503/);
+  await assert.rejects(
+    withoutFailedRequests(border, counts, () => untilValue(() => counts.sent > 2)),
+    /status 503/,
+  );
   assert.equal(counts.failed, 1);
 });
 
 test("a builder's deadline fits into EC2's user data, even with the longest bucket name", () => {
   const digest = 'a'.repeat(64);
-  const bake = { bakeId: 'b'.repeat(32), region: 'ap-southeast-2', bucket: 'c'.repeat(63), digest, archiveSha256: digest };
-  assert.match(bakeUserData({ ...bake, expiresAt: '2033-05-18T03:33:20.000Z' }), /bootcmd:[^]* -ge 2000000000 /);
+  const bake = {
+    bakeId: 'b'.repeat(32),
+    region: 'ap-southeast-2',
+    bucket: 'c'.repeat(63),
+    digest,
+    archiveSha256: digest,
+  };
+  assert.match(
+    bakeUserData({ ...bake, expiresAt: '2033-05-18T03:33:20.000Z' }),
+    /bootcmd:[^]* -ge 2000000000 /,
+  );
   assert.doesNotMatch(bakeUserData(bake), /bootcmd/);
+});
+
+test("the probe of the zone proxy has its bake's deadline", () => {
+  const content = {
+    region: 'eu-central-1',
+    recipe: { instanceType: 't3.small' },
+    expiresAt: '2033-05-18T03:33:20.000Z',
+  };
+  const { steps } = planProbeBeforeBake(
+    { content, bucket: 'store' },
+    { address: 'proxy.test:7234' },
+    probeUserData,
+  );
+  assert.match(steps.at(-1).plan.userData, /bootcmd:[^]* -ge 2000000000 /);
 });
 
 test('bad options and a missing control plane are refused with the remedy', async (t) => {

@@ -2,11 +2,17 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, afterEach, before, test } from 'node:test';
 import { DescribeInstanceAttributeCommand, DescribeInstancesCommand } from '@aws-sdk/client-ec2';
-import { readSandboxState } from '../../sandbox/state.ts';
+import { parse } from 'yaml';
+import { withAws } from '../../connections/aws.ts';
+import { loadContext } from '../../connections/contexts.ts';
+import { readObjectText, writeObjectText } from '../../connections/zone-store.ts';
+import { sandboxContextFile } from '../../domain/context.ts';
+import { readSandboxState, sandboxHome } from '../../sandbox/state.ts';
+import { zonewright } from '../clients/cli/cli.ts';
 import {
   awsProxy,
   good,
@@ -22,7 +28,6 @@ import {
 import { bootTime, inside, machinesOf, reboot, withEc2 } from './machines.ts';
 
 const REPORT = join(USER_ENV.ZONEWRIGHT_HOME, 'report.json');
-const ZONE = 'zone15';
 /** What docs/start/self-test.md says that a self-test leaves. */
 const STAYS =
   /^(delegation-set |kms-key alias\/aws\/ebs|s3-prefix [\w-]+\/(audit\/|operations\/|zones\/|bakes\/|recipes |services ))/;
@@ -58,6 +63,22 @@ async function untilPrinted(cli, pattern: RegExp) {
   assert.match(cli.printed, pattern);
 }
 
+const zoneOf = ({ printed }) => /temporary zone (zone\d\d)/.exec(printed)[1];
+
+/** To a self-test with another deadline and bake, the existing zone and image are a user's. */
+async function assertAnotherWipeDeletesNothing() {
+  const { bucket } = sandbox();
+  const earlier = await resources();
+  await withAws(loadContext('sandbox'), async (aws) => {
+    const record = await readObjectText(aws, bucket, 'self-test.json');
+    const other = { ...JSON.parse(record), bakeId: '0'.repeat(32), expiresAt: '2020-01-01T00:00:00.000Z' };
+    await writeObjectText(aws, bucket, 'self-test.json', JSON.stringify(other));
+    await good('aws', 'self-test', '--wipe', '--yes');
+    await writeObjectText(aws, bucket, 'self-test.json', record);
+  });
+  assert.deepEqual(await resources(), earlier);
+}
+
 async function instances() {
   const { Reservations = [] } = await withEc2((ec2) => ec2.send(new DescribeInstancesCommand({})));
   return Reservations.flatMap(({ Instances = [] }) => Instances);
@@ -74,12 +95,13 @@ test('it passes, gives every machine the deadline, and leaves nothing', async (t
     cli.printed,
     /^price +about \$0\.\d\d an hour[^]*^deadline [^]*^wipe +zonewright aws self-test --wipe\nBakeAmi/m,
   );
+  const zone = zoneOf(cli);
   const { passed, customEndpoint, requests, stages } = readReport();
   secondsToZone = stages[0].seconds + stages[1].seconds;
   assert.deepEqual([passed, customEndpoint, requests.failed], [true, true, 0]);
   assert.ok(requests.sent > 20);
-  assert.doesNotMatch(readFileSync(REPORT, 'utf8'), new RegExp(`${sandbox().accountId}|${ZONE}|alice|ami-`));
-  const done = (await operations('--all', '--zone', ZONE)).filter(({ state }) => state === 'done');
+  assert.doesNotMatch(readFileSync(REPORT, 'utf8'), new RegExp(`${sandbox().accountId}|${zone}|alice|ami-`));
+  const done = (await operations('--all', '--zone', zone)).filter(({ state }) => state === 'done');
   for (const type of [
     'CreateZone',
     'RollingServiceUpdate',
@@ -93,7 +115,7 @@ test('it passes, gives every machine the deadline, and leaves nothing', async (t
       type,
     );
   assert.deepEqual(await resources(), original);
-  assert.deepEqual(await keysBelow(`zones/${ZONE}/backups/`), []);
+  assert.deepEqual(await keysBelow(`zones/${zone}/backups/`), []);
 
   // A builder, a boot test, three machines of the zone, a restored director and a joined node.
   let withDeadline = 0;
@@ -114,6 +136,28 @@ test('a quota that fits the zone but not its fourth machine is refused before an
   assert.equal(await cli.exited, 2, cli.printed);
   assert.match(cli.printed, /a quota of at least 8/);
   assert.deepEqual(await inventory(), earlier);
+});
+
+test('workers without the roles of "aws setup" are refused', async () => {
+  const context = parse(readFileSync(sandboxContextFile(sandboxHome()), 'utf8'));
+  const { roles, permissionsBoundary, region } = context.aws;
+  const folder = join(USER_ENV.ZONEWRIGHT_HOME, 'contexts');
+  mkdirSync(folder, { recursive: true });
+  for (const [change, expected] of [
+    // The stack of this context has regional role names, so the running worker has another role.
+    [{ permissionsBoundary: `${permissionsBoundary}-${region}` }, /"aws" Temporal worker runs as "arn:/],
+    [{ roles: { ...roles, pki: roles.aws } }, /"aws.roles.pki" is not/],
+  ]) {
+    writeFileSync(
+      join(folder, 'other.yaml'),
+      JSON.stringify({ ...context, aws: { ...context.aws, ...change } }),
+    );
+    const { code, stderr } = await zonewright(['aws', 'self-test', '--plan'], {
+      env: { ...USER_ENV, ZONEWRIGHT_CONTEXT: 'other' },
+    });
+    assert.match(stderr, expected);
+    assert.equal(code, 3);
+  }
 });
 
 test('a broken step fails it without a question, and nothing is left', async (t) => {
@@ -153,9 +197,10 @@ test('abandoned machines terminate themselves, also after a reboot, and --wipe d
   const cli = start(t, '--deadline', `${seconds}s`);
   await untilPrinted(cli, /op show create-/);
   cli.child.kill('SIGKILL');
+  const zone = zoneOf(cli);
   assert.match((await run('aws', 'self-test', '--plan')).stderr, /another one is running/);
-  await until('the zone', seconds, async () => (await operations('--zone', ZONE)).length === 0, 5_000);
-  const machines = await machinesOf(ZONE);
+  await until('the zone', seconds, async () => (await operations('--zone', zone)).length === 0, 5_000);
+  const machines = await machinesOf(zone);
   const worker = machines.get('worker-0') ?? assert.fail('the zone has no worker node');
   const booted = await bootTime(worker);
   await reboot([worker]);
@@ -175,6 +220,7 @@ test('abandoned machines terminate themselves, also after a reboot, and --wipe d
     Array.from({ length: 3 }, () => 'Client.InstanceInitiatedShutdown'),
   );
 
+  await assertAnotherWipeDeletesNothing();
   await good('aws', 'self-test', '--wipe', '--yes');
   assert.deepEqual(await resources(), original);
   assert.match((await good('aws', 'self-test', '--wipe')).stdout, /no self-test to wipe/);

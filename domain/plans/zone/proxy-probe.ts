@@ -27,6 +27,7 @@ export interface ProbeParameters extends ProxyEndpoint {
   readonly region: string;
   readonly bucket: string;
   readonly prefix: string;
+  readonly expiresAt?: string | undefined;
 }
 
 export type RenderProbeUserData = (parameters: ProbeParameters) => string;
@@ -40,6 +41,7 @@ interface ProbeRequest {
   readonly availabilityZone: string;
   readonly imageId: string;
   readonly instanceType: string;
+  readonly expiresAt?: string | undefined;
 }
 
 /** The zone store prefix of all probes of one address and CA. */
@@ -80,12 +82,13 @@ export function planProbeBeforeBake(
     region: content.region,
     imageId: content.sourceImageId,
     instanceType: content.recipe.instanceType,
+    expiresAt: content.expiresAt,
   };
   return planProbe(request, userDataOf);
 }
 
 function planProbe(
-  { purpose, proxy, region, bucket, availabilityZone, imageId, instanceType }: ProbeRequest,
+  { purpose, proxy, region, bucket, availabilityZone, imageId, instanceType, expiresAt }: ProbeRequest,
   userDataOf: RenderProbeUserData,
 ): ProbePlan {
   const { address, authority } = proxy;
@@ -97,7 +100,7 @@ function planProbe(
     ...bakeInfrastructureSteps({ region, bucket, availabilityZone, access }, name),
     machine('instance', `starting an instance that connects to the zone proxy at ${address}`, {
       imageId,
-      userData: userDataOf({ address, authority, region, bucket, prefix }),
+      userData: userDataOf({ address, authority, region, bucket, prefix, expiresAt }),
       root: { encrypted: true },
     }),
   ];
