@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
 import { Context } from '@temporalio/activity';
 import { z } from 'zod';
-import { bundleReceiptKey } from '../../connections/bundle-receipts.ts';
+import { bundleReceiptKey } from '../../connections/state/bundle-receipts.ts';
 import type { BundledObject, PackedBundle } from '../../domain/applications/bundle.ts';
 import { reachOfObjects } from '../../domain/approvals/confined-objects.ts';
 import { widestReach, type BundleUse } from '../../domain/approvals/confined-release.ts';

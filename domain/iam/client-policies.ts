@@ -71,11 +71,11 @@ export function pipelinePolicy(place: PolicyAccountContext, zones: readonly stri
   ]);
 }
 
-/** Leaves out snapshots, private keys, the invitations of hosts, and the control plane's state. */
+/** Leaves out snapshots, HTTPS keys, host invitations and the control plane's state. KMS seals the keys in `pki/`. */
 const USER_READS =
   words(`attached/* audit/* bakes/* environment.json machines/*/certificates.json machines/*/log
   operations/* recipes/* resources/* schedules/* services/* watches/* zones/*/access/* zones/*/backups/*.json
-  zones/*/backups/*/rolled-back zones/*/fence.json zones/*/pki/*.json zones/*/pki/*.pem zones/*/revisions/*
+  zones/*/backups/*/rolled-back zones/*/fence.json zones/*/pki/* zones/*/revisions/*
   zones/*/services.json`);
 const USER_UPLOADS = words(`recipes/* resources/* secrets/* services/* zones/*/backups/retention.json`);
 const USER_SETTINGS = words(`schedules/* secrets/*.json watches/*`);

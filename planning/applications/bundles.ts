@@ -6,7 +6,7 @@ import { bundleKey, BUNDLES_FOLDER, objectKey } from '../../domain/services/spec
 import { sealText } from '../secrets/resource-secrets.ts';
 import { labelOf, type ManifestObject } from './read.ts';
 import { objectRefOf } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { bundleReceiptKey } from '../../connections/bundle-receipts.ts';
+import { bundleReceiptKey } from '../../connections/state/bundle-receipts.ts';
 
 /** Holds the contents of services' Kubernetes manifests from when they are read until a plan or an operation needs them. */
 export class PendingBundles {

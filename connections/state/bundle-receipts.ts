@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import { BUNDLES_FOLDER } from '../domain/services/spec/deployment.ts';
+import { BUNDLES_FOLDER } from '../../domain/services/spec/deployment.ts';
 
 /**
  * The key of an empty object which shows that a bundle was uploaded for a zone. It cannot be computed from the bundle's
