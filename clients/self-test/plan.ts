@@ -133,7 +133,7 @@ function stepsAtPeak(zone: PricedZone): PlannedStep[] {
 /** Plans the bake as "zone create" would, if the account had no image. */
 async function planOwnBake(
   session: SelfTestSession,
-  { imageId: _, ...zone }: PricedZone,
+  { imageId: _existing, ...zone }: PricedZone,
   expiresAt: string,
 ): Promise<OperationRequest<'BakeAmi'>> {
   const bake = zone.bake && withOwnId(zone.bake, expiresAt);
