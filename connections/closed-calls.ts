@@ -1,6 +1,7 @@
-/** Handles gRPC calls whose retry is still pending when the connection is closed. */
+/** Handles gRPC calls whose retry is still pending when the call is cancelled or the connection is closed. */
 import { InterceptingCall, Metadata, status } from '@grpc/grpc-js';
 import type { Interceptor } from '@grpc/grpc-js';
+import { makeGrpcRetryInterceptor, type GrpcRetryOptions } from '@temporalio/client';
 
 type NextCall = Parameters<Interceptor>[1];
 type Call = ReturnType<NextCall>;
@@ -11,6 +12,26 @@ type Call = ReturnType<NextCall>;
  */
 export const cancelIfConnectionClosed: Interceptor = (options, nextCall) =>
   new InterceptingCall(callOrCancelled(nextCall, options));
+
+/**
+ * Temporal's retry interceptor, which by itself can cancel only a call's first attempt. A command could then not stop
+ * waiting for a long poll that had been retried.
+ */
+export function retryUntilCancelled(retryOptions: GrpcRetryOptions): Interceptor {
+  const retry = makeGrpcRetryInterceptor(retryOptions);
+  const details = 'Cancelled on client';
+  return (options, nextCall) => {
+    let attempt: Call | undefined;
+    let isCancelled = false;
+    const retrying = retry(options, (next) => (attempt = isCancelled ? cancelled(details) : nextCall(next)));
+    return new InterceptingCall(retrying, {
+      cancel() {
+        isCancelled = true;
+        attempt?.cancelWithStatus(status.CANCELLED, details);
+      },
+    });
+  };
+}
 
 function callOrCancelled(nextCall: NextCall, options: Parameters<NextCall>[0]): Call {
   try {

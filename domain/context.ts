@@ -200,15 +200,24 @@ const contextFields = z.strictObject({
   zoneProxy: z
     .strictObject({
       address: hostAndPort.meta({ description: 'The host:port at which borders reach the proxy.' }),
-      listen: endpointFrom(0).meta({
-        description: 'The host:port on which the proxy listens. Port 0 picks any free port.',
+      listen: endpointFrom(0).exactOptional().meta({
+        description:
+          'The host:port on which the proxy listens. Port 0 picks any free port. Required unless "temporal.awsIdentity" is set.',
       }),
       checkReachability: z.boolean().exactOptional().meta({
         description:
           'Whether "doctor" and the creation of a zone check that "address" can be reached from the internet. Set it to false if only borders can reach the proxy. Default: true.',
       }),
-      certFile: file.meta({ description: "PEM file of the proxy's server certificate." }),
-      keyFile: file.meta({ description: "PEM file of the server certificate's private key." }),
+      certFile: file
+        .exactOptional()
+        .meta({
+          description: `PEM file of the proxy's server certificate. Required unless "temporal.awsIdentity" is set.`,
+        }),
+      keyFile: file
+        .exactOptional()
+        .meta({
+          description: `PEM file of the server certificate's private key. Required unless "temporal.awsIdentity" is set.`,
+        }),
       caFile: file.exactOptional().meta({
         description:
           "PEM file of the CA with which borders verify the proxy's certificate. Default: the public CAs.",
@@ -226,7 +235,7 @@ const contextFields = z.strictObject({
       path: ['users', 'address'],
       error: 'the host of "zoneProxy.address", because both listeners present the same certificate',
     })
-    .refine(({ listen, users }) => users?.listen !== listen, {
+    .refine(({ listen, users }) => users === undefined || users.listen !== listen, {
       path: ['users', 'listen'],
       error: 'another port than that of "zoneProxy.listen", such as 7235',
     })
@@ -370,6 +379,12 @@ const contextFields = z.strictObject({
 
 export const contextSchema = contextFields
   .superRefine(requireZoneProxyForEncryption)
+  .superRefine(({ temporal, zoneProxy }, context) => {
+    if (zoneProxy === undefined || temporal.awsIdentity) return;
+    const expected = { listen: 'host:port', certFile: 'path of a PEM file', keyFile: 'path of a PEM file' };
+    for (const [key, message] of Object.entries(expected))
+      if (!(key in zoneProxy)) context.addIssue({ code: 'custom', path: ['zoneProxy', key], message });
+  })
   .refine((context) => context.environment.domain === NO_DOMAIN || !context.store.bucket.includes('/'), {
     path: ['store', 'bucket'],
     error: 'an S3 bucket name without a folder: zones need a bucket of their own',

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { GetCallerIdentityCommand } from '@aws-sdk/client-sts';
 import { withAws } from '../../connections/aws.ts';
-import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { loadContext, type ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { readProofPublicKey } from '../../connections/proofs.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
@@ -10,14 +10,30 @@ import type { ActorDescription, Login } from '../../domain/access.ts';
 import { PROOF_PUBLIC_KEY } from '../../domain/approvals/proof-store.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { describeActor } from './credentials.ts';
+import { writeUserContext, type BucketLogin } from './user-context.ts';
+
+/** Loads the context to log in to or, given a bucket, writes it. */
+export async function contextForLogin(
+  name: string | undefined,
+  { bucket, region }: Partial<BucketLogin>,
+): Promise<ZonewrightContext> {
+  if (bucket !== undefined)
+    return withSsoLogin(name ?? bucket, undefined, () => writeUserContext({ bucket, region, name }));
+  if (region !== undefined) throw new ClientError('usage', 'Cannot use --region without --bucket');
+  return loadContext(name);
+}
+
+/** Runs `body`, and again after a login if the user's SSO session has ended. */
+const withSsoLogin = <T>(name: string, profile: string | undefined, body: () => Promise<T>): Promise<T> =>
+  body().catch((error: unknown) => {
+    if (!needsSsoLogin(error)) throw error;
+    runSsoLogin(name, profile);
+    return body();
+  });
 
 /** @throws {ClientError} if there are no valid AWS credentials, even after a login to IAM Identity Center (SSO) */
 export async function logIn(context: ZonewrightContext): Promise<Login> {
-  const identity = await awsIdentity(context).catch((error: unknown) => {
-    if (!needsSsoLogin(error)) throw error;
-    runSsoLogin(context);
-    return awsIdentity(context);
-  });
+  const identity = await withSsoLogin(context.name, context.aws.profile, () => awsIdentity(context));
   const known = { context: context.name, environment: context.environment.name, ...identity };
   const description = await askPkiWorkers(context, identity.aws);
   if (typeof description === 'string')
@@ -52,7 +68,7 @@ const needsSsoLogin = (error: unknown): boolean =>
   error instanceof Error &&
   (/aws sso login|Session token not found or invalid/.test(error.message) || needsSsoLogin(error.cause));
 
-function runSsoLogin({ name, aws: { profile } }: ZonewrightContext): void {
+function runSsoLogin(name: string, profile: string | undefined): void {
   const args = ['sso', 'login', ...(profile === undefined ? [] : ['--profile', profile])];
   // The AWS CLI prints its instructions on stdout, which is reserved for the result.
   const { error, status, signal } = spawnSync('aws', args, { stdio: ['inherit', 2, 2] });
@@ -93,7 +109,10 @@ async function signingProblem(context: ZonewrightContext): Promise<string | unde
   );
 }
 
-export function loginText({ aws, expiresAt, environment, person, may, permissions }: Login): string {
+export function loginText(
+  { aws, expiresAt, environment, person, may, permissions }: Login,
+  { temporal }: ZonewrightContext,
+): string {
   const lines = [`Logged in as ${aws}${expiresAt === undefined ? '' : ` until ${expiresAt}`}`];
   if (person === undefined) return lines.join('\n');
   lines.push(
@@ -101,7 +120,9 @@ export function loginText({ aws, expiresAt, environment, person, may, permission
       ? `You are not listed under "people" in environment "${environment}", so you have no access to its zones`
       : `You are "${person}" in environment "${environment}", with ${may} access to its zones`,
     ...(permissions?.map((line) => `You ${line}`) ?? [
-      'There is no approval policy: every user of Temporal may start and approve operations, unverified',
+      temporal.awsIdentity
+        ? 'There is no approval policy: only cluster-admin users may start and approve operations'
+        : 'There is no approval policy: every user of Temporal may start and approve operations, unverified',
     ]),
   );
   return lines.join('\n');

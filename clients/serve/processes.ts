@@ -44,7 +44,12 @@ export function listenAddresses({ context, health, metrics, workerMetrics }: Ser
     { setting: '--health', address: health },
     { setting: '--metrics', address: metrics },
     { setting: '--worker-metrics', address: workerMetrics },
-    ...(zoneProxy === undefined ? [] : [{ setting: '"zoneProxy.listen"', address: zoneProxy.listen }]),
+    ...(zoneProxy?.listen === undefined
+      ? []
+      : [{ setting: '"zoneProxy.listen"', address: zoneProxy.listen }]),
+    ...(zoneProxy?.users === undefined
+      ? []
+      : [{ setting: '"zoneProxy.users.listen"', address: zoneProxy.users.listen }]),
     ...(temporal.embedded ? [temporalAddress(context), temporalUiAddress(context) ?? []].flat() : []),
   ];
 }

@@ -1,6 +1,7 @@
 /** Converts a thrown error into a message and an exit code. */
 import { inspect } from 'node:util';
 import { ClientError, EXIT, type ExitCode } from '../../connections/errors.ts';
+import { proxyRefusalIn } from '../../connections/proxy-refusal.ts';
 import { InvalidInput, ZonewrightError, type FailureType } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
@@ -29,7 +30,7 @@ export function reportError(error: unknown, output: Output): number {
 }
 
 export function describeError(error: unknown): FailureReport {
-  const known = error instanceof Error ? error : new Error(String(error));
+  const known = proxyRefusalIn(error) ?? (error instanceof Error ? error : new Error(String(error)));
   const base = {
     type: known.name,
     message: reasonOf(known),

@@ -1,11 +1,4 @@
-import {
-  Metadata,
-  Server,
-  status,
-  type handleUnaryCall,
-  type ServerUnaryCall,
-  type ServiceError,
-} from '@grpc/grpc-js';
+import { Server, status } from '@grpc/grpc-js';
 import { promisify } from 'node:util';
 import { EncryptionCodec, UnreadablePayload } from '../../connections/payloads/codec.ts';
 import { writeLog } from '../log.ts';
@@ -13,15 +6,19 @@ import { ALLOWED_TEMPORAL_CALLS, type TemporalCallFilter, type ZoneProxyCaller }
 import { ZoneCertificateProvider, type ZoneCaCertificates, type ServerIdentity } from './door.ts';
 import { TaskTokenSecrets } from './identity.ts';
 import { decryptTask, encryptRequest, retryRequest } from './payloads.ts';
-import type { TemporalConnectionPool } from './upstream.ts';
+import {
+  senderFor,
+  serveMethod,
+  WORKFLOW_SERVICE,
+  type IncomingCall,
+  type Sender,
+  type Upstream,
+} from './relay.ts';
 
-export interface ZoneProxyOptions {
+export interface ZoneProxyOptions extends Upstream {
   /** The address to listen on, as `host:port`. */
   readonly listen: string;
   readonly identity: ServerIdentity;
-  readonly temporal: TemporalConnectionPool;
-  readonly namespace: string;
-  readonly apiKey?: string | undefined;
   /** Decrypts the borders' tasks and encrypts their results (default: no keys). */
   readonly codec?: EncryptionCodec;
 }
@@ -34,22 +31,13 @@ export interface ZoneProxy {
   close(): void;
 }
 
-const SERVICE = '/temporal.api.workflowservice.v1.WorkflowService/';
 const POLL = 'PollActivityTaskQueue';
 const EMPTY = Buffer.alloc(0);
-/** The request headers that are forwarded to Temporal. All others are dropped. */
-const FORWARDED_HEADERS = [
-  'client-name',
-  'client-version',
-  'supported-server-versions',
-  'supported-features',
-];
 /**
  * gRPC keepalive settings that detect a border that has lost power and so closed no connection. Without them, its open
  * polls would keep receiving and losing tasks for another minute.
  */
 const KEEPALIVE = { 'grpc.keepalive_time_ms': 5_000, 'grpc.keepalive_timeout_ms': 15_000 };
-const passThrough = (bytes: Buffer): Buffer => bytes;
 
 /**
  * Starts a gRPC proxy between borders and Temporal. Temporal has no access control per task queue, so the proxy restricts
@@ -59,28 +47,8 @@ export async function openZoneProxy(options: ZoneProxyOptions): Promise<ZoneProx
   const certificates = new ZoneCertificateProvider(options.identity);
   const secrets = new TaskTokenSecrets(options.identity);
   const server = new Server(KEEPALIVE);
-  const about = { requestStream: false, responseStream: false, requestSerialize: passThrough } as const;
-  const names = Object.keys(ALLOWED_TEMPORAL_CALLS);
-  server.addService(
-    Object.fromEntries(
-      names.map((name) => [
-        name,
-        {
-          ...about,
-          path: SERVICE + name,
-          requestDeserialize: passThrough,
-          responseSerialize: passThrough,
-          responseDeserialize: passThrough,
-        },
-      ]),
-    ),
-    Object.fromEntries(
-      names.map((name) => [
-        name,
-        forward(name, ALLOWED_TEMPORAL_CALLS[name]!, certificates, secrets, options),
-      ]),
-    ),
-  );
+  for (const [name, filter] of Object.entries(ALLOWED_TEMPORAL_CALLS))
+    serveMethod(server, WORKFLOW_SERVICE + name, forward(name, filter, certificates, secrets, options));
   const port = await promisify(server.bindAsync.bind(server))(options.listen, certificates.credentials);
   return {
     port,
@@ -99,9 +67,9 @@ function forward(
   certificates: ZoneCertificateProvider,
   secrets: TaskTokenSecrets,
   options: ZoneProxyOptions,
-): handleUnaryCall<Buffer, Buffer> {
+): (call: IncomingCall) => Promise<Buffer> {
   const { namespace, codec = new EncryptionCodec('') } = options;
-  async function relay(call: ServerUnaryCall<Buffer, Buffer>): Promise<Buffer> {
+  return async (call) => {
     const zone = certificates.zoneOf(call.getAuthContext()?.sslPeerCertificate);
     const caller: ZoneProxyCaller = {
       zone: zone ?? '',
@@ -117,38 +85,11 @@ function forward(
     const received = await send(name, request);
     const response = name === POLL ? await decryptOrRetry(received, codec, namespace, send) : received;
     return filter.response?.(response, caller) ?? response;
-  }
-  return (call, answer) =>
-    void relay(call).then(
-      (response) => answer(null, response),
-      (error: ServiceError) => answer(error),
-    );
+  };
 }
 
 const refusal = (method: string, reason: string): Error =>
   Object.assign(new Error(`Cannot ${method}: ${reason}`), { code: status.PERMISSION_DENIED });
-
-type Sender = (method: string, request: Buffer) => Promise<Buffer>;
-
-/** Returns a function that calls Temporal on behalf of a border's call. */
-const senderFor =
-  (call: ServerUnaryCall<Buffer, Buffer>, { temporal, namespace, apiKey }: ZoneProxyOptions): Sender =>
-  (method, request) =>
-    temporal.use(
-      (client) =>
-        new Promise((resolve, reject) => {
-          const metadata = metadataOf(call, namespace, apiKey);
-          // With an API key, Temporal Cloud refuses this call if it names a namespace.
-          if (method === 'GetSystemInfo') metadata.remove('temporal-namespace');
-          const options = { deadline: call.getDeadline() };
-          const passed = client.makeUnaryRequest(
-            ...([SERVICE + method, passThrough, passThrough, request, metadata, options] as const),
-            (error: ServiceError | null, bytes?: Buffer) => (error ? reject(error) : resolve(bytes ?? EMPTY)),
-          );
-          // If the border cancels its call, cancel the call to Temporal too. A task delivered to it would be lost until timeout.
-          call.on('cancelled', () => passed.cancel());
-        }),
-    );
 
 /** Decrypts a task. If that is impossible, returns the task to Temporal for a retry, and the border gets an empty poll. */
 async function decryptOrRetry(
@@ -166,16 +107,4 @@ async function decryptOrRetry(
     await send('RespondActivityTaskFailed', retryRequest(task, namespace, reason));
     return EMPTY;
   }
-}
-
-function metadataOf(
-  { metadata }: ServerUnaryCall<Buffer, Buffer>,
-  namespace: string,
-  apiKey: string | undefined,
-): Metadata {
-  const passed = new Metadata();
-  for (const key of FORWARDED_HEADERS) for (const value of metadata.get(key)) passed.add(key, value);
-  passed.set('temporal-namespace', namespace);
-  if (apiKey !== undefined) passed.set('authorization', `Bearer ${apiKey}`);
-  return passed;
 }

@@ -40,18 +40,33 @@ export function addContextCommands(program: CliCommand): void {
 
   context
     .command('login')
-    .argument('[context]', 'context name (default: the current context)')
+    .argument(
+      '[context]',
+      "context name (default: the current context; with --bucket, the environment's name)",
+    )
+    .option(
+      '--bucket <name>',
+      'write a context for the control plane that uses this bucket, and make it the current one',
+    )
+    .option(
+      '--region <region>',
+      'AWS region of that bucket (default: ask S3, in the region of your AWS configuration)',
+    )
     .description('obtain or refresh your AWS credentials, and show who you are and what you may do')
     .example('context login')
+    .example('context login --bucket acme-zones', "Join your team's control plane")
     .action(
-      commandAction(async (output, name: string | undefined) => {
-        const { loadContext } = await import('../../../connections/contexts.ts');
-        const context = loadContext(name);
-        const { logIn, loginText } = await import('../../access/login.ts');
-        const login = await logIn(context);
-        for (const warning of login.warnings) output.progress(`warning: ${warning}`);
-        output.result({ format: 'login/1', ...login }, loginText(login));
-      }),
+      commandAction(
+        async (output, name: string | undefined, options: { bucket?: string; region?: string }) => {
+          const { contextForLogin, logIn, loginText } = await import('../../access/login.ts');
+          const context = await contextForLogin(name, options);
+          if (options.bucket !== undefined)
+            output.progress(`Wrote context "${context.name}", and made it the current one`);
+          const login = await logIn(context);
+          for (const warning of login.warnings) output.progress(`warning: ${warning}`);
+          output.result({ format: 'login/1', ...login }, loginText(login, context));
+        },
+      ),
     );
 
   context

@@ -1,0 +1,36 @@
+/** The workflows besides operations that clients start, and which users the zone proxy lets start them. */
+import type { OperationType } from '../operations.ts';
+
+export const QUERY_WORKFLOW_ID_PREFIX = 'look-';
+
+/**
+ * `all`: every user, but a confined user only in the zones of their rules. `unconfined`: every other user. A list: the
+ * users who may start or approve one of these operations, because the query sees more than the `view` role does.
+ * A cluster-admin user can start every query.
+ */
+export type QueryAudience = 'all' | 'unconfined' | readonly OperationType[];
+
+export const SERVICE_OPERATIONS: readonly OperationType[] = ['ApplyServices', 'RollingServiceUpdate'];
+
+const PLANNING_SERVICES: readonly OperationType[] = [...SERVICE_OPERATIONS, 'UpgradeZone', 'RecoverZone'];
+
+export const QUERY_WORKFLOWS: Readonly<Record<string, QueryAudience>> = {
+  LetIn: 'all',
+  ListRemovedApiUses: ['UpdateZone', 'UpgradeZone'],
+  ListUserObjects: ['UpgradeZone'],
+  LookAtApplication: PLANNING_SERVICES,
+  LookAtBakeLeftovers: [],
+  LookAtClusterMade: 'unconfined',
+  LookAtDiscovery: 'all',
+  LookAtEtcd: 'unconfined',
+  LookAtFoundZone: 'unconfined',
+  LookAtGenerations: 'all',
+  LookAtHealth: 'unconfined',
+  LookAtLostZone: 'unconfined',
+  LookAtNode: 'unconfined',
+  LookAtPodTemplates: PLANNING_SERVICES,
+  LookAtService: 'all',
+  LookAtWorkerIdentity: [],
+  LookAtZone: 'all',
+  PlanObjectRestore: ['RestoreObjects'],
+};

@@ -1,0 +1,121 @@
+/**
+ * What the zone proxy lets a user do. It decides by an operation's type, zone and id. The Temporal workers check the
+ * operation's input, and every approval.
+ */
+import type { AccessLevel } from '../access.ts';
+import { mayApproveOwnPlan } from '../approvals/decisions.ts';
+import { isPermitted, needsSecondPerson, userOf } from '../approvals/permissions.ts';
+import type { ApprovalPolicy } from '../approvals/policy.ts';
+import { traitsOf, type OperationScope } from '../approvals/scope.ts';
+import { SERVICE_OPERATIONS, type QueryAudience } from './query-workflows.ts';
+
+type Rule = ApprovalPolicy['rules'][number] & {
+  readonly applications?: readonly string[];
+  readonly services?: readonly string[];
+};
+
+export interface WorkflowFacts {
+  readonly id: string;
+  readonly type: string;
+  readonly zone: string | undefined;
+  /** The user who started the workflow through the proxy. */
+  readonly starter?: string | undefined;
+}
+
+const namesIn = ({ applications = [], services = [] }: Rule): string[] => [...applications, ...services];
+
+const coversZone = ({ zones }: Rule, zone: string = ''): boolean => zones?.includes(zone) ?? true;
+
+const listsType = (types: readonly string[], type: string): boolean =>
+  types.includes('*') || types.includes(type);
+
+/** The workflow ids that clients give the operations on these services or applications. */
+const serviceOperationIds = (zone: string | undefined, names: readonly string[]): string[] =>
+  names.flatMap((name) => [
+    `services-${zone}-${name}`,
+    `remove-${zone}-${name}`,
+    `roll-${zone}-${name}`,
+    `roll-${zone}-${name}_next`,
+  ]);
+
+export class UserRights {
+  readonly person: string;
+  /** True for a user such as a pipeline, whose rules all name applications or services. */
+  readonly isConfined: boolean;
+  readonly #may: AccessLevel;
+  readonly #policy: ApprovalPolicy | undefined;
+  readonly #rules: readonly Rule[];
+  /** True if only the workers restrict the user's operations. A Slack bot acts for users whom the proxy cannot see. */
+  readonly #reachesAllOperations: boolean;
+
+  constructor(person: string, may: AccessLevel, policy: ApprovalPolicy | undefined) {
+    this.person = person;
+    this.#may = may;
+    this.#policy = policy;
+    this.#rules =
+      policy?.rules.filter(({ who }) => who.some((name) => userOf(policy, name) === person)) ?? [];
+    this.#reachesAllOperations = may === 'cluster-admin' || policy?.slack?.bots.includes(person) === true;
+    const hasOnlyNamedRules = this.#rules.length > 0 && this.#rules.every((rule) => namesIn(rule).length > 0);
+    this.isConfined = hasOnlyNamedRules && may !== 'edit' && !this.#reachesAllOperations;
+  }
+
+  /** Says why the user may not do something, such as `start DestroyZone`. */
+  denial(action: string): string {
+    return this.#policy === undefined
+      ? `${this.person} has ${this.#may} access, and without an approval policy only cluster-admin users may ${action}`
+      : `the approval policy does not let ${this.person} ${action}`;
+  }
+
+  mayStart(type: string): boolean {
+    return this.#reachesAllOperations || this.#rules.some(({ start }) => listsType(start, type));
+  }
+
+  /**
+   * An open operation blocks every other with the same id, so a release must have the id that a client gives it.
+   *
+   * @param names the services and applications that the input names
+   */
+  mayUseId({ id, type, zone }: WorkflowFacts, names: readonly string[]): boolean {
+    if (this.#reachesAllOperations || !listsType(SERVICE_OPERATIONS, type)) return true;
+    const own = serviceOperationIds(zone, [...names, ...this.#rules.flatMap(namesIn)]);
+    return id === `services-${zone}` || own.includes(id);
+  }
+
+  mayQuery(audience: QueryAudience, zone: string | undefined): boolean {
+    if (this.#reachesAllOperations) return true;
+    const rules = this.#rules.filter((rule) => coversZone(rule, zone));
+    if (typeof audience === 'string') return !this.isConfined || (audience === 'all' && rules.length > 0);
+    // A rule that names services lets its users plan a release, even if it lets them start nothing.
+    const plansServices = audience.includes('ApplyServices') && rules.flatMap(namesIn).length > 0;
+    return plansServices || audience.some((type) => this.#rulesFor(type, zone).length > 0);
+  }
+
+  /** True if the user may send an operation controls and answers. That includes those that need no signature. */
+  mayControl({ id, type, zone, starter }: WorkflowFacts): boolean {
+    if (this.#reachesAllOperations || (starter === this.person && this.mayStart(type))) return true;
+    return this.#rulesFor(type, traitsOf(type).everyZone ? undefined : zone)
+      .map(namesIn)
+      .some((names) => names.length === 0 || serviceOperationIds(zone, names).includes(id));
+  }
+
+  /** True if the user may pause, resume or remove a schedule or zone watch that starts this operation. */
+  mayManageAutomation(scope: OperationScope): boolean {
+    if (this.#policy === undefined) return this.#may === 'cluster-admin';
+    return !this.isConfined && isPermitted(this.#policy, this.person, 'start', scope);
+  }
+
+  /** A schedule or zone watch runs without signatures, so its creator must be allowed to run the operation alone. */
+  mayAutomate(scope: OperationScope): boolean {
+    if (!this.mayManageAutomation(scope)) return false;
+    if (this.#policy === undefined) return true;
+    return traitsOf(scope.type).approval
+      ? mayApproveOwnPlan(this.#policy, scope, this.person)
+      : !needsSecondPerson(this.#policy, scope);
+  }
+
+  #rulesFor(type: string, zone: string | undefined): Rule[] {
+    return this.#rules.filter(
+      (rule) => listsType([...rule.start, ...rule.approve], type) && coversZone(rule, zone),
+    );
+  }
+}
