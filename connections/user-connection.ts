@@ -28,6 +28,8 @@ const CHANNEL_ARGS = {
 
 /** More than the SDK's ten attempts, so that the challenge of a proxy that returns at the last attempt is answered. */
 const MAX_ATTEMPTS = 13;
+/** Few enough that the first call fails with its cause, such as an untrusted certificate, and not with its deadline. */
+const FIRST_CALL_ATTEMPTS = 6;
 
 /** Holds a connection's token, and signs a new token whenever the proxy sends a new challenge. */
 class LoginTokens {
@@ -81,13 +83,12 @@ class LoginTokens {
   }
 }
 
-function retryOptions(tokens: LoginTokens): GrpcRetryOptions {
+function retryOptions(tokens: LoginTokens, isLoggedIn: () => boolean): GrpcRetryOptions {
   const usual = defaultGrpcRetryOptions();
   return {
     retryableDecider(attempt, result) {
       if (result.code === status.UNAUTHENTICATED) return tokens.onRefusal(result) && attempt < MAX_ATTEMPTS;
-      // Report an untrusted server at once.
-      return !result.details.includes('certificate') && usual.retryableDecider(attempt, result);
+      return (isLoggedIn() || attempt < FIRST_CALL_ATTEMPTS) && usual.retryableDecider(attempt, result);
     },
     delayFunction: (attempt, result) =>
       result.code === status.UNAUTHENTICATED ? 0 : usual.delayFunction(attempt, result),
@@ -103,13 +104,14 @@ export async function connectAsUser(
   const { address, tls } = context.temporal;
   const host = tls?.serverName ?? splitHostPort(address).host;
   const tokens = new LoginTokens(context);
+  let isLoggedIn = false;
   const connection = Connection.lazy({
     address,
     credentials: credentials.createSsl(ca, null, null, {
       checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
     }),
     callCredentials: [tokens.callCredentials],
-    interceptors: [retryUntilCancelled(retryOptions(tokens)), cancelIfConnectionClosed],
+    interceptors: [retryUntilCancelled(retryOptions(tokens, () => isLoggedIn)), cancelIfConnectionClosed],
     // gRPC always sends a server name, which must not be an IP address. The certificate is still checked against the host.
     channelArgs: {
       ...CHANNEL_ARGS,
@@ -118,6 +120,7 @@ export async function connectAsUser(
   });
   try {
     await connection.withDeadline(Date.now() + timeoutMs, () => connection.workflowService.getSystemInfo({}));
+    isLoggedIn = true;
     return connection;
   } catch (error) {
     await connection.close();

@@ -37,7 +37,7 @@ async function isPolling(host: keyof typeof TASK_QUEUES): Promise<boolean> {
 
 async function isProxyServing(): Promise<true> {
   const { name, zoneProxy } = loadContext();
-  if (zoneProxy === undefined) throw new Error(`context "${name}" has no "zoneProxy"`);
+  if (zoneProxy?.listen === undefined) throw new Error(`context "${name}" has no "zoneProxy"`);
   const { valid_to: validTo } = await fetchServerCertificate(zoneProxy.listen, HANDSHAKE_MS);
   if (Date.parse(validTo) < Date.now())
     throw new Error(`the zone proxy's certificate expired on ${validTo}: replace "${zoneProxy.certFile}"`);

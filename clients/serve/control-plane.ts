@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { Client } from '@temporalio/client';
 import { msToTs } from '@temporalio/common/lib/time.js';
 import { ClientError } from '../../connections/errors.ts';
-import { connectTemporal } from '../../connections/temporal.ts';
+import { assertServerContext, connectTemporal } from '../../connections/temporal.ts';
 import { createProgressEstimator, obtainToolByName } from '../../toolchain/index.ts';
 import { withLock } from '../../toolchain/lock.ts';
 import { setUpTemporalNamespace } from '../setup/temporal.ts';
@@ -46,6 +46,7 @@ export interface ServeListeners {
  * @throws {ClientError} if it already runs for this context, an address is in use, or an essential process cannot start
  */
 export async function runControlPlane(settings: ServeSettings, listeners: ServeListeners): Promise<void> {
+  assertServerContext(settings.context);
   const folder = dataFolder(settings.context.name);
   try {
     mkdirSync(folder, { recursive: true, mode: 0o700 });

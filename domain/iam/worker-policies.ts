@@ -22,6 +22,7 @@ import {
   IS_OWN_RESOURCE,
   ownEc2Statements,
 } from './ec2-statements.ts';
+import { LOGIN_SETTINGS_KEY } from '../users/login-settings.ts';
 import type { Policy, PolicyResourceScope, PolicyStatement } from './policy.ts';
 
 export type { Policy, PolicyStatement } from './policy.ts';
@@ -58,6 +59,7 @@ export function workerPolicy(host: IamPolicyName, place: PolicyAccountContext): 
         ? [...ownEc2Statements(tagged.toSorted(), place), ebsKmsPolicyStatement(place)]
         : []),
       ...(host === 'aws' || host === 'pki' ? [issuerKeysStatement(place)] : []),
+      ...(host === 'zone-proxy' ? [loginSettingsStatement(place)] : []),
       ...(host === 'pki' && place.replica ? replicaWorkerStatements(place.replica, place) : []),
       ...(host === 'zone' ? [] : payloadKeyStatements(place)),
     ],
@@ -69,6 +71,12 @@ const issuerKeysStatement = (place: PolicyAccountContext): PolicyStatement => ({
   Effect: 'Allow',
   Action: ['s3:GetObject', 's3:PutObject'],
   ...below({ ...place, bucket: tokenIssuerBucket(place.bucket) }, [ISSUER_KEYS_KEY]),
+});
+
+const loginSettingsStatement = (place: PolicyAccountContext): PolicyStatement => ({
+  Effect: 'Allow',
+  Action: ['s3:GetObject', 's3:PutObject'],
+  ...below(place, [LOGIN_SETTINGS_KEY]),
 });
 
 /** Allows decrypting the payload keys, and nothing else that the same KMS keys protect. */

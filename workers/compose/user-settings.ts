@@ -108,7 +108,11 @@ function composeIssues({ temporal, zoneProxy }: ContextFile, env: Variables): In
     const expected = 'no TLS settings: docker-compose.yml runs its own Temporal, without TLS';
     issues.push({ path: 'temporal.tls', value: temporal.tls, expected });
   }
-  if (zoneProxy === undefined) {
+  if (zoneProxy?.users !== undefined) {
+    const expected = 'no listener for users: docker-compose.yml publishes no port for it; use "zonewright serve"';
+    issues.push({ path: 'zoneProxy.users', value: zoneProxy.users, expected });
+  }
+  if (zoneProxy?.listen === undefined) {
     const expected =
       'the settings that "zonewright init" writes: zones reach Temporal only through the proxy';
     return [...issues, { path: 'zoneProxy', value: undefined, expected }];

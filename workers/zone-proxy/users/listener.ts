@@ -70,6 +70,8 @@ export async function openUserListener(options: UserListenerOptions): Promise<Us
   const certificates = new ZoneCertificateProvider(options.identity);
   const credentials = experimental.createCertificateProviderServerCredentials(certificates, null, false);
   await promisify(server.bindAsync.bind(server))(options.listen, credentials);
+  // gRPC misses a certificate that it is given while it binds.
+  certificates.present(options.identity);
   return { present: (identity) => certificates.present(identity), close: () => server.forceShutdown() };
 }
 
