@@ -10,9 +10,12 @@ export const QUERY_WORKFLOW_ID_PREFIX = 'look-';
  */
 export type QueryAudience = 'all' | 'unconfined' | readonly OperationType[];
 
-export const SERVICE_OPERATIONS: readonly OperationType[] = ['ApplyServices', 'RollingServiceUpdate'];
-
-const PLANNING_SERVICES: readonly OperationType[] = [...SERVICE_OPERATIONS, 'UpgradeZone', 'RecoverZone'];
+const PLANNING_SERVICES: readonly OperationType[] = [
+  'ApplyServices',
+  'RollingServiceUpdate',
+  'UpgradeZone',
+  'RecoverZone',
+];
 
 export const QUERY_WORKFLOWS: Readonly<Record<string, QueryAudience>> = {
   LetIn: 'all',

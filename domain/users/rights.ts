@@ -4,15 +4,16 @@
  */
 import type { AccessLevel } from '../access.ts';
 import { mayApproveOwnPlan } from '../approvals/decisions.ts';
-import { isPermitted, needsSecondPerson, userOf } from '../approvals/permissions.ts';
-import type { ApprovalPolicy } from '../approvals/policy.ts';
-import { traitsOf, type OperationScope } from '../approvals/scope.ts';
-import { SERVICE_OPERATIONS, type QueryAudience } from './query-workflows.ts';
-
-type Rule = ApprovalPolicy['rules'][number] & {
-  readonly applications?: readonly string[];
-  readonly services?: readonly string[];
-};
+import {
+  isConfinedRule,
+  isConfinedUser,
+  isPermitted,
+  needsSecondPerson,
+  rulesOf,
+} from '../approvals/permissions.ts';
+import type { ApprovalPolicy, ApprovalRule } from '../approvals/policy.ts';
+import { RELEASE_TYPES, traitsOf, type OperationScope } from '../approvals/scope.ts';
+import type { QueryAudience } from './query-workflows.ts';
 
 export interface WorkflowFacts {
   readonly id: string;
@@ -22,12 +23,17 @@ export interface WorkflowFacts {
   readonly starter?: string | undefined;
 }
 
-const namesIn = ({ applications = [], services = [] }: Rule): string[] => [...applications, ...services];
+const namesIn = ({ applications = [], services = [] }: ApprovalRule): string[] => [
+  ...applications,
+  ...services,
+];
 
-const coversZone = ({ zones }: Rule, zone: string = ''): boolean => zones?.includes(zone) ?? true;
+const coversZone = ({ zones }: ApprovalRule, zone: string = ''): boolean => zones?.includes(zone) ?? true;
 
-const listsType = (types: readonly string[], type: string): boolean =>
-  types.includes('*') || types.includes(type);
+/** In a confined rule, "*" stands only for releases. */
+const grants = (rule: ApprovalRule, permission: 'start' | 'approve', type: string): boolean =>
+  rule[permission].some((listed) => listed === '*' || listed === type) &&
+  (!isConfinedRule(rule) || RELEASE_TYPES.includes(type));
 
 /** The workflow ids that clients give the operations on these services or applications. */
 const serviceOperationIds = (zone: string | undefined, names: readonly string[]): string[] =>
@@ -44,7 +50,7 @@ export class UserRights {
   readonly isConfined: boolean;
   readonly #may: AccessLevel;
   readonly #policy: ApprovalPolicy | undefined;
-  readonly #rules: readonly Rule[];
+  readonly #rules: readonly ApprovalRule[];
   /** True if only the workers restrict the user's operations. A Slack bot acts for users whom the proxy cannot see. */
   readonly #reachesAllOperations: boolean;
 
@@ -52,11 +58,9 @@ export class UserRights {
     this.person = person;
     this.#may = may;
     this.#policy = policy;
-    this.#rules =
-      policy?.rules.filter(({ who }) => who.some((name) => userOf(policy, name) === person)) ?? [];
+    this.#rules = policy ? rulesOf(policy, person) : [];
     this.#reachesAllOperations = may === 'cluster-admin' || policy?.slack?.bots.includes(person) === true;
-    const hasOnlyNamedRules = this.#rules.length > 0 && this.#rules.every((rule) => namesIn(rule).length > 0);
-    this.isConfined = hasOnlyNamedRules && may !== 'edit' && !this.#reachesAllOperations;
+    this.isConfined = isConfinedUser(policy, { person, may });
   }
 
   /** Says why the user may not do something, such as `start DestroyZone`. */
@@ -67,7 +71,7 @@ export class UserRights {
   }
 
   mayStart(type: string): boolean {
-    return this.#reachesAllOperations || this.#rules.some(({ start }) => listsType(start, type));
+    return this.#reachesAllOperations || this.#rules.some((rule) => grants(rule, 'start', type));
   }
 
   /**
@@ -76,7 +80,7 @@ export class UserRights {
    * @param names the services and applications that the input names
    */
   mayUseId({ id, type, zone }: WorkflowFacts, names: readonly string[]): boolean {
-    if (this.#reachesAllOperations || !listsType(SERVICE_OPERATIONS, type)) return true;
+    if (this.#reachesAllOperations || !RELEASE_TYPES.includes(type)) return true;
     const own = serviceOperationIds(zone, [...names, ...this.#rules.flatMap(namesIn)]);
     return id === `services-${zone}` || own.includes(id);
   }
@@ -86,7 +90,7 @@ export class UserRights {
     const rules = this.#rules.filter((rule) => coversZone(rule, zone));
     if (typeof audience === 'string') return !this.isConfined || (audience === 'all' && rules.length > 0);
     // A rule that names services lets its users plan a release, even if it lets them start nothing.
-    const plansServices = audience.includes('ApplyServices') && rules.flatMap(namesIn).length > 0;
+    const plansServices = audience.includes('ApplyServices') && rules.some(isConfinedRule);
     return plansServices || audience.some((type) => this.#rulesFor(type, zone).length > 0);
   }
 
@@ -101,7 +105,7 @@ export class UserRights {
   /** True if the user may pause, resume or remove a schedule or zone watch that starts this operation. */
   mayManageAutomation(scope: OperationScope): boolean {
     if (this.#policy === undefined) return this.#may === 'cluster-admin';
-    return !this.isConfined && isPermitted(this.#policy, this.person, 'start', scope);
+    return isPermitted(this.#policy, this.person, 'start', scope);
   }
 
   /** A schedule or zone watch runs without signatures, so its creator must be allowed to run the operation alone. */
@@ -113,9 +117,9 @@ export class UserRights {
       : !needsSecondPerson(this.#policy, scope);
   }
 
-  #rulesFor(type: string, zone: string | undefined): Rule[] {
+  #rulesFor(type: string, zone: string | undefined): ApprovalRule[] {
     return this.#rules.filter(
-      (rule) => listsType([...rule.start, ...rule.approve], type) && coversZone(rule, zone),
+      (rule) => (grants(rule, 'start', type) || grants(rule, 'approve', type)) && coversZone(rule, zone),
     );
   }
 }
