@@ -15,7 +15,9 @@ import {
 } from '../../domain/zone/automation/watch.ts';
 import { machineStateText } from '../../domain/zone/state/witnesses.ts';
 import type { AwsClients } from '../../connections/aws.ts';
-import { deleteObject, writeObjectText } from '../../connections/zone-store.ts';
+import { contextOfClient } from '../../connections/client-context.ts';
+import { proxyRefusalIn } from '../../connections/proxy-refusal.ts';
+import { deleteObject, readObjectText, writeObjectText } from '../../connections/zone-store.ts';
 
 type S3 = Pick<AwsClients, 's3'>;
 
@@ -26,8 +28,29 @@ export type AutoReplaceState = { readonly zone: string; readonly watched: boolea
 
 /** Starts the ZoneWatch workflow, which replaces failed machines. It supersedes a running one, so new rules apply. */
 export async function startZoneWatch(client: Client, aws: S3, watch: StoredZoneWatchInput): Promise<void> {
-  await writeObjectText(aws, watch.bucket, zoneWatchStoreKey(watch.zone), serializeZoneWatch(watch));
-  await client.workflow.start(ZONE_WATCH_WORKFLOW_TYPE, zoneWatchStartOptions(watch));
+  await restoringIfRefused(client, aws, watch, async () => {
+    await writeObjectText(aws, watch.bucket, zoneWatchStoreKey(watch.zone), serializeZoneWatch(watch));
+    await client.workflow.start(ZONE_WATCH_WORKFLOW_TYPE, zoneWatchStartOptions(watch));
+  });
+}
+
+/** The stored settings change before the workflow does, so they are put back if the zone proxy refuses the user. */
+async function restoringIfRefused(
+  client: Client,
+  aws: S3,
+  { bucket, zone }: Pick<StoredZoneWatchInput, 'bucket' | 'zone'>,
+  change: () => Promise<void>,
+): Promise<void> {
+  if (!contextOfClient(client)?.temporal.awsIdentity) return change();
+  const key = zoneWatchStoreKey(zone);
+  const before = await readObjectText(aws, bucket, key);
+  return change().catch(async (error: unknown) => {
+    if (proxyRefusalIn(error) !== undefined)
+      await (before === undefined
+        ? deleteObject(aws, bucket, key)
+        : writeObjectText(aws, bucket, key, before));
+    throw error;
+  });
 }
 
 /** Stops a zone's ZoneWatch workflow. Returns false if none was running. */
@@ -37,9 +60,11 @@ export async function stopZoneWatch(
   { bucket, zone }: Pick<StoredZoneWatchInput, 'bucket' | 'zone'>,
   reason: string,
 ): Promise<boolean> {
-  await deleteObject(aws, bucket, zoneWatchStoreKey(zone));
   try {
-    await client.workflow.getHandle(zoneWatchWorkflowId(zone)).terminate(reason);
+    await restoringIfRefused(client, aws, { bucket, zone }, async () => {
+      await deleteObject(aws, bucket, zoneWatchStoreKey(zone));
+      await client.workflow.getHandle(zoneWatchWorkflowId(zone)).terminate(reason);
+    });
     return true;
   } catch (error) {
     if (error instanceof WorkflowNotFoundError) return false;

@@ -16,6 +16,7 @@ import { describeError } from '../../clients/terminal/failures.ts';
 import { EncryptionCodec } from '../../connections/payloads/codec.ts';
 import { signStsRequest } from '../../connections/proofs.ts';
 import { findZoneSchedules, upsertSchedule } from '../../connections/state/schedules.ts';
+import { readObjectText } from '../../connections/zone-store.ts';
 import { describeActorRequest } from '../../domain/access.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
@@ -25,18 +26,18 @@ import { CHALLENGE_HEADER, loginSignedText, TOKEN_HEADER } from '../../domain/us
 import { QUERY_WORKFLOWS } from '../../domain/users/query-workflows.ts';
 import { zoneWatchStartOptions } from '../../domain/zone/automation/watch.ts';
 import { deleteQueryWorkflow, startQueryWorkflow } from '../../planning/zones/inspect.ts';
+import { startZoneWatch, stopZoneWatch } from '../../planning/zones/watch.ts';
 import { CHANGING_CALLS } from '../../workers/zone-proxy/users/calls.ts';
 import { signIn } from '../activities/aws-sessions.ts';
 import { deadlineMs, untilValue } from '../waiting.ts';
 import { BUCKET, openFixedAddress, startListenerFixture } from './user-listener-fixture.ts';
 
 const namespace = 'default';
-const RELEASES = ['ApplyServices', 'RollingServiceUpdate'];
 const approvals = {
   rules: [
     { who: ['alice'], start: ['*'], approve: ['*'] },
     { who: ['eddie'], start: [], approve: ['*'], zones: ['zone04'] },
-    { who: ['pipeline'], start: RELEASES, approve: RELEASES, zones: ['zone03'], services: ['shop'] },
+    { who: ['pipeline'], start: ['*'], approve: ['*'], zones: ['zone03'], services: ['shop'] },
     { who: ['preview'], start: [], approve: [], zones: ['zone03'], services: ['shop'] },
   ],
   secondPerson: [{ operations: ['EtcdRestore', 'NodeRemove'], zones: ['zone04'] }],
@@ -353,6 +354,19 @@ test('a schedule or zone watch cannot do what its creator may not', async () => 
   await refused(existing.backfill({ start: new Date(0), end: new Date(1) }), /"backfillRequest"/);
   await refused(startWatch(client, 'zone04'), /NodeReplace in zone04 unattended/);
   await startWatch(client, 'zone05');
+});
+
+test('a refused change of the zone watch leaves its stored settings as they were', async () => {
+  const { cloud } = fixture;
+  await cloud.bucket(BUCKET);
+  const watch = { bucket: BUCKET, zone: 'zone06', most: 1 };
+  const stored = () => readObjectText(cloud.clients, BUCKET, 'watches/zone06.json');
+  await refused(startZoneWatch(vera, cloud.clients, watch), /only cluster-admin/);
+  assert.equal(await stored(), undefined);
+  await startZoneWatch(alice, cloud.clients, watch);
+  await refused(startZoneWatch(vera, cloud.clients, { ...watch, most: 9 }), /only cluster-admin/);
+  await refused(stopZoneWatch(vera, cloud.clients, watch, ''), /only cluster-admin/);
+  assert.equal(JSON.parse(await stored()).most, 1);
 });
 
 test('only its starter can read or delete a query', async () => {
