@@ -30,7 +30,9 @@ export async function serveTemporalUi(
   // With equal settings, this client shares the connection and so its token.
   const pages = new GrpcClient(address, credentials, channelArgs);
   const server = createServer((request, response) => {
-    void respond(request, connection, pages)
+    const closed = new AbortController();
+    response.once('close', () => closed.abort());
+    void respond(request, connection, pages, closed.signal)
       .catch(errorPage)
       .then((page) => {
         response.writeHead(page.status, {
@@ -51,7 +53,12 @@ export async function serveTemporalUi(
   return { server, url: `http://localhost:${(server.address() as AddressInfo).port}/` };
 }
 
-async function respond(request: IncomingMessage, connection: Connection, pages: GrpcClient): Promise<UiPage> {
+async function respond(
+  request: IncomingMessage,
+  connection: Connection,
+  pages: GrpcClient,
+  signal: AbortSignal,
+): Promise<UiPage> {
   const { method, url = '/', headers } = request;
   // Another site could point its host name at 127.0.0.1, or post a form to this port.
   if (
@@ -59,7 +66,7 @@ async function respond(request: IncomingMessage, connection: Connection, pages: 
     (method !== 'GET' && headers.origin !== `http://${headers.host}`)
   )
     return jsonPage(403, { message: 'Only pages of this server, at localhost or 127.0.0.1, can use it' });
-  if (method === 'GET') return getPage(url, connection, pages);
+  if (method === 'GET') return getPage(url, connection, pages, signal);
   const route = WORKFLOW_ROUTE.exec(url.replace(/\?.*/, ''));
   if (method !== 'POST' || route === null)
     return jsonPage(REFUSED, {
@@ -74,9 +81,10 @@ const getPage = (
   path: string,
   { options: { interceptors } }: Connection,
   pages: GrpcClient,
+  signal?: AbortSignal,
 ): Promise<UiPage> =>
   new Promise((resolve, reject) => {
-    pages.makeUnaryRequest(
+    const call = pages.makeUnaryRequest(
       GET_UI_PAGE,
       (text: string) => Buffer.from(text),
       (bytes) => JSON.parse(bytes.toString()) as UiPage,
@@ -84,6 +92,8 @@ const getPage = (
       { interceptors },
       (error, page) => (error ? reject(error) : resolve(page!)),
     );
+    // An abandoned long poll would keep the command from exiting.
+    signal?.addEventListener('abort', () => call.cancel());
   });
 
 /** Makes the gRPC call that a POST of the UI stands for. Its body is that call's request, without what the path names. */

@@ -250,6 +250,8 @@ export interface Documents {
   'promoted/1': { readonly version: string };
   /** `temporal setup`: what was registered in Temporal. */
   'temporal-setup/1': TemporalSetup;
+  /** `temporal ui`: printed when the server is listening. The server stops when the command exits. */
+  'temporal-ui/1': { readonly url: string };
 
   /** `init`: the files of the new project. */
   'project/1': Project;

@@ -89,6 +89,8 @@ export const GATE_FILES = {
     'test/workers/heartbeats.test.ts': 1,
     'test/workers/monitoring.test.ts': 1,
     'test/workers/tracing.test.ts': 0.5,
+    'test/workers/user-listener.test.ts': 1,
+    'test/clients/cli/users.test.ts': 1.5,
     'test/workers/version.test.ts': 1.9,
     'test/workers/zone-proxy-balancer.test.ts': 0.4,
     'test/workflows/temporal-loss.test.ts': 1.7,
