@@ -36,7 +36,7 @@ export async function serveTemporalUi(
       .catch(errorPage)
       .then((page) => {
         response.writeHead(page.status, {
-          'content-type': page.contentType,
+          ...page.headers,
           'x-frame-options': 'SAMEORIGIN',
         });
         return response.end(page.body, 'base64');
@@ -129,7 +129,7 @@ async function callTemporal(
 
 const jsonPage = (code: number, content: object): UiPage => ({
   status: code,
-  contentType: 'application/json',
+  headers: { 'content-type': 'application/json' },
   body: Buffer.from(JSON.stringify(content)).toString('base64'),
 });
 

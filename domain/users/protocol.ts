@@ -27,7 +27,7 @@ export const GET_UI_PAGE = '/zonewright.Users/GetUiPage';
 
 export interface UiPage {
   readonly status: number;
-  readonly contentType: string;
+  readonly headers: Readonly<Record<string, string>>;
   /** In base64. */
   readonly body: string;
 }

@@ -1,4 +1,4 @@
-/** A team's commands through the zone proxy, with the product's processes and IAM roles, and payload encryption. */
+/** A team's commands through the zone proxy, with the product's processes and IAM roles. */
 import assert from 'node:assert/strict';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,15 +15,16 @@ import { borderTemporalEndpoint } from '../../../connections/contexts.ts';
 import { findFreeLocalPort } from '../../../connections/free-port.ts';
 import { createFilePayloadKey } from '../../../connections/payloads/keys.ts';
 import { awsConnectionOf } from '../../../connections/roles.ts';
-import { openBrowser } from '../../../docs/pictures/browser.ts';
 import { contextSchema } from '../../../domain/context.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../../sandbox/worker-roles.ts';
 import { sessionArn, signIn } from '../../activities/aws-sessions.ts';
 import { startCloud } from '../../activities/emulator.ts';
+import { skipWithout } from '../../optional-tools.ts';
 import { ACCOUNT, REGION } from '../../sandbox/aws-proxy-fixture.ts';
 import { untilValue } from '../../waiting.ts';
 import { realServer } from '../../workflows/toy-runtime.ts';
 import { zonewright } from './cli.ts';
+import { TemporalUiPage } from './temporal-ui-page.ts';
 
 const bucket = 'team-store';
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-team-'));
@@ -76,7 +77,7 @@ before(async () => {
   await cloud.bucket(bucket);
   for (const user of ['server', 'alice', 'bob', 'vera']) sessions[user] = await signIn(cloud, user);
   const place = { region: REGION, accountId: ACCOUNT, bucket, domain: 'prod.example.com' };
-  await createIamRolesForTemporalWorkers(awsConnectionOf(cloud), place);
+  await createIamRolesForTemporalWorkers(awsConnectionOf({ aws: structuredClone(cloud.aws) }), place);
   const key = await createFilePayloadKey(join(folder, 'payload.key'));
   const files = ['certFile', 'keyFile', 'caFile', 'caKeyFile'].map((name) => [name, join(folder, name)]);
   const users = { address: `127.0.0.1:${port}`, listen: `127.0.0.1:${port}` };
@@ -87,7 +88,7 @@ before(async () => {
     aws: { ...cloud.aws, roles: { 'zone-proxy': workerRoleArns(place)['zone-proxy'] } },
     store: { bucket },
     environment: { name: 'prod', domain: place.domain },
-    payloadEncryption: { keys: [key], encryptWith: key.id },
+    payloadEncryption: { keys: [key] },
     people: Object.fromEntries(
       ['alice', 'bob', 'vera'].map((name) => [name, { aws: sessionArn(name), may: 'view' }]),
     ),
@@ -100,9 +101,7 @@ before(async () => {
   };
   mkdirSync(join(folder, 'server/contexts'), { recursive: true });
   writeFileSync(contextFile('server'), JSON.stringify(server));
-  const { stdout: PolicyDocument } = await zonewright(['aws', 'policy', '--for', 'user'], {
-    env: envOf('server'),
-  });
+  const PolicyDocument = await run('server', 'aws policy --for user');
   await cloud.clients.iam.send(
     new PutRolePolicyCommand({ RoleName: 'platform', PolicyName: 'user', PolicyDocument }),
   );
@@ -125,6 +124,7 @@ test("the bucket's name is enough to log in, and to tell a new zone about the pr
   assert.doesNotMatch(output, /warning/i);
   const text = readFileSync(contextFile('alice'), 'utf8');
   assert.deepEqual(borderTemporalEndpoint(parse(text)), borderTemporalEndpoint(server));
+  assert.deepEqual(parse(text).payloadEncryption, server.payloadEncryption);
   assert.doesNotMatch(text, /credentials|roles|people|keyFile/i);
   assert.match(await run('alice', 'serve', 2), /logs in to the control plane/);
   for (const user of ['alice', 'bob', 'vera']) await writeContext(user);
@@ -172,32 +172,30 @@ test('one user follows an operation across a killed proxy, and another inspects 
 
   const ui = await launch('bob', 'clients/cli/main.ts temporal ui --port 0', /http:\S+\n/);
   const [url] = /http:\S+/.exec(ui.log);
-  await t.test('the Temporal UI shows it, queries it and signals it', async () => {
-    await using browser = await openBrowser();
-    const page = await browser.newPage();
-    await page.route(
-      ({ href }) => !href.startsWith(url),
-      (route) => route.abort(),
-    );
-    const failed = [];
-    page.on('response', (response) => response.ok() || failed.push(`${response.status()} ${response.url()}`));
-    await page.goto(url);
-    const queried = page.waitForResponse(/\/query\//);
-    await page.getByRole('link', { name: 'wipe-zone03' }).first().click();
-    assert.ok((await (await queried).json()).queryResult);
-    assert.deepEqual(failed, []);
-    const send = (path) =>
-      page.evaluate(
-        async (to) => (await fetch(to, { method: 'POST', body: '{}' })).text(),
-        `/api/v1/namespaces/default/workflows/wipe-zone03/${path}`,
+  await t.test(
+    'the Temporal UI shows it, queries it and signals it',
+    { skip: await skipWithout('chromium') },
+    async (browsing) => {
+      const browser = await TemporalUiPage.open(browsing);
+      await browser.page.route(
+        ({ href }) => !href.startsWith(url),
+        (route) => route.abort(),
       );
-    assert.match(await send('update/approve'), /"failure"/);
-    assert.equal(await send('signal/approve'), '{}');
-  });
+      await browser.openFromList(url, 'wipe-zone03');
+      await browser.sendSignal('approve');
+      await browser.readCurrentDetails(/Signal refused.*requires a proof/s);
+      const update = await fetch(`${url}api/v1/namespaces/default/workflows/wipe-zone03/update/approve`, {
+        method: 'POST',
+        body: '{}',
+        headers: { origin: new URL(url).origin },
+      });
+      assert.match(await update.text(), /requires a proof/);
+    },
+  );
   ui.child.kill('SIGINT');
   assert.deepEqual(await ui.exited, [0, null]);
 
-  assert.match(await run('vera', 'op abort wipe-zone03', 3), /does not let vera send "abort"/);
+  assert.match(await run('vera', 'op abort wipe-zone03 --yes', 3), /does not let vera send "abort"/);
   await run('bob', 'op approve wipe-zone03');
   assert.deepEqual(await wipe.exited, [0, null], wipe.log);
   assert.match(await run('vera', 'op list --all'), /wipe-zone03.* done +alice +bob +yes/);

@@ -12,6 +12,8 @@ import type { UserCall } from './user-call.ts';
 /** Longer than a long poll for new history events. */
 const TIMEOUT_MS = 70_000;
 
+const PASSED_HEADERS = ['cache-control', 'content-security-policy', 'content-type', 'x-content-type-options'];
+
 const CLUSTER_DATA = /^\/api\/v1\/(settings|cluster-info|system-info|namespaces)$/;
 /** The query parameters that could select another namespace or workflow than the path does. */
 const OVERRIDING_PARAMETER = /^id$|namespace|workflow_?id/i;
@@ -37,7 +39,7 @@ export async function fetchUiPage(
   });
   return {
     status: response.status,
-    contentType: response.headers.get('content-type') ?? 'application/octet-stream',
+    headers: Object.fromEntries([...response.headers].filter(([name]) => PASSED_HEADERS.includes(name))),
     body: Buffer.from(await response.arrayBuffer()).toString('base64'),
   };
 }
