@@ -106,7 +106,7 @@ export const GATE_FILES = {
     'test/faults/proof.test.ts': 2.2,
     'test/faults/security-updates.test.ts': 1.7,
     'test/faults/terminated.test.ts': 1.1,
-    'test/system/self-test.test.ts': 10,
+    'test/system/self-test.test.ts': 8.9,
     'test/system/lost-temporal.test.ts': 2.7,
     'test/system/proxy-probe.test.ts': 2.5,
   },
