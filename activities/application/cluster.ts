@@ -20,6 +20,7 @@ import { objectsOfOlderBundle } from '../compat/stateful-set-manifests/conversio
 import type { ServicesAccess } from '../service/access.ts';
 import { connectKubernetesClients, type KubernetesClients } from '../service/stateful-sets.ts';
 import type { ZoneConnectionSettings } from '../zone-access.ts';
+import { mapImagesOfObject } from '../../domain/recovery/registries.ts';
 
 export type ApplicationAccess = ServicesAccess & Pick<ZoneConnectionSettings, 'readDelivered'>;
 
@@ -118,7 +119,7 @@ export class ApplicationCluster {
 
   /** Reads the objects that `manifests.deliver` has sent to this border. */
   async bundle(
-    { bundle, deployments }: ReleaseRequest,
+    { bundle, deployments, mapRegistry }: ReleaseRequest,
     purpose: 'plan' | 'release' = 'release',
   ): Promise<BundledObject[]> {
     if (bundle === undefined) return [];
@@ -132,8 +133,11 @@ export class ApplicationCluster {
         `Cannot read the manifests of "${this.application}": the border has not received bundle ${bundle}, or another plan has replaced it; try again`,
       );
     const { packed } = JSON.parse(text) as Partial<PackedBundle>;
-    if (packed === undefined) return objectsOfOlderBundle(text, deployments[0]?.namespace ?? '');
-    return parseExactJson(gunzipSync(Buffer.from(packed, 'base64')).toString()) as BundledObject[];
+    const objects =
+      packed === undefined
+        ? objectsOfOlderBundle(text, deployments[0]?.namespace ?? '')
+        : (parseExactJson(gunzipSync(Buffer.from(packed, 'base64')).toString()) as BundledObject[]);
+    return objects.map((one) => ({ ...one, content: mapImagesOfObject(one.content, mapRegistry) }));
   }
 
   get #recordRef(): ListedRef {

@@ -18,6 +18,7 @@ import { withBackupApiServer, type BackupToServe } from '../etcd/backup-api-serv
 import { reportProgress } from '../etcd/progress.ts';
 import type { BackupAccess } from '../zone-access.ts';
 import { visitObjects } from './inventory.ts';
+import { mapImagesOfObject } from '../../domain/recovery/registries.ts';
 
 /** An object of the backup that is worth restoring. */
 export interface Candidate {
@@ -84,7 +85,10 @@ export async function readBackupObjects(api: CollectionClient, scope: RestoreSco
       name: nameOf(original),
       type: typeOfKind.get(kindOf(original)) as ResourceType,
       original,
-      wanted: isolated ? disarm(portableFormOf(original)) : portableFormOf(original),
+      wanted: mapImagesOfObject(
+        isolated ? disarm(portableFormOf(original)) : portableFormOf(original),
+        scope.mapRegistry,
+      ),
       batch,
     })),
   );

@@ -5,6 +5,7 @@ import type { ZoneRules } from '../services/spec/zone-rules.ts';
 import type { PodTemplate } from '../services/spec/deployment.ts';
 import type { CountOrPercentage } from '../services/spec/strategy.ts';
 import type { Generation } from '../services/state/record.ts';
+import type { RegistryMap } from '../recovery/registries.ts';
 
 /** In a service's description, says that the border releases applications. */
 export const RELEASES_APPLICATIONS = 'applications';
@@ -45,6 +46,7 @@ export interface ReleaseRequest {
   readonly application: string;
   /** Absent if the release only removes Deployments. */
   readonly bundle?: string | undefined;
+  readonly mapRegistry?: RegistryMap;
   /** What is applied: all objects, only the Deployments and their copies, or only what routers need. */
   readonly scope: 'application' | 'deployments' | 'routing';
   readonly deployments: readonly DeploymentTarget[];

@@ -4,6 +4,7 @@ import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from 
 import * as short from './short-inputs.ts';
 import { DNS_LABEL } from '../kubernetes-names.ts';
 import type { RestoreObjectsResult } from '../objects/summary.ts';
+import { registryMapSchema } from '../recovery/registries.ts';
 
 export const namespaceNameSchema = z.string().regex(DNS_LABEL, 'the name of a namespace, e.g. "shop"');
 
@@ -19,6 +20,7 @@ export const objectRestoreFields = {
   namespace: namespaceNameSchema.optional(),
   /** Leaves out or disarms the objects that could change the source zone's cloud resources or take its traffic. */
   isolated: z.boolean().optional(),
+  mapRegistry: registryMapSchema.optional(),
 };
 
 /** What the plan of a restore depends on. */

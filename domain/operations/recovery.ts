@@ -9,6 +9,12 @@ import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from 
 import * as short from './short-inputs.ts';
 import { objectRestoreFields } from './objects.ts';
 import type { RecoveryReport } from '../recovery/report.ts';
+import { registryMapSchema } from '../recovery/registries.ts';
+
+const mapRegistry = registryMapSchema
+  .max(20)
+  .optional()
+  .describe('Entries `FROM=TO`: pull the images of the registry or repository prefix FROM from TO.');
 
 export const recoveryOperations = {
   RecoverZone: {
@@ -24,6 +30,7 @@ export const recoveryOperations = {
     shortInput: z.strictObject({
       ...short.zoneDocument,
       fromBackup: short.text("`ZONE` for that zone's newest proven backup, or `ZONE/BACKUP`."),
+      mapRegistry,
     }),
 
     input: zoneOperationInput.extend({
@@ -35,6 +42,7 @@ export const recoveryOperations = {
       /** The zone that the backup was taken of. */
       sourceZone: zoneNameSchema,
       backup: objectRestoreFields.backup,
+      mapRegistry,
     }),
   },
   RecoveryDrill: {
@@ -50,12 +58,14 @@ export const recoveryOperations = {
       backup: short.backup.default('latest'),
       into: short.text('The name of the temporary zone (default: a free one).').optional(),
       timeout: short.duration('Fail if the services do not answer within this time (default: `2h`).'),
+      mapRegistry,
     }),
 
     input: zoneOperationInput.extend({
       zone: zoneNameSchema,
       /** Default: the newest proven backup. */
       backup: objectRestoreFields.backup.optional(),
+      mapRegistry,
       /** The numbers that the temporary zone may have. Default: all. */
       into: z.array(zoneNumber).min(1).max(MAX_ZONES).optional(),
       /** The drill fails if the services do not answer within this time. */

@@ -245,7 +245,7 @@ export const planners = {
   },
 
   RecoverZone: async (
-    { zone, spec, facts, sourceZone, backup, approvedPlan }: InputOf<'RecoverZone'>,
+    { zone, spec, facts, sourceZone, backup, mapRegistry, approvedPlan }: InputOf<'RecoverZone'>,
     { userData, sources }: PlannerDependencies,
   ) => {
     assertNamesZone(zone, spec);
@@ -256,7 +256,7 @@ export const planners = {
     });
     const image = await sources.imageTags(facts.imageId);
     return planForApproval({ approvedPlan }, (client) =>
-      planRecovery(source, { spec, facts, image }, userData.node, client),
+      planRecovery(source, { spec, facts, image, mapRegistry }, userData.node, client),
     );
   },
 

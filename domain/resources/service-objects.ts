@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { defineResourceKind } from './resource.ts';
+import { registryMapSchema } from '../recovery/registries.ts';
 
 /** The pod settings that the zone's rules check. */
 const podNeedsSchema = z.object({
@@ -32,6 +33,8 @@ export const serviceObjectsSchema = z.object({
   objects: z.array(listedObjectSchema),
   /** The SHA-256 of the bundle, which has the objects' contents in the same order. */
   bundle: z.string().regex(/^[0-9a-f]{64}$/),
+  /** Set by a recovery. It applies to the images in the bundle. */
+  mapRegistry: registryMapSchema.optional(),
 });
 export type ServiceObjects = z.output<typeof serviceObjectsSchema>;
 

@@ -9,6 +9,7 @@ import type { RecoveryOutline } from '../../domain/plans/recovery/recover.ts';
 import { readRecoverySource } from '../../connections/backups/recovery-source.ts';
 import type { RecoverySource, RecoverySourceName } from '../../domain/recovery/source.ts';
 import { backupStoreOf, LATEST_BACKUP_ALIAS, chooseBackupToRead } from './backups.ts';
+import { imagePlanLines } from '../../domain/recovery/service-images.ts';
 
 /** @param name its `backup` can also be a unique part of a name, or `latest` */
 export const findRecoverySource = (
@@ -29,14 +30,21 @@ export const findRecoverySource = (
 
 /** The section of a plan that says what comes back from the backup. */
 export function recoveryPlanLines(
-  { sourceZone, services, replacedSecrets }: RecoveryOutline,
-  { backup: { backup, startedAt, state, proofs }, set }: RecoverySource,
+  { sourceZone, services, replacedSecrets, mapRegistry = [] }: RecoveryOutline,
+  { backup: { backup, startedAt, state, proofs }, set, manifest, services: specs }: RecoverySource,
+  region: string,
 ): string[] {
   const age = formatDuration(Date.now() - Date.parse(startedAt));
   return [
     `Comes back from ${backup} of ${sourceZone}, ${age} old, Kubernetes ${set.kubernetesVersion}`,
     '  objects   the Kubernetes objects that users created, with ConfigMaps and Secrets; they are restored first',
     `  services  ${services.map(({ service, instances }) => `${service} × ${instances}`).join(', ') || 'none'}`,
+    ...imagePlanLines(specs, mapRegistry, region),
+    ...(manifest.region === region
+      ? []
+      : [
+          '  note      this plan cannot list the images of other restored workloads; --map-registry applies to them too',
+        ]),
     ...(replacedSecrets.length === 0
       ? []
       : [

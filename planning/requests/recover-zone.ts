@@ -35,7 +35,7 @@ import { computePlan } from '../compute-plan.ts';
  */
 export async function prepare(
   sources: RequestDependencies,
-  { fromBackup: from, ...input }: ParsedShortInput<'RecoverZone'>,
+  { fromBackup: from, mapRegistry, ...input }: ParsedShortInput<'RecoverZone'>,
   { what }: PlanningOptions,
 ): Promise<OperationRequest<'RecoverZone'>> {
   const file = requireDocument(input, 'spec', what);
@@ -48,7 +48,7 @@ export async function prepare(
   const { spec, facts } = newZoneOf(creation);
   const manifest = plannedManifest(planZone(spec, facts, nodeUserData), spec, facts);
   const { names } = await withAws(context, (aws) => findDnsNamesPointingAtZone(aws, context, manifest));
-  const state = { source, names };
+  const state = { source, names, mapRegistry };
   const request = await requestOf(sources, state, creation);
   if (creation.needs === undefined) return request;
   const { bake, then } = creation.needs;
@@ -75,6 +75,7 @@ const newZoneOf = ({ input }: OperationRequest<'CreateZone'>) => ({
 
 interface RecoveryState {
   readonly source: RecoverySource;
+  readonly mapRegistry: string[] | undefined;
   /** DNS names that still point at a lost zone with the new zone's name. */
   readonly names: readonly string[];
 }
@@ -84,11 +85,20 @@ async function requestOf(
   state: RecoveryState,
   creation: OperationRequest<'CreateZone'>,
 ): Promise<OperationRequest<'RecoverZone'>> {
-  const { source, names } = state;
+  const { source, names, mapRegistry } = state;
   const { spec, facts } = newZoneOf(creation);
   const { environment, zone } = creation.input;
   const { backup } = source.backup;
-  const input = { environment, zone, bucket: facts.bucket, spec, facts, sourceZone: source.set.zone, backup };
+  const input = {
+    environment,
+    zone,
+    bucket: facts.bucket,
+    spec,
+    facts,
+    sourceZone: source.set.zone,
+    backup,
+    ...(mapRegistry && { mapRegistry }),
+  };
   const { outline } = await computePlan(context, 'RecoverZone', input, {
     recoverySource: async () => source,
   });
@@ -130,7 +140,7 @@ function planBlocks(outline: RecoveryOutline, { source, names }: RecoveryState, 
     'everything that was written after the backup',
   ];
   return [
-    recoveryPlanLines(outline, source).join('\n'),
+    recoveryPlanLines(outline, source, spec.region).join('\n'),
     ['Does not come back', ...lost.map((line) => `  ${line}`)].join('\n'),
     names.length === 0
       ? `Traffic: the environment's DNS records move only when you run "zonewright zone promote ${zone}".`

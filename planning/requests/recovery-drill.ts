@@ -45,7 +45,7 @@ interface DrillOptions {
 /** @throws {ClientError} or {ZonewrightError} if the temporary zone could not be built */
 export async function prepare(
   { context }: RequestDependencies,
-  { zone: name, ...given }: ParsedShortInput<'RecoveryDrill'>,
+  { zone: name, mapRegistry, ...given }: ParsedShortInput<'RecoveryDrill'>,
   { what, cadence }: PlanningOptions,
 ): Promise<OperationRequest<'RecoveryDrill'>> {
   const options = { ...given, cadence, timeoutMs: durationMs(given, 'timeout', what) };
@@ -64,7 +64,7 @@ export async function prepare(
     zones: async () => zones,
     imageTags: async (id: string) => images.get(id),
   };
-  const wanted = { environment, zone, bucket, timeoutMs, into };
+  const wanted = { environment, zone, bucket, timeoutMs, into, ...(mapRegistry && { mapRegistry }) };
   // A first plan chooses the temporary zone. A scheduled drill chooses again at each run.
   const { outline: draft } = await computePlan(context, 'RecoveryDrill', wanted, known);
   const input = cadence ? wanted : { ...wanted, backup: draft.backup, into: [draft.spec.zone] };
@@ -86,7 +86,7 @@ export async function prepare(
     question: `Build ${domain} from ${backup}, check it and destroy it?`,
     plan: [
       formatZonePlan(creation, costs, { naming, quotas: formatQuotaUsage(quotas) }).trimEnd(),
-      recoveryPlanLines(outline, source).join('\n'),
+      recoveryPlanLines(outline, source, spec.region).join('\n'),
       isolation,
       `drill of ${zone} in ${outline.zone}, plan ${hash.slice(0, 12)}`,
     ].join('\n\n'),

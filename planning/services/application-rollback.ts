@@ -1,6 +1,6 @@
 import { isEqualJson } from '../../domain/hash.ts';
 import { committedSpecOf, type ZoneState } from '../../domain/services/state/zone-state.ts';
-import { applicationOf } from '../../domain/services/spec/deployment.ts';
+import { hasSameManifests, applicationOf } from '../../domain/services/spec/deployment.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { Revision } from '../../domain/services/state/revisions.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
@@ -19,7 +19,7 @@ export async function othersAtRevision(
 ): Promise<ServicesSpec> {
   const current = state.recorded[service]?.spec;
   const application = applicationOf(current);
-  if (application === undefined || revision?.spec.from?.bundle === current?.from?.bundle) return {};
+  if (application === undefined || hasSameManifests(revision?.spec.from, current?.from)) return {};
   if (revision && revision.spec.from === undefined) return {};
   const others: ServicesSpec = {};
   for (const [other, { spec, committed }] of Object.entries(state.recorded)) {

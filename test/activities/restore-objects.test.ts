@@ -475,3 +475,10 @@ test('an unknown namespace and one that is still being deleted are refused', asy
   await assert.rejects(planOf(backup), /namespace "leaving": it is still being deleted/);
   assert.deepEqual((await backUp({ namespace: 'leaving' })).candidates, []);
 });
+
+test('restores workloads with their registries mapped', async () => {
+  await fill('mapped', workload('Deployment', 'web', 'web', '', 'a.test/web:1'));
+  await restore(await backUp({ namespace: 'mapped', isOtherZone: true, mapRegistry: ['a.test=b.test'] }));
+  const { spec } = await other.get('Deployment mapped/web');
+  assert.equal(spec.template.spec.containers[0].image, 'b.test/web:1');
+});

@@ -202,6 +202,17 @@ suite('a drill', () => {
       nodeUserData,
     );
 
+  test('maps registries, unless the border would ignore the map', async () => {
+    const [documents, mapRegistry] = [documentsOf({ web: {} }), ['app=copies.test/app']];
+    const { services } = await drill(documents, [], { mapRegistry });
+    assert.equal(services.web.containers[0].image, 'copies.test/app:1');
+    const old = { source: await sourceIn(documents), zones: [], image: { [RELEASE_TAG]: '0.4.0' } };
+    assert.throws(
+      () => planDrill(old, { bucket, mapRegistry }, nodeUserData),
+      /0\.5\.0 or later for --map-registry/,
+    );
+  });
+
   test('of a zone with a genesis host gets an EC2 director', async () => {
     const [zone, facts] = [{ hosts: HOSTS }, { genesis: GENESIS }];
     const manifest = plannedManifest(planOf(zone, facts), zoneSpec(zone), zoneFacts(facts));

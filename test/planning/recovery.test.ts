@@ -96,6 +96,14 @@ test('plans a zone from a backup whose zone this bucket has never known, under t
   );
 });
 
+test('the approved plan covers the map of registries', async () => {
+  const plan = (more) => planOperation(sources, 'RecoverZone', { file, fromBackup: 'zone03', ...more });
+  const request = await plan({ mapRegistry: ['a.test=b.test'] });
+  assert.match(request.plan, /a.test=b.test matches no image/);
+  assert.equal(await workerHash(request), request.hash);
+  assert.notEqual(request.hash, (await plan({})).hash);
+});
+
 test('finds a zone that has backups but no manifest', async () => {
   assert.equal(await findZoneOfBackups('zone03', sources.context), 'zone03');
   await assert.rejects(findZoneOfBackups('zone07', sources.context), /Cannot find zone "zone07"/);

@@ -24,7 +24,7 @@ export const checkSource = ({
 
 /** Delivers the backup's key to the borders and calls `use`. Another zone's backup is copied for as long as that runs. */
 export async function withBackupOnBorder<T>(
-  { bucket, zone, sourceZone = zone, namespace, isolated = false }: ObjectRestoreRequest,
+  { bucket, zone, sourceZone = zone, namespace, isolated = false, mapRegistry }: ObjectRestoreRequest,
   source: ObjectSource,
   use: (backup: BackupObjectsInput) => Promise<T>,
 ): Promise<T> {
@@ -38,7 +38,12 @@ export async function withBackupOnBorder<T>(
           ...SHORT_ACTIVITY_OPTIONS,
           summary: "delivering the backup's encryption key to the border",
         });
-    return use({ bucket, snapshot, settings, scope: { namespace, isolated, isOtherZone } });
+    return use({
+      bucket,
+      snapshot,
+      settings,
+      scope: { namespace, isolated, isOtherZone, ...(mapRegistry && { mapRegistry }) },
+    });
   };
   if (sourceZone === zone) return serve(source);
   const copy = { bucket, zone, id: runId };

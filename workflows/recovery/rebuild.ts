@@ -45,7 +45,7 @@ export async function rebuildZone(
   plan: RecoveryOutline,
   { bucket, create, isolated }: RebuildOptions,
 ): Promise<RecoveryReport> {
-  const { zone, sourceZone, backup, backupStartedAt, services } = plan;
+  const { zone, sourceZone, backup, backupStartedAt, services, mapRegistry } = plan;
   const startedAt = Date.now();
   await create();
   const createdAt = Date.now();
@@ -55,7 +55,15 @@ export async function rebuildZone(
     type: 'RestoreObjects',
     id: `restore-objects-${zone}`,
     what: `restore the Kubernetes objects of ${sourceZone} in ${zone}`,
-    input: { zone, bucket, backup, sourceZone, isNewZone: true, ...(isolated && { isolated }) },
+    input: {
+      zone,
+      bucket,
+      backup,
+      sourceZone,
+      isNewZone: true,
+      ...(isolated && { isolated }),
+      ...(mapRegistry && { mapRegistry }),
+    },
   });
   const { created, overwritten, failed } = restored as RestoreObjectsResult;
   const restoredAt = Date.now();

@@ -5,6 +5,7 @@ import type { KubernetesObject } from '../../../domain/zone/kubernetes/initial-r
 import type { ZoneConnectionSettings } from '../../zone-access.ts';
 import { bundlesDeliveryId } from '../../../domain/services/spec/deployment.ts';
 import type { ListedObject, ServiceObjects } from '../../../domain/resources/service-objects.ts';
+import { mapImagesOfObject } from '../../../domain/recovery/registries.ts';
 
 export type ManifestsAccess = Pick<ZoneConnectionSettings, 'kubernetes' | 'readDelivered'>;
 
@@ -29,7 +30,8 @@ export async function readBundle(
   const { objects } = parseExactJson(text) as { objects: KubernetesObject[] };
   return from.objects.map((listed, at) => {
     const content = objects[at];
-    if (content?.kind === listed.kind && content.metadata.name === listed.name) return { ...listed, content };
+    if (content?.kind === listed.kind && content.metadata.name === listed.name)
+      return { ...listed, content: mapImagesOfObject(content, from.mapRegistry) };
     throw new ZonewrightError(
       'InvalidInput',
       `Cannot read the manifests of "${service}": bundle ${from.bundle} has no ${listed.kind} "${listed.name}"`,

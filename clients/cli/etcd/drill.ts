@@ -1,7 +1,7 @@
 /** `zonewright etcd drill`: rehearses the recovery of a zone. */
 import type { CliCommand } from '../shared/command.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
-import { parseDuration, asText } from '../shared/operation-options.ts';
+import { parseDuration, asText, MAP_REGISTRY } from '../shared/operation-options.ts';
 
 export function addDrillCommand(etcd: CliCommand): void {
   setStartOperationAction(
@@ -11,6 +11,7 @@ export function addDrillCommand(etcd: CliCommand): void {
       .argument('<zone>', 'zone name')
       .argument('[backup]', 'backup name, a unique part of it, or "latest"', 'latest')
       .option('--into <zone>', 'name of the temporary zone (default: a free one)')
+      .option(...MAP_REGISTRY)
       .option(
         '--timeout <duration>',
         'fail if the services do not answer within this time (default: 2h)',

@@ -69,3 +69,8 @@ export const asText =
 
 /** Parses `--since` for logs, capped at 50 years because journalctl rejects times before 1970. */
 export const parseLogsSinceOption = (text: string): number => Math.min(parseDuration(text), 50 * YEAR);
+
+export const MAP_REGISTRY = [
+  '--map-registry <from=to...>',
+  "pull the backup's images of one registry or repository prefix from another",
+] as const;

@@ -6,7 +6,13 @@ import type { HostScriptOptions } from '../../hosts/host-script.ts';
 import { addZoneLogsCommand } from '../logs/commands.ts';
 import { addZoneAuditCommand } from './audit.ts';
 import { parsePercent } from '../shared/numbers.ts';
-import { bootLogOption, parseDuration, parseDurationOrZero, asText } from '../shared/operation-options.ts';
+import {
+  bootLogOption,
+  parseDuration,
+  parseDurationOrZero,
+  asText,
+  MAP_REGISTRY,
+} from '../shared/operation-options.ts';
 import {
   setPrintPlanAction,
   setStartOperationAction,
@@ -17,6 +23,7 @@ import { addAccessCommands } from './access.ts';
 import { addHealthCommands } from './health.ts';
 import type { ZoneShowOptions } from './show.ts';
 import { addWatchCommand } from './watch.ts';
+import { ClientError } from '../../../connections/errors.ts';
 
 const FILE = 'zone file';
 const CREATE_TYPES = ['CreateZone', 'RecoverZone'] as const;
@@ -25,12 +32,16 @@ const FROM_BACKUP = [
   "fill the zone with the objects and services of a backup: ZONE for that zone's newest proven one, or ZONE/BACKUP",
 ] as const;
 
+const create: InputAdapter = ({ fromBackup, mapRegistry }) => {
+  if (fromBackup !== undefined) return { type: 'RecoverZone' };
+  if (mapRegistry === undefined) return { type: 'CreateZone' };
+  throw new ClientError('usage', 'Cannot use --map-registry without a backup', {
+    expectation: '--from-backup',
+  });
+};
+
 export function addZoneCommands(program: CliCommand): void {
   const zone = program.command('zone').description('create, inspect, access, upgrade and destroy zones');
-
-  const create: InputAdapter = ({ fromBackup }) => ({
-    type: fromBackup === undefined ? 'CreateZone' : 'RecoverZone',
-  });
 
   setPrintPlanAction(
     CREATE_TYPES,
@@ -38,6 +49,7 @@ export function addZoneCommands(program: CliCommand): void {
       .command('plan')
       .argument('<file>', FILE)
       .option(...FROM_BACKUP)
+      .option(...MAP_REGISTRY)
       .option('--svg', 'print the plan as an SVG diagram')
       .description('preview the resources and cost of a new zone')
       .example('zone plan zone.yaml'),
@@ -50,6 +62,7 @@ export function addZoneCommands(program: CliCommand): void {
       .command('create')
       .argument('<file>', FILE)
       .option(...FROM_BACKUP)
+      .option(...MAP_REGISTRY)
       .addOption(bootLogOption())
       .description('create a zone, baking its image first if necessary')
       .example('zone create zone.yaml')

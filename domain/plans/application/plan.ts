@@ -13,6 +13,7 @@ import { buildChangeRequest, type DesiredService } from '../service/change.ts';
 import type { ZoneState } from '../../services/state/zone-state.ts';
 import {
   applicationOf,
+  hasSameManifests,
   containersOf,
   objectKey,
   type ServiceDeployment,
@@ -108,7 +109,7 @@ const isSuperseded = (group: readonly Named[]): boolean => group.every(([, { fro
 function scopeOf({ ground, isApply }: ReleasesRequest, group: readonly Named[]): ReleaseRequest['scope'] {
   if (group.some(([, { from }]) => from.isRestored)) return 'routing';
   const hasNewBundle = group.some(
-    ([service, { from }]) => from.bundle !== ground.recorded[service]?.spec.from?.bundle,
+    ([service, { from }]) => !hasSameManifests(from, ground.recorded[service]?.spec.from),
   );
   return (isApply || hasNewBundle) && !isSuperseded(group) ? 'application' : 'deployments';
 }
@@ -125,13 +126,14 @@ function planRelease(
   const others = Object.entries(ground.recorded).filter(
     ([service, { spec }]) => applicationOf(spec) === application && !covered.has(service),
   );
-  const bundle = group[0]?.[1].from.bundle;
+  const { bundle, mapRegistry } = group[0]?.[1].from ?? {};
   const hasAllObjects = group.length === 0 || (scope === 'application' && !group[0]?.[1].from.isTemplateOnly);
   const services = group.map((entry) => releasedService(whole, entry));
   const staying = others.flatMap(([, { spec }]) => spec.from?.objects ?? []);
   const request: ReleaseRequest = {
     application,
     bundle,
+    ...(mapRegistry && { mapRegistry }),
     scope,
     deployments: group.map((entry) => targetOf(whole, entry, scope)),
     removed: removed.map((service) => removedDeployment(service, ground.recorded[service]?.spec, staying)),

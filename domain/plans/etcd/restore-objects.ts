@@ -1,5 +1,6 @@
 /** The plan of an object restore. The border computes it; it holds names, but nothing of any object's content. */
 import { objectListText, type ObjectList } from '../../objects/summary.ts';
+import type { RegistryMap } from '../../recovery/registries.ts';
 
 /** What a restore does with one object of the backup. Each is one character in the plan's `actions`. */
 export const ACTIONS = {
@@ -19,6 +20,7 @@ export type Action = keyof typeof ACTIONS;
 export interface RestoreScope {
   readonly namespace?: string | undefined;
   readonly isolated: boolean;
+  readonly mapRegistry?: RegistryMap;
   /** True unless the backup was taken of this very zone. An earlier zone with the same name is another zone. */
   readonly isOtherZone: boolean;
 }

@@ -15,6 +15,7 @@ import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { planRecovery, type RecoveryOutline, type RecoveryPlan } from './recover.ts';
 import { refuseBackup, type RecoverySource } from '../../recovery/source.ts';
 import type { ClientRelease } from '../../compat/older-clients.ts';
+import type { RegistryMap } from '../../recovery/registries.ts';
 
 export type KnownZone = Pick<ZoneManifest, 'zone' | 'state' | 'spec' | 'facts'>;
 
@@ -30,6 +31,7 @@ export interface DrillRequest {
   readonly bucket: string;
   /** The numbers that the temporary zone may have. Default: all. */
   readonly into?: readonly number[] | undefined;
+  readonly mapRegistry?: RegistryMap | undefined;
 }
 
 export interface DrillOutline extends RecoveryOutline {
@@ -42,7 +44,7 @@ export interface DrillOutline extends RecoveryOutline {
 /** @throws {ZonewrightError} `InvalidInput` if the backup cannot be rehearsed; `Conflict` if no zone number is free */
 export function planDrill(
   { source, zones, image }: DrillState,
-  { bucket, into }: DrillRequest,
+  { bucket, into, mapRegistry }: DrillRequest,
   userDataOf: RenderUserData,
   client?: ClientRelease,
 ): RecoveryPlan<DrillOutline> {
@@ -57,7 +59,7 @@ export function planDrill(
   const { resources: _resources, genesis: _genesis, ...inherited } = manifest.facts;
   const facts = { ...inherited, imageId, drill: { of: zone } };
   const { services, leftOut } = drillServices(source.services, manifest.spec);
-  const plan = planRecovery({ ...source, services }, { spec, facts, image }, userDataOf, client);
+  const plan = planRecovery({ ...source, services }, { spec, facts, image, mapRegistry }, userDataOf, client);
   return { ...plan, outline: { ...plan.outline, spec, facts, leftOut } };
 }
 

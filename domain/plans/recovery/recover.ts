@@ -17,6 +17,8 @@ import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import type { RecoverySource } from '../../recovery/source.ts';
 import type { ReleasedService } from '../application/plan.ts';
 import type { ClientRelease } from '../../compat/older-clients.ts';
+import type { RegistryMap } from '../../recovery/registries.ts';
+import { mapImagesOfServices } from '../../recovery/service-images.ts';
 
 /** The HTTP request that shows whether a service answers through the router. */
 export interface ServiceRequest {
@@ -52,6 +54,8 @@ export interface RecoveryOutline {
   readonly secrets: readonly SecretVersionRef[];
   /** The secrets whose version in the backup no longer exists, so that the services get the latest. */
   readonly replacedSecrets: readonly string[];
+  /** The entries of `--map-registry`. */
+  readonly mapRegistry?: string[];
   readonly hash: string;
 }
 
@@ -65,12 +69,13 @@ export interface NewZone {
   readonly facts: ZoneFacts;
   /** The tags of the zone's image. Absent if it is not baked yet. */
   readonly image: Tags | undefined;
+  readonly mapRegistry?: RegistryMap | undefined;
 }
 
 /** @throws {ZonewrightError} `InvalidInput` if the zone could not read the backup or run its services */
 export function planRecovery(
   source: RecoverySource,
-  { spec, facts, image }: NewZone,
+  { spec, facts, image, mapRegistry = [] }: NewZone,
   userDataOf: RenderUserData,
   client?: ClientRelease,
 ): RecoveryPlan {
@@ -78,9 +83,13 @@ export function planRecovery(
   const creation = planZone(spec, facts, userDataOf, client);
   const manifest = plannedManifest(creation, spec, facts);
   requireObjectSource(manifest, backup, set);
-  assertImageCanRestore(facts.imageId, image);
+  assertImageCanRestore(facts.imageId, image, mapRegistry);
   const where = `the services of backup "${backup.backup}" in ${creation.zone}`;
-  const { services, replacedSecrets } = withExistingSecrets(source.services, source.secrets, where);
+  const { services, replacedSecrets } = withExistingSecrets(
+    mapImagesOfServices(source.services, mapRegistry),
+    source.secrets,
+    where,
+  );
   const { rolls, releases = [] } = withIssuesOf(where, () => planFirstServices(manifest, services));
   const released = releases.flatMap((one) => one.services);
   assertSignInSecretExists(creation.zone, [...rolls, ...released], source.secrets);
@@ -94,6 +103,7 @@ export function planRecovery(
     services: [...rolls.map(serviceCheckOf), ...released.map(deploymentCheckOf)],
     secrets: secretVersionsOf(services),
     replacedSecrets,
+    ...(mapRegistry.length > 0 && { mapRegistry: [...mapRegistry] }),
   };
   // The date is left out, because the catalogue corrects it when a later backup shows that a clock was wrong.
   const approved = { ...outline, backupStartedAt: null, snapshot: backup.snapshot?.sha256, specs: services };
@@ -117,12 +127,17 @@ function withIssuesOf<T>(where: string, plan: () => T): T {
   }
 }
 
-function assertImageCanRestore(imageId: string, tags: Tags | undefined): void {
+function assertImageCanRestore(imageId: string, tags: Tags | undefined, map: RegistryMap): void {
+  // An older border would ignore the map. The map came with the release that added applications.
+  const [activity, expected] =
+    map.length > 0
+      ? ['application.plan', '0.5.0 or later for --map-registry']
+      : ['objects.restore', '0.3.0 or later'];
   const release = tags && zonewrightVersionOfImage(tags);
-  if (release === undefined || activitiesServedByBorder(release).includes('objects.restore')) return;
+  if (release === undefined || activitiesServedByBorder(release).includes(activity)) return;
   throw new ZonewrightError(
     'InvalidInput',
-    `Cannot build a zone from a backup with image "${imageId}": it has zonewright ${release}, expected 0.3.0 or later`,
+    `Cannot build a zone from a backup with image "${imageId}": it has zonewright ${release}, expected ${expected}`,
   );
 }
 

@@ -84,6 +84,11 @@ export const applicationOf = (
   spec: { readonly from?: ServiceDeployment | undefined } | undefined,
 ): string | undefined => spec?.from?.application;
 
+export const hasSameManifests = (
+  one: ServiceObjects | undefined,
+  other: ServiceObjects | undefined,
+): boolean => one?.bundle === other?.bundle && one?.mapRegistry?.join() === other?.mapRegistry?.join();
+
 export const autoscalerOf = (from: ServiceObjects | undefined): ListedObject | undefined =>
   from?.objects.find(({ role }) => role === 'autoscaler');
 

@@ -13,6 +13,7 @@ const world = withServices(activeZone(), WEB_AND_DB);
 const spec = zoneSpec({ zone: 4, backups: { every: '1h', drill: { every: '7d' } } });
 const input = { zone: 'zone04', spec, facts: zoneFacts(), sourceZone: 'zone03', backup: BACKUP };
 const silent = { 'services.answer': fails('NotYet', 'web: / returned HTTP 503') };
+const restoredScopes = [];
 
 decisionTable({ type: 'RecoverZone', world, input, isAlone: true }, [
   {
@@ -41,6 +42,15 @@ decisionTable({ type: 'RecoverZone', world, input, isAlone: true }, [
       const { answered, routed } = (await run.end()).result as RecoveryReport;
       assert.deepEqual([answered, routed], [['web'], ['db']]);
     },
+  },
+  {
+    when: 'the map of registries reaches the border that restores the objects',
+    input: { mapRegistry: ['a.test=b.test'] },
+    answers: { 'objects.restore': ({ scope }) => void restoredScopes.push(scope) },
+    then: 'done',
+    zone: 'active',
+    successor: 'active',
+    check: () => assert.deepEqual(restoredScopes.at(-1).mapRegistry, ['a.test=b.test']),
   },
   {
     when: 'its input names two zones',
