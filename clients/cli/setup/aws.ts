@@ -22,6 +22,13 @@ export function addAwsCommands(program: CliCommand): void {
       '--replica',
       'create the bucket, KMS key and role of "store.replica" instead, with credentials of the replica\'s account',
     )
+    .addOption(
+      new Option(
+        '--allow <id...>',
+        'VPCs, route tables and transit gateways that "network.routes" may use; later runs keep them',
+      ).conflicts('replica'),
+    )
+    .addOption(new Option('--disallow <id...>', 'remove ids from that list').conflicts('replica'))
     .option('--template', 'print the CloudFormation template and change nothing')
     .option('--plan', 'preview the changes without applying them')
     .option('-y, --yes', 'do not ask for confirmation')
@@ -75,6 +82,12 @@ function addPolicyCommand(aws: CliCommand): void {
         .choices(['user', 'pipeline'])
         .conflicts('host'),
     )
+    .addOption(
+      new Option(
+        '--allow <id...>',
+        "also print the aws worker's policy for these VPCs, route tables and transit gateways",
+      ).conflicts('for'),
+    )
     .option('--zone <zone...>', 'with --for pipeline: the zones whose services it may read (default: all)')
     .addOption(
       new Option(
@@ -87,7 +100,7 @@ function addPolicyCommand(aws: CliCommand): void {
     .example('aws policy --for user', 'Print the policy for a colleague')
     .example('aws policy --for pipeline --github acme/hello', 'Print the trust policy for GitHub Actions')
     .action(
-      commandAction(async (output, options: ClientPolicyOptions & { readonly host?: IamPolicyName }) =>
+      commandAction(async (output, options: ClientPolicyOptions & WorkerPolicyOptions) =>
         (options.for ?? options.zone ?? options.github) === undefined
           ? policy(output, options)
           : (await import('./aws-client-policy.ts')).printClientPolicy(output, options),
@@ -109,7 +122,12 @@ function addIssuerCommand(aws: CliCommand): void {
     );
 }
 
-async function policy(output: Output, { host }: { readonly host?: IamPolicyName }): Promise<void> {
+interface WorkerPolicyOptions {
+  readonly host?: IamPolicyName;
+  readonly allow?: readonly string[];
+}
+
+async function policy(output: Output, { host, allow }: WorkerPolicyOptions): Promise<void> {
   const { GetCallerIdentityCommand } = await import('@aws-sdk/client-sts');
   const { withAws } = await import('../../../connections/aws.ts');
   const { loadContext } = await import('../../../connections/contexts.ts');
@@ -127,12 +145,18 @@ async function policy(output: Output, { host }: { readonly host?: IamPolicyName 
     sts.send(new GetCallerIdentityCommand({})),
   );
   const { iamNamingOf } = await import('../../../domain/aws/account-names.ts');
-  const place = { ...iamNamingOf(context.aws), accountId, ...context.store, payloadKmsKeys };
+  const { domain } = context.environment;
+  const place = { ...iamNamingOf(context.aws), accountId, ...context.store, domain, payloadKmsKeys };
   const policies = Object.fromEntries(
     names
       .filter((one) => host === undefined || one === host)
       .flatMap((one) => Object.entries(managedPolicies(one, place))),
   );
+  if (allow) {
+    const { ALLOWED_NETWORKS_POLICY, allowedNetworksPolicy, changeAllowedNetworks } =
+      await import('../../../domain/iam/allowed-networks.ts');
+    policies[ALLOWED_NETWORKS_POLICY] = allowedNetworksPolicy(changeAllowedNetworks([], { allow }), place);
+  }
   const shown = host === undefined || Object.keys(policies).length > 1 ? policies : policies[host];
   output.result({ format: 'policies/1', policies }, JSON.stringify(shown, null, 2));
 }

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { CloudFormationClient, type StackEvent } from '@aws-sdk/client-cloudformation';
-import { GetPolicyCommand, GetPolicyVersionCommand } from '@aws-sdk/client-iam';
+import { DeleteRolePolicyCommand, GetPolicyCommand, GetPolicyVersionCommand } from '@aws-sdk/client-iam';
 import { DeleteAliasCommand } from '@aws-sdk/client-kms';
 import { parse, stringify } from 'yaml';
 import { findFreeLocalPort } from '../../../connections/free-port.ts';
@@ -28,6 +28,9 @@ import { obtainToolByName } from '../../../toolchain/index.ts';
 import { skipWithout } from '../../optional-tools.ts';
 import { ADMIN, killServer, REGION, startServer } from '../../sandbox/aws-proxy-fixture.ts';
 import { runWithEnv } from './in-process.ts';
+import { writeObjectText } from '../../../connections/zone-store.ts';
+import { readAllowedNetworks } from '../../../planning/account/allowed-networks.ts';
+import { activeZone } from '../../domain/zone-fixtures.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-setup-'));
 const accountId = '000000000000';
@@ -144,6 +147,35 @@ test('setup prints aws.roles for the context only if --trust names a principal',
   assert.deepEqual(await printed('--trust', trusted), ['permissionsBoundary', 'roles']);
   assert.deepEqual(await printed('--trust', ''), ['permissionsBoundary']);
 });
+
+test('setup allows the networks of existing zones once, and keeps those that were named', { skip }, () =>
+  withAws({ name: 'prod', ...contextOf(place.bucket) }, async (aws) => {
+    const [RoleName, vpc, table, gateway] = [
+      'zonewright-worker-aws',
+      'vpc-11111111',
+      'rtb-22222222',
+      'tgw-33333333',
+    ];
+    const allowedAfter = async (...options) => {
+      const { code, output } = await setUp('--yes', ...options);
+      assert.equal(code, 0, output);
+      return readAllowedNetworks(aws, RoleName);
+    };
+    const zone = activeZone({
+      network: { routes: [{ cidr: '10.30.0.0/16', peerVpc: vpc, peerRouteTables: [table] }] },
+    });
+    await writeObjectText(aws, place.bucket, 'zones/zone03/manifest.json', JSON.stringify(zone));
+    assert.deepEqual(await allowedAfter(), []);
+    // The role of 0.4.0 has no list.
+    await aws.iam.send(new DeleteRolePolicyCommand({ RoleName, PolicyName: 'allowed-networks' }));
+    assert.deepEqual(await allowedAfter(), [vpc, table]);
+    assert.deepEqual(await allowedAfter('--allow', gateway, '--disallow', table), [vpc, gateway]);
+    assert.deepEqual(await allowedAfter(), [vpc, gateway]);
+    assert.equal((await setUp('--yes', '--allow', 'subnet-11111111')).code, 2);
+    const { stdout } = await runWithEnv(env, 'aws', 'policy', '--allow', gateway);
+    assert.match(stdout, /"\*\.prod\.example\.com"[^]*transit-gateway\/tgw-33333333/);
+  }),
+);
 
 test('setup refuses an account that is already set up for another bucket', { skip }, async () => {
   writeContext('another-store');
