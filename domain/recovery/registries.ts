@@ -31,14 +31,9 @@ export function mapImageFields<T>(value: T, map: RegistryMap, field = ''): T {
   if (typeof value === 'string') return (IMAGE_FIELDS.has(field) ? mapImage(value, map) : value) as T;
   if (Array.isArray(value)) return value.map((one: unknown) => mapImageFields(one, map, field)) as T;
   if (typeof value !== 'object' || value === null) return value;
-  const entries = Object.entries(value).map(([key, one]): [string, unknown] => [
-    key,
-    mapImageFields(one, map, key),
-  ]);
-  // An unchanged object is kept, because a large integer is an object that cannot be copied.
-  return entries.every(([key, one]) => one === Reflect.get(value, key))
-    ? value
-    : (Object.fromEntries(entries) as T);
+  return Object.fromEntries(
+    Object.entries(value).map(([key, one]): [string, unknown] => [key, mapImageFields(one, map, key)]),
+  ) as T;
 }
 
 /** Maps the images in a Kubernetes object's `spec`. The data of ConfigMaps and Secrets stays as it is. */

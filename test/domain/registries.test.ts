@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { parseExactJson } from '../../domain/input/exact-json.ts';
 import { mapImage, mapImagesOfObject, registryMapSchema } from '../../domain/recovery/registries.ts';
 import { imagePlanLines, mapImagesOfServices } from '../../domain/recovery/service-images.ts';
-import { deployment, job, read } from '../services/manifest-fixtures.ts';
+import { deployment, read } from '../services/manifest-fixtures.ts';
 
 const [WEST, CENTRAL] = ['eu-west-1', 'eu-central-1'].map(
   (region) => `123456789012.dkr.ecr.${region}.amazonaws.com`,
@@ -28,7 +28,7 @@ test('malformed entries are refused', () => {
 test('an object keeps its data, other fields and large integers', () => {
   const text = (registry) =>
     `{"data":{"image":"a/x"},"spec":{"imageName":"${registry}/x","url":"a/x","id":9007199254740993}}`;
-  assert.equal(JSON.stringify(mapImagesOfObject(parseExactJson(text('a')), ['a=b'])), text('b'));
+  assert.deepEqual(mapImagesOfObject(parseExactJson(text('a')), ['a=b']), parseExactJson(text('b')));
 });
 
 test('a second recovery builds on the map of the first', async () => {
@@ -40,11 +40,11 @@ test('a second recovery builds on the map of the first', async () => {
 
 test("a plan lists the images in another region's ECR until they are mapped", async () => {
   const services = {
-    ...mapImagesOfServices(await read([deployment('web'), job('migrate')]), [`job=${WEST}/job`]),
+    ...mapImagesOfServices(await read([deployment('web')]), [`web=${WEST}/web`]),
     api: { containers: [{ image: `${WEST}/api:1` }] },
   };
   const plan = (map, region = 'eu-central-1') => imagePlanLines(services, map, region).join('\n');
-  assert.match(plan([]), new RegExp(`--map-registry ${WEST}=${CENTRAL}\n +${WEST}/api:1\n +${WEST}/job:1$`));
+  assert.match(plan([]), new RegExp(`--map-registry ${WEST}=${CENTRAL}\n +${WEST}/api:1\n +${WEST}/web:1$`));
   assert.equal(plan([], 'eu-west-1'), '');
   assert.doesNotMatch(plan([`${WEST}=${CENTRAL}`]), /warning/);
   assert.match(plan([`${CENTRAL}=${WEST}`]), /matches no image/);

@@ -601,18 +601,20 @@ suite('the objects of an application', { concurrency: 4 }, () => {
   });
 });
 
-test('mapped registries apply to all workloads, also after a scale and a rollback', async () => {
-  const app = new TestApplication(lab, 'mapped');
-  const objects = [deployment('mapped'), database('1')];
-  const images = async () => (await app.list('deployments,statefulsets')).map(imageOf);
-  const copies = ['copies.test/web:1', 'copies.test/web:1'];
-  const more = mapImagesOfServices(await app.services(objects), ['web=copies.test/web']);
-  await app.apply(objects, { more });
-  const { spec } = lab.recorded.mapped;
-  await app.change('mapped', { spec: { ...spec, num_instances: 1, from: { ...spec.from, replicas: 1 } } });
-  assert.deepEqual(await images(), copies);
-  await app.apply(objects);
-  assert.deepEqual(await images(), ['web:1', 'web:1']);
-  await app.change('mapped', { spec, options: { rollback: true } });
-  assert.deepEqual(await images(), copies);
+suite('after a recovery', () => {
+  test('mapped registries apply to all workloads, also after a scale and a rollback', async () => {
+    const app = new TestApplication(lab, 'mapped');
+    const objects = [deployment('mapped'), database('1')];
+    const images = async () => (await app.list('deployments,statefulsets')).map(imageOf);
+    const copies = ['copies.test/web:1', 'copies.test/web:1'];
+    const more = mapImagesOfServices(await app.services(objects), ['web=copies.test/web']);
+    await app.apply(objects, { more });
+    const { spec } = lab.recorded.mapped;
+    await app.change('mapped', { spec: { ...spec, num_instances: 1, from: { ...spec.from, replicas: 1 } } });
+    assert.deepEqual(await images(), copies);
+    await app.apply(objects);
+    assert.deepEqual(await images(), ['web:1', 'web:1']);
+    await app.change('mapped', { spec, options: { rollback: true } });
+    assert.deepEqual(await images(), copies);
+  });
 });
