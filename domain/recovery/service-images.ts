@@ -39,11 +39,9 @@ export function imagePlanLines(services: ServicesSpec, map: RegistryMap, region:
   return [
     ...mapped.map((image) => `  image     ${image} → ${mapImage(image, map)}`),
     ...unused.map((entry) => `  warning   --map-registry ${entry} matches no image of a service`),
-    ...Map.groupBy(remote, ({ host }) => host)
-      .entries()
-      .flatMap(([host, group]) => [
-        `  warning   these images are in another region's ECR; for replicas in ${region}, pass --map-registry ${host}=${host.replace(/(?<=\.ecr\.)[^.]+/, region)}`,
-        ...group.map(({ repository }) => `            ${host}/${repository}`),
-      ]),
+    ...[...Map.groupBy(remote, ({ host }) => host)].flatMap(([host, group]) => [
+      `  warning   these images are in another region's ECR; for replicas in ${region}, pass --map-registry ${host}=${host.replace(/(?<=\.ecr\.)[^.]+/, region)}`,
+      ...group.map(({ repository }) => `            ${host}/${repository}`),
+    ]),
   ];
 }
