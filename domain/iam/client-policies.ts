@@ -10,6 +10,7 @@ import {
   type PolicyAccountContext,
   type PolicyStatement,
 } from './worker-policies.ts';
+import { LOGIN_SETTINGS_KEY } from '../users/login-settings.ts';
 
 const words = (text: string): string[] => text.split(/\s+/);
 
@@ -39,7 +40,7 @@ const sealing = ({ region, accountId, bucket }: PolicyAccountContext, folder: st
 
 /** What logging in and planning a release read. A secret's document has its versions, and values that KMS has sealed. */
 const COMMON_READS = [
-  'control-plane/login.json',
+  LOGIN_SETTINGS_KEY,
   PROOF_PUBLIC_KEY,
   'machines/*/phase.json',
   'secrets/*.json',

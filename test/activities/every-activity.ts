@@ -39,6 +39,7 @@ export function everyActivity(clients: WorkerAwsClients, settings: ActivitySetti
     [
       'automation.missing',
       'border.grantAdmin',
+      'manifests.inspect',
       'objects.plan',
       'recovery.keyOpens',
       'restores.open',

@@ -172,6 +172,7 @@ export const GATE_FILES = {
     'test/services/hollow.test.ts': 0.4,
     'test/services/applications.test.ts': 4,
     'test/services/drain.test.ts': 2,
+    'test/services/pipeline.test.ts': 2.5,
     'test/services/protocols.test.ts': 0.5,
     'test/system/temporal-cluster.test.ts': 0.6,
     'test/system/demo-on-cluster.test.ts': 7.3,

@@ -9,7 +9,6 @@ import {
 } from '../../domain/approvals/decisions.ts';
 import {
   approversOf,
-  hasOnlyConfinedRules,
   isConfinedRule,
   isPermitted,
   rulesFor,
@@ -49,7 +48,6 @@ import type { OperationStatus } from './status.ts';
 import { isForSpotInterruption } from '../../domain/lock/urgency.ts';
 import type { ReleaseInput } from '../../activities/service/release-scope-queries.ts';
 import { isEqualJson } from '../../domain/hash.ts';
-import { isHandWrittenInput } from '../../domain/operations/hand-written-inputs.ts';
 import { checksBundles, findReleaseScope } from './release-scope.ts';
 import { samePersonRefusal } from './second-person.ts';
 
@@ -146,12 +144,7 @@ export class Authorization {
     const starter = await this.#status.whileWaiting(wait, () => identifyStarter(policy, raw));
     Object.assign(this.#input, verifiedSender(starter, this.#input));
     this.#status.setActors({ verified: true });
-    if (!isHandWrittenInput(workflowInfo().workflowType, raw)) {
-      if (this.#needsConfinedRule(policy)) await this.#confine();
-    } else if (hasOnlyConfinedRules(policy, starter))
-      throw refuseStart(
-        `${starter} must use the CLI or the library: a worker plans a hand-written input with its own permissions`,
-      );
+    if (this.#needsConfinedRule(policy)) await this.#confine();
   }
 
   #needsConfinedRule(policy: ApprovalPolicy): boolean {
