@@ -11,6 +11,7 @@ import {
   type PolicyStatement,
 } from './worker-policies.ts';
 import { LOGIN_SETTINGS_KEY } from '../users/login-settings.ts';
+import { workerRoleArn } from '../aws/account-names.ts';
 
 const words = (text: string): string[] => text.split(/\s+/);
 
@@ -99,6 +100,8 @@ export const userPolicy = (place: PolicyAccountContext): Policy =>
     onObjects(place, ['s3:DeleteObject', 's3:DeleteObjectVersion', 's3:PutObject'], USER_SETTINGS),
     sealing(place, 'secrets/'),
     { Effect: 'Allow', Action: ACCOUNT_READS, Resource: ['*'] },
+    // A plan reads which networks were named to `aws setup`.
+    { Effect: 'Allow', Action: ['iam:GetRolePolicy'], Resource: [`${workerRoleArn('aws', place)}*`] },
     {
       Effect: 'Allow',
       Action: ['ec2:GetConsoleOutput'],
