@@ -122,6 +122,8 @@ export class TestRun {
     const isGateFile = this.#files.some((file) => file.path === path && file.gateMinutes !== undefined);
     const { commit, hasUncommittedChanges } = this.record;
     if (!isGateFile || commit === null || hasUncommittedChanges) return;
+    // A game day of chosen rounds is not the whole test.
+    if (process.env['ZONEWRIGHT_ROUNDS'] && path.includes('game-day') && result.failed === 0) return;
     const now = readCheckout(this.#root);
     if (now.commit === commit && !now.hasUncommittedChanges) noteGateResult(this.#root, path, commit, result);
   }
