@@ -91,24 +91,30 @@ const ACCOUNT_READS = words(`ec2:DescribeAddresses ec2:DescribeAvailabilityZones
   route53:GetHostedZone route53:ListHostedZones route53:ListHostedZonesByName route53:ListResourceRecordSets
   route53:ListReusableDelegationSets servicequotas:GetAWSDefaultServiceQuota servicequotas:GetServiceQuota`);
 
+export const viewerPolicy = (place: PolicyAccountContext): Policy => clientPolicy(place, userReads(place));
+
 export const userPolicy = (place: PolicyAccountContext): Policy =>
   clientPolicy(place, [
-    { Effect: 'Allow', Action: BUCKET_READS, Resource: [bucketArn(place)] },
-    onObjects(place, ['s3:GetObject'], [...COMMON_READS, ...USER_READS]),
-    onObjects({ ...place, bucket: tokenIssuerBucket(place.bucket) }, ['s3:GetObject'], [ISSUER_KEYS_KEY]),
+    ...userReads(place),
     onObjects(place, ['s3:PutObject'], USER_UPLOADS),
     onObjects(place, ['s3:DeleteObject', 's3:DeleteObjectVersion', 's3:PutObject'], USER_SETTINGS),
     sealing(place, 'secrets/'),
-    { Effect: 'Allow', Action: ACCOUNT_READS, Resource: ['*'] },
-    // A plan reads which networks were named to `aws setup`.
-    { Effect: 'Allow', Action: ['iam:GetRolePolicy'], Resource: [`${workerRoleArn('aws', place)}*`] },
-    {
-      Effect: 'Allow',
-      Action: ['ec2:GetConsoleOutput'],
-      Resource: [`arn:${partitionOf(place.region)}:ec2:${place.region}:${place.accountId}:instance/*`],
-      Condition: { Null: { 'aws:ResourceTag/zonewright:operation': 'false' } },
-    },
   ]);
+
+const userReads = (place: PolicyAccountContext): PolicyStatement[] => [
+  { Effect: 'Allow', Action: BUCKET_READS, Resource: [bucketArn(place)] },
+  onObjects(place, ['s3:GetObject'], [...COMMON_READS, ...USER_READS]),
+  onObjects({ ...place, bucket: tokenIssuerBucket(place.bucket) }, ['s3:GetObject'], [ISSUER_KEYS_KEY]),
+  { Effect: 'Allow', Action: ACCOUNT_READS, Resource: ['*'] },
+  // A plan reads which networks were named to `aws setup`.
+  { Effect: 'Allow', Action: ['iam:GetRolePolicy'], Resource: [`${workerRoleArn('aws', place)}*`] },
+  {
+    Effect: 'Allow',
+    Action: ['ec2:GetConsoleOutput'],
+    Resource: [`arn:${partitionOf(place.region)}:ec2:${place.region}:${place.accountId}:instance/*`],
+    Condition: { Null: { 'aws:ResourceTag/zonewright:operation': 'false' } },
+  },
+];
 
 const GITHUB_ISSUER = 'token.actions.githubusercontent.com';
 

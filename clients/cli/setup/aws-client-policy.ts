@@ -3,7 +3,12 @@ import { z } from 'zod';
 import { withAws } from '../../../connections/aws.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 import { ClientError } from '../../../connections/errors.ts';
-import { githubTrustPolicy, pipelinePolicy, userPolicy } from '../../../domain/iam/client-policies.ts';
+import {
+  githubTrustPolicy,
+  pipelinePolicy,
+  userPolicy,
+  viewerPolicy,
+} from '../../../domain/iam/client-policies.ts';
 import { parse } from '../../../domain/input/parse.ts';
 import { payloadKmsKeysOf } from '../../../domain/payload-encryption.ts';
 import { zoneNameSchema } from '../../../domain/zone/spec/zone-names.ts';
@@ -11,7 +16,7 @@ import { getCallerIdentity } from '../../../planning/account/account.ts';
 import type { Output } from '../../terminal/output.ts';
 
 export interface ClientPolicyOptions {
-  readonly for?: 'user' | 'pipeline';
+  readonly for?: 'user' | 'viewer' | 'pipeline';
   readonly zone?: readonly string[];
   readonly github?: string;
 }
@@ -37,5 +42,6 @@ export async function printClientPolicy(output: Output, options: ClientPolicyOpt
     output.result({ format: 'policies/1', policies: { [name]: policy } }, JSON.stringify(policy, null, 2));
   if (repository !== undefined) print('pipeline-trust', githubTrustPolicy(place, repository, branch));
   else if (client === 'pipeline') print('pipeline', pipelinePolicy(place, zones));
+  else if (client === 'viewer') print('viewer', viewerPolicy(place));
   else print('user', userPolicy(place));
 }

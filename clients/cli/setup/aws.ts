@@ -78,8 +78,8 @@ function addPolicyCommand(aws: CliCommand): void {
       ).choices([...ALL_WORKER_ROLES, 'zone']),
     )
     .addOption(
-      new Option('--for <client>', 'the policy of a user or a pipeline instead')
-        .choices(['user', 'pipeline'])
+      new Option('--for <client>', 'the policy of a user, a user who only reads, or a pipeline instead')
+        .choices(['user', 'viewer', 'pipeline'])
         .conflicts('host'),
     )
     .addOption(
