@@ -208,16 +208,12 @@ const contextFields = z.strictObject({
         description:
           'Whether "doctor" and the creation of a zone check that "address" can be reached from the internet. Set it to false if only borders can reach the proxy. Default: true.',
       }),
-      certFile: file
-        .exactOptional()
-        .meta({
-          description: `PEM file of the proxy's server certificate. Required unless "temporal.awsIdentity" is set.`,
-        }),
-      keyFile: file
-        .exactOptional()
-        .meta({
-          description: `PEM file of the server certificate's private key. Required unless "temporal.awsIdentity" is set.`,
-        }),
+      certFile: file.exactOptional().meta({
+        description: `PEM file of the proxy's server certificate. Required unless "temporal.awsIdentity" is set.`,
+      }),
+      keyFile: file.exactOptional().meta({
+        description: `PEM file of the server certificate's private key. Required unless "temporal.awsIdentity" is set.`,
+      }),
       caFile: file.exactOptional().meta({
         description:
           "PEM file of the CA with which borders verify the proxy's certificate. Default: the public CAs.",

@@ -33,6 +33,7 @@ import { addToolchainCommands } from './setup/toolchain.ts';
 import { addValidateCommand } from './setup/validate.ts';
 import { addWorkersCommands } from './servers/workers.ts';
 import { addZoneCommands } from './zone/commands.ts';
+import { addControlPlaneCommands } from './control-plane/commands.ts';
 
 type AddCommands = (program: CliCommand, build: () => CliCommand) => void;
 
@@ -41,6 +42,7 @@ const COMMAND_GROUPS: Readonly<Record<string, readonly AddCommands[]>> = {
   'Get started': [
     addStartCommand,
     addInitCommand,
+    addControlPlaneCommands,
     addValidateCommand,
     addContextCommands,
     addAwsCommands,

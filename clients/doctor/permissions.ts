@@ -15,6 +15,7 @@ import {
 } from '../../domain/iam/worker-policies.ts';
 import { getCallerIdentity, type AwsCallerIdentity } from '../../planning/account/account.ts';
 import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
+import { CONTROL_PLANE_ROLE } from '../../domain/control-plane/machine.ts';
 
 export interface DoctorContext {
   readonly aws: AwsClients;
@@ -99,13 +100,18 @@ async function mayAssume(context: ZonewrightContext, host: WorkerRole): Promise<
  * another principal: users can share the workers' context without being allowed to assume the workers' roles.
  */
 async function refusedRole(
-  { aws, caller, onWorker }: DoctorContext,
+  { aws, context, caller, onWorker }: DoctorContext,
   host: WorkerRole,
   arn: string,
   skip: SkippedCheckReporter,
 ): Promise<InputIssue[]> {
   const role = onWorker ? undefined : await readableRole(aws, arn.split('/').at(-1) ?? '');
-  if (/"(AWS|Federated)"\s*:/.test(decodeURIComponent(role?.AssumeRolePolicyDocument ?? ''))) {
+  const trust = decodeURIComponent(role?.AssumeRolePolicyDocument ?? '');
+  const principals = trust.match(/"(AWS|Federated)"\s*:\s*("[^"]*"|\[)/g) ?? [];
+  // Every stack trusts the role of "control-plane up", whether or not a machine has it.
+  if (
+    principals.some((one) => context.temporal.awsIdentity || !one.includes(`:role/${CONTROL_PLANE_ROLE}`))
+  ) {
     skip(
       `skipped the dry runs, because you may not assume ${arn}: run "zonewright doctor --host ${host}" on that Temporal worker's machine`,
     );
@@ -164,6 +170,21 @@ async function principalOf({ iam }: AwsClients, arn: string): Promise<string> {
   if (RoleName === undefined) return arn;
   const { Role } = await iam.send(new (loadIamSdk().GetRoleCommand)({ RoleName }));
   return Role?.Arn ?? arn;
+}
+
+/** Returns the actions that the caller may not perform on every resource. */
+export async function deniedToCaller(
+  aws: AwsClients,
+  region: string,
+  callerArn: string,
+  Action: readonly string[],
+): Promise<string[]> {
+  if (callerArn.endsWith(':root')) return [];
+  return simulate(aws, region, await principalOf(aws, callerArn), {
+    Effect: 'Allow',
+    Action,
+    Resource: ['*'],
+  });
 }
 
 /** Returns the actions that IAM's simulator denies. */

@@ -261,6 +261,8 @@ export interface OperationInputs {
     readonly spec?: InlineDocument | undefined;
     /** `ZONE` for that zone's newest proven backup, or `ZONE/BACKUP`. */
     readonly fromBackup: string;
+    /** Entries `FROM=TO`: pull the images of the registry or repository prefix FROM from TO. */
+    readonly mapRegistry?: readonly string[] | undefined;
   };
   readonly RecoveryDrill: {
     /** The name of the zone, e.g. `zone03`. */
@@ -271,6 +273,8 @@ export interface OperationInputs {
     readonly into?: string | undefined;
     /** Fail if the services do not answer within this time (default: `2h`). */
     readonly timeout?: string | undefined;
+    /** Entries `FROM=TO`: pull the images of the registry or repository prefix FROM from TO. */
+    readonly mapRegistry?: readonly string[] | undefined;
   };
   readonly CleanUp: {
     /** Delete the leftover resources instead of only listing them. */
@@ -326,8 +330,8 @@ export interface ZoneFile {
   /** VPC settings. */
   readonly network?:
     | {
-        /** One NAT gateway for the whole zone, or one in each availability zone. Default: "single". */
-        readonly nat?: 'single' | 'per-availability-zone' | (string & {}) | undefined;
+        /** One NAT gateway for the whole zone, or one in each availability zone. With "none", each director and worker node has a public IP address instead, and its security group admits nothing from the internet. Default: "single". */
+        readonly nat?: 'single' | 'per-availability-zone' | 'none' | (string & {}) | undefined;
         /** CIDR block of the VPC, /20 to /23. Default: a /23 derived from "environment.index" and "zone", which has room for 129 worker nodes. */
         readonly cidr?: string | undefined;
         /** Network ACL of the public subnets. The first matching rule applies, also to response traffic. Traffic within the zone and traffic that matches no rule is allowed. Default: no restrictions. */

@@ -23,7 +23,7 @@ import { readZoneManifest } from '../../planning/zones/zone-manifests.ts';
 import type { SelfTestSession } from './operations.ts';
 import { assertPermissions } from './preflight.ts';
 import { anotherSelfTestError, readRecord, WIPE_COMMAND, type SelfTestRecord } from './record.ts';
-import { OPERATION_STAGES } from './report.ts';
+import { OPERATION_STAGES } from '../../domain/self-test/report.ts';
 
 export interface SelfTestPlan {
   readonly record: SelfTestRecord;

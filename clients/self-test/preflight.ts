@@ -11,9 +11,13 @@ import { WORKER_ROLES } from '../../domain/aws/worker-roles.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { getCallerIdentity, type AwsCallerIdentity } from '../../planning/account/account.ts';
 import { runQueryWorkflow } from '../../planning/zones/inspect.ts';
-import { findActionsDeniedToCaller, findMissingTemporalWorkerPermissions, type DoctorContext } from '../doctor/permissions.ts';
+import {
+  findActionsDeniedToCaller,
+  findMissingTemporalWorkerPermissions,
+  type DoctorContext,
+} from '../doctor/permissions.ts';
 import type { SelfTestSession } from './operations.ts';
-import { OPERATION_STAGES } from './report.ts';
+import { OPERATION_STAGES } from '../../domain/self-test/report.ts';
 
 export const noControlPlaneError = ({ name }: ZonewrightContext, cause?: unknown): ClientError =>
   new ClientError('refused', `Cannot use the control plane of context "${name}"`, {
@@ -29,30 +33,44 @@ export async function assertPermissions(session: SelfTestSession, zone: string):
     await assertLeastPrivilege(session, caller, zone);
     assertNeedsNoOtherUser(context, caller, zone);
     const doctor = { aws, context, caller, onWorker: false };
-    const ofWorkers = WORKER_ROLES.map((role) => findMissingTemporalWorkerPermissions(doctor, role, progress));
+    const ofWorkers = WORKER_ROLES.map((role) =>
+      findMissingTemporalWorkerPermissions(doctor, role, progress),
+    );
     return (await Promise.all([cleanUpIssues(doctor), ...ofWorkers])).flat();
   });
   if (issues.length > 0) throw new InvalidInput('the account for a self-test', issues);
 }
 
 /** Asks the `aws` worker for its identity, because it may have started before the context was changed. */
-async function assertLeastPrivilege({ context, client }: SelfTestSession, { accountId }: AwsCallerIdentity, zone: string): Promise<void> {
-  const worker = await runQueryWorkflow<AwsCallerIdentity>(client, 'LookAtWorkerIdentity', { zone }).catch((cause: unknown) => {
-    throw noControlPlaneError(context, cause);
-  });
+async function assertLeastPrivilege(
+  { context, client }: SelfTestSession,
+  { accountId }: AwsCallerIdentity,
+  zone: string,
+): Promise<void> {
+  const worker = await runQueryWorkflow<AwsCallerIdentity>(client, 'LookAtWorkerIdentity', { zone }).catch(
+    (cause: unknown) => {
+      throw noControlPlaneError(context, cause);
+    },
+  );
   if (worker === undefined) throw noControlPlaneError(context);
   const place = { ...iamNamingOf(context.aws), accountId };
   const refuse = (why: string): ClientError =>
     new ClientError('refused', `Cannot prove the IAM policies: ${why}`, {
-      expectation: 'the least-privilege roles; run "zonewright aws setup --trust ARN" with the identity of "serve", copy the printed "aws.roles" into the context, and restart "serve"',
+      expectation:
+        'the least-privilege roles; run "zonewright aws setup --trust ARN" with the identity of "serve", copy the printed "aws.roles" into the context, and restart "serve"',
     });
-  if (!isSessionOfRole(worker.arn, workerRoleArn('aws', place))) throw refuse(`the "aws" Temporal worker runs as "${worker.arn}"`);
+  if (!isSessionOfRole(worker.arn, workerRoleArn('aws', place)))
+    throw refuse(`the "aws" Temporal worker runs as "${worker.arn}"`);
   const { roles } = context.aws;
   const other = roles && WORKER_ROLES.find((role) => roles[role] !== workerRoleArn(role, place));
   if (other) throw refuse(`"aws.roles.${other}" is not "${workerRoleArn(other, place)}"`);
 }
 
-function assertNeedsNoOtherUser({ approvals, people = {} }: ZonewrightContext, { arn }: AwsCallerIdentity, zone: string): void {
+function assertNeedsNoOtherUser(
+  { approvals, people = {} }: ZonewrightContext,
+  { arn }: AwsCallerIdentity,
+  zone: string,
+): void {
   if (approvals === undefined) return;
   const policy = withEquivalentOperations(approvals);
   const user = personWithArn(people, arn)?.person ?? arn;
@@ -62,9 +80,13 @@ function assertNeedsNoOtherUser({ approvals, people = {} }: ZonewrightContext, {
     return !isApproved || !isPermitted(policy, user, 'start', scope);
   });
   if (refused.length === 0) return;
-  throw new ClientError('refused', `Cannot run a self-test: "${user}" may not run ${refused.join(', ')} alone`, {
-    expectation: `"approvals" that let this user start and approve them in ${zone}, without a second person`,
-  });
+  throw new ClientError(
+    'refused',
+    `Cannot run a self-test: "${user}" may not run ${refused.join(', ')} alone`,
+    {
+      expectation: `"approvals" that let this user start and approve them in ${zone}, without a second person`,
+    },
+  );
 }
 
 /** The CLI deletes the image and the backups itself, with the user's credentials. */
@@ -72,7 +94,11 @@ async function cleanUpIssues(doctor: DoctorContext): Promise<InputIssue[]> {
   const { context, caller } = doctor;
   const bucket = `arn:${partitionOf(context.aws.region)}:s3:::${context.store.bucket}`;
   const value = await findActionsDeniedToCaller(doctor, [
-    { Effect: 'Allow', Action: ['ec2:DeregisterImage', 'ec2:DeleteSnapshot', 'ec2:DescribeSnapshots'], Resource: ['*'] },
+    {
+      Effect: 'Allow',
+      Action: ['ec2:DeregisterImage', 'ec2:DeleteSnapshot', 'ec2:DescribeSnapshots'],
+      Resource: ['*'],
+    },
     { Effect: 'Allow', Action: ['s3:ListBucketVersions'], Resource: [bucket] },
     { Effect: 'Allow', Action: ['s3:PutObject', 's3:DeleteObjectVersion'], Resource: [`${bucket}/*`] },
   ]);

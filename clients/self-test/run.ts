@@ -8,7 +8,7 @@ import { createZoneRequest } from '../../planning/requests/create-zone.ts';
 import { planAndRun, runRequest, type OperationRunner, type SelfTestSession } from './operations.ts';
 import type { SelfTestPlan } from './plan.ts';
 import { createRecord } from './record.ts';
-import type { Observations, Stage } from './report.ts';
+import type { Observations, Stage } from '../../domain/self-test/report.ts';
 import { expectVersion, SERVICE, servicesFile, withoutFailedRequests, type Border } from './service.ts';
 import { wipeSelfTest } from './wipe.ts';
 

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MINUTE } from '../../domain/durations.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import type { RequestCounts } from '../../domain/self-test/report.ts';
 
 export const SERVICE = 'self-test';
 
@@ -82,11 +83,6 @@ export async function expectVersion(
       );
     await sleep(PAUSE_MS, undefined, { signal });
   }
-}
-
-export interface RequestCounts {
-  sent: number;
-  failed: number;
 }
 
 /** Sends requests while `change` runs, and adds them to `counts`. @throws {ZonewrightError} `GateFailed` if any fails */

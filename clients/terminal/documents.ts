@@ -41,7 +41,7 @@ import type { OperationFailure } from '../../planning/runs/outcome.ts';
 import type { OperationRecord } from '../runs/records.ts';
 import type { MachinesOverview, ZoneOverview } from '../overview/zone.ts';
 import type { Project } from '../project/create-project.ts';
-import type { SelfTestReport } from '../self-test/report.ts';
+import type { SelfTestReport } from '../../domain/self-test/report.ts';
 import type { ServiceSummary } from '../services/summary.ts';
 import type { TemporalSetup } from '../setup/temporal.ts';
 import type { AccountSetupReport } from '../setup/account.ts';
@@ -52,6 +52,7 @@ import type { FailureReport } from './failure-report.ts';
 import type { DownloadedBackup } from '../etcd/download.ts';
 import type { AttachResult } from '../etcd/attach.ts';
 import type { AttachedCluster } from '../../domain/attached-cluster.ts';
+import type { UpResult, Remaining } from '../../domain/control-plane/results.ts';
 
 export interface Documents {
   /** Any command that fails before it has a result. */
@@ -309,6 +310,12 @@ export interface Documents {
   'dashboard/1': { readonly url: string };
   /** `serve`: printed when operations can run. The servers stop when the command exits. */
   'serve/1': { readonly context: string; readonly healthUrl: string };
+  /** `control-plane up`, `status`, `update`, `upgrade`: the state of the control plane. */
+  'control-plane/1': UpResult;
+  /** A `control-plane` command with `--plan`: the lines of its plan. */
+  'control-plane-plan/1': { readonly plan: readonly string[] };
+  /** `control-plane down`: what remains in the account, in the order in which it can be deleted. */
+  'remains/1': { readonly remains: readonly Remaining[] };
   /** `codec-server`: printed when the server is listening. The server stops when the command exits. */
   'codec-server/1': { readonly url: string };
   /** `payload-key`: the new key's entry for `payloadEncryption.keys` in a context. It holds no secret. */

@@ -1,6 +1,6 @@
 /**
  * The CloudFormation template that prepares an account for its first zone: the zone store, the KMS key for secrets, the
- * environment's hosted zone, an IAM role and policy for each worker, and the builders' role.
+ * environment's hosted zone, an IAM role and policy for each worker, and the roles of builders and the control plane.
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/
  */
 import { iamName, workerRoleName } from '../aws/account-names.ts';
@@ -11,6 +11,8 @@ import { storeLifecycleRules } from '../store/lifecycle.ts';
 import { managedPolicies, type PolicyAccountContext } from './worker-policies.ts';
 import { builderRoleName } from '../resources/builder-policy.ts';
 import { ALLOWED_NETWORKS_POLICY, allowedNetworksPolicy } from './allowed-networks.ts';
+import { CONTROL_PLANE_ROLE } from '../control-plane/machine.ts';
+import { controlPlanePolicy } from './control-plane-policy.ts';
 
 /** The CloudFormation stack's name. */
 export const STACK_NAME = 'zonewright';
@@ -79,6 +81,7 @@ export function accountStackTemplate(spec: AccountSpec): StackTemplate {
       policies(spec),
       roles(spec),
       builderRole(spec),
+      controlPlaneRole(spec),
     ) as StackTemplate['Resources'],
     Outputs: {
       Bucket: { Value: spec.bucket },
@@ -186,6 +189,7 @@ const roles = (spec: AccountSpec): Record<string, StackResource> =>
       const others = trust({ AWS: { Ref: TRUSTED_ARNS_PARAMETER } });
       const Statement = [
         trust({ Service: ec2Principal(spec.region) }),
+        trust({ AWS: { 'Fn::GetAtt': ['ControlPlaneRole', 'Arn'] } }),
         { 'Fn::If': ['OthersAreTrusted', others, { Ref: 'AWS::NoValue' }] },
       ];
       const Properties = {
@@ -229,6 +233,28 @@ function builderRole({ region }: AccountSpec): Record<string, StackResource> {
     BuilderProfile: {
       Type: 'AWS::IAM::InstanceProfile',
       Properties: { InstanceProfileName: name, Path, Roles: [{ Ref: 'BuilderRole' }] },
+    },
+  };
+}
+
+/** The role is outside the path `/zonewright/`, so the `aws` worker can neither change it nor give it to a machine. */
+function controlPlaneRole(spec: AccountSpec): Record<string, StackResource> {
+  const name = iamName(CONTROL_PLANE_ROLE, spec);
+  const Statement = [
+    { Effect: 'Allow', Principal: { Service: ec2Principal(spec.region) }, Action: 'sts:AssumeRole' },
+  ];
+  return {
+    ControlPlaneRole: {
+      Type: 'AWS::IAM::Role',
+      Properties: {
+        RoleName: name,
+        AssumeRolePolicyDocument: { Version: '2012-10-17', Statement },
+        Policies: [{ PolicyName: 'control-plane', PolicyDocument: controlPlanePolicy(spec) }],
+      },
+    },
+    ControlPlaneProfile: {
+      Type: 'AWS::IAM::InstanceProfile',
+      Properties: { InstanceProfileName: name, Roles: [{ Ref: 'ControlPlaneRole' }] },
     },
   };
 }

@@ -38,7 +38,7 @@ export async function checkZoneDomain(
   domain: string,
   file: string,
 ): Promise<DelegationStatus> {
-  const set = await delegationSetOf(aws, accountId);
+  const [set = null] = await listDelegationSets(aws, accountId);
   const [naming, issues] = await Promise.all([
     lookUpDelegation(context.dns, domain, set),
     conflictIssues(aws, domain, set),
@@ -49,17 +49,16 @@ export async function checkZoneDomain(
   return naming;
 }
 
-async function delegationSetOf({ route53 }: Aws, accountId: string): Promise<DelegationSet | null> {
+/** The delegation sets that zonewright has created. Zones use the first. */
+export async function listDelegationSets({ route53 }: Aws, accountId: string): Promise<DelegationSet[]> {
   const sets = await allPages(async (Marker) => {
     const page = await route53.send(new ListReusableDelegationSetsCommand({ Marker }));
     return { items: page.DelegationSets ?? [], next: page.IsTruncated ? page.NextMarker : undefined };
   });
-  const [found] = drawnDelegationSets(sets, delegationSetCallerReference(accountId));
-  if (found === undefined) return null;
-  return {
+  return drawnDelegationSets(sets, delegationSetCallerReference(accountId)).map((found) => ({
     id: found.Id?.split('/').at(-1) ?? '',
     nameServers: (found.NameServers ?? []).map(normalizeDnsName).toSorted(),
-  };
+  }));
 }
 
 /** Looks up a zone's domain in public DNS. A lookup failure is reported in the result and does not block planning. */
@@ -128,7 +127,7 @@ const isWithin = (inner: string, outer: string): boolean => inner === outer || i
  */
 export async function listDelegations(context: ZonewrightContext, aws: Pick<AwsClients, 'route53' | 'sts'>) {
   const { accountId } = await getCallerIdentity(aws);
-  const delegationSet = await delegationSetOf(aws, accountId);
+  const [delegationSet = null] = await listDelegationSets(aws, accountId);
   if (delegationSet === null) {
     throw new ClientError(
       'refused',

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { buildReport } from '../../clients/self-test/report.ts';
+import { buildReport } from '../../domain/self-test/report.ts';
 import { expectVersion, withoutFailedRequests } from '../../clients/self-test/service.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { planProbeBeforeBake } from '../../domain/plans/zone/proxy-probe.ts';

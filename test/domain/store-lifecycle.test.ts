@@ -45,12 +45,13 @@ test('the manual says how long each key prefix in the source is kept', () => {
   for (const prefix of prefixes) assert.ok(section.includes(`\`${prefix.replace('*', '<zone>')}\``), prefix);
 });
 
-test('by default only the index of operations and audit logs expire, and no object has to be restored before it is read', () => {
+test('by default only the index of operations, audit logs and older copies of the control plane expire, and no object has to be restored before it is read', () => {
   const rules = rulesOf({});
   assert.deepEqual(
     rules.filter(deletesVersions).map(({ Prefix }) => Prefix),
-    ['operations/.by-end/', 'audit/'],
+    ['operations/.by-end/', 'audit/', 'control-plane/machine/'],
   );
+  assert.equal(rules.find(({ Prefix }) => Prefix === 'control-plane/machine/').ExpirationInDays, undefined);
   const classes = rules.flatMap(({ Transitions = [] }) =>
     Transitions.map(({ StorageClass }) => StorageClass),
   );

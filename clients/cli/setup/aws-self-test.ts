@@ -11,7 +11,7 @@ import { selfTestSession, type SelfTestSession } from '../../self-test/operation
 import { planSelfTest, type SelfTestPlan } from '../../self-test/plan.ts';
 import { noControlPlaneError } from '../../self-test/preflight.ts';
 import { readRecord, WIPE_COMMAND } from '../../self-test/record.ts';
-import { buildReport, type SelfTestReport } from '../../self-test/report.ts';
+import { buildReport, type SelfTestReport } from '../../../domain/self-test/report.ts';
 import { runSelfTest } from '../../self-test/run.ts';
 import { wipeSelfTest } from '../../self-test/wipe.ts';
 import { confirm } from '../../terminal/confirm.ts';

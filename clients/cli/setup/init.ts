@@ -166,7 +166,7 @@ async function completeOptions(output: Output, options: InitOptions): Promise<Pr
   output.progress(
     `This creates a project for AWS. For the local sandbox, run "${commandName()} init --sandbox".`,
   );
-  const { askForOptions } = await import('../../project/questions.ts');
+  const { askForOptions } = await import('./init-questions.ts');
   return askForOptions(output, options);
 }
 

@@ -142,7 +142,7 @@ export const CLOUDFORMATION_RESOURCE_CREATORS: Readonly<Record<string, Create>> 
   ) =>
     using(new IAM(connection), async (iam) => {
       const RoleName = name as string;
-      await iam.createRole({
+      const { Role } = await iam.createRole({
         RoleName,
         Path: Path as string | undefined,
         AssumeRolePolicyDocument: JSON.stringify(trust),
@@ -154,7 +154,7 @@ export const CLOUDFORMATION_RESOURCE_CREATORS: Readonly<Record<string, Create>> 
         PolicyDocument: object;
       }[])
         await iam.putRolePolicy({ RoleName, PolicyName, PolicyDocument: JSON.stringify(PolicyDocument) });
-      return { ref: RoleName };
+      return { ref: RoleName, attributes: { Arn: Role?.Arn } };
     }),
   'AWS::IAM::InstanceProfile': ({ InstanceProfileName: name, Roles }, connection) =>
     using(new IAM(connection), async (iam) => {

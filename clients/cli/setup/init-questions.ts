@@ -1,10 +1,10 @@
 /** The questions that `zonewright init` asks in a terminal. */
 import { createInterface } from 'node:readline/promises';
-import { ClientError } from '../../connections/errors.ts';
-import { readPrices } from '../../planning/account/prices.ts';
-import type { Output } from '../terminal/output.ts';
-import { estimateText } from './estimate.ts';
-import { projectOptionIssues, projectSettings, type ProjectOptions } from './settings.ts';
+import { ClientError } from '../../../connections/errors.ts';
+import { readPrices } from '../../../planning/account/prices.ts';
+import type { Output } from '../../terminal/output.ts';
+import { estimateText } from '../../project/estimate.ts';
+import { projectOptionIssues, projectSettings, type ProjectOptions } from '../../project/settings.ts';
 
 const QUESTIONS = {
   region: 'AWS region (e.g. eu-central-1): ',

@@ -2,12 +2,16 @@
  * The report of a self-test, which is meant to be published. Every string in it comes from a list in zonewright's code:
  * an error or a setting only selects from that list, and is never copied.
  */
-import { FAILURES } from '../../domain/errors.ts';
-import { reasonOf } from '../../domain/failures/failure.ts';
-import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
-import { resources } from '../../domain/resources/index.ts';
-import { TESTED_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
-import type { RequestCounts } from './service.ts';
+import { FAILURES } from '../errors.ts';
+import { reasonOf } from '../failures/failure.ts';
+import { ZONEWRIGHT_VERSION } from '../release.ts';
+import { resources } from '../resources/index.ts';
+import { TESTED_KUBERNETES_VERSION } from '../zone/spec/versions.ts';
+
+export interface RequestCounts {
+  sent: number;
+  failed: number;
+}
 
 export const OPERATION_STAGES = [
   'BakeAmi',

@@ -1,0 +1,117 @@
+/** Makes the control plane run a deployment. Each step is in the record before it begins. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ClientError } from '../../connections/errors.ts';
+import type { Deployment, Installation } from '../../domain/control-plane/installation.ts';
+import { MACHINE_FILE, type MachineFile } from '../../domain/control-plane/machine.ts';
+import { MINUTE } from '../../domain/durations.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { renderCloudConfig } from '../../machine/user-data.ts';
+import type { Installer } from './installer.ts';
+import { readReport } from './state/documents.ts';
+import { readStatus } from './status.ts';
+import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
+
+const POLL_MS = 3_000;
+const GIVE_UP_MS = 10 * MINUTE;
+const MAX_RESTARTS = 3;
+const LOG_LINES_IN_ERROR = 25;
+
+/** Replaces the instance, whether or not there is one, and waits until the control plane is healthy. */
+export async function deployOnNewInstance(
+  installer: Installer,
+  planned: Installation,
+): Promise<ControlPlaneStatus> {
+  const { context, bucket } = installer.account;
+  const record = { ...planned, machineNumber: planned.machineNumber + 1 };
+  const machine: MachineFile = { region: context.aws.region, bucket, machineNumber: record.machineNumber };
+  const userData = renderCloudConfig('the control plane', {
+    files: [{ path: MACHINE_FILE, content: JSON.stringify(machine), permissions: '0644' }],
+    commands: [['systemctl', 'start', '--no-block', 'zonewright-server.service']],
+  });
+  // The old machine stops serving once the record is saved, so Temporal must be ready by then.
+  await installer.session();
+  await installer.save(record);
+  installer.progress(`launching a ${record.wanted.instanceType} from ${record.wanted.imageId}`);
+  await installer.save({ ...record, ...(await installer.run('LaunchControlPlane', record, userData)) });
+  return waitUntilHealthy(installer);
+}
+
+/** The machine notices the new record by itself. */
+export async function deployInPlace(
+  installer: Installer,
+  planned: Installation,
+): Promise<ControlPlaneStatus> {
+  await installer.save(planned);
+  return waitUntilHealthy(installer);
+}
+
+/** Records that the command has ended with a healthy control plane. */
+export async function finish(installer: Installer, status: ControlPlaneStatus): Promise<ControlPlaneStatus> {
+  const { record } = installer;
+  await installer.save({ ...record, lastHealthy: record.wanted, unfinished: undefined });
+  return { ...status, unfinished: null };
+}
+
+/** @throws {ClientError} if the change was not healthy, after going back to `lastHealthy` */
+export async function deployOrGoBack(
+  installer: Installer,
+  deploy: typeof deployInPlace,
+  change: Pick<Installation, 'unfinished' | 'wanted'>,
+  lastHealthy: Deployment,
+): Promise<ControlPlaneStatus> {
+  let status: ControlPlaneStatus;
+  try {
+    status = await deploy(installer, { ...installer.record, ...change });
+  } catch (error) {
+    installer.progress(`going back: ${reasonOf(error)}`);
+    const restored = await deploy(installer, { ...installer.record, wanted: lastHealthy }).catch(
+      (cause: unknown) => {
+        throw new ClientError('failed', `The ${change.unfinished} failed, and so did going back`, {
+          cause,
+          expectation:
+            '"zonewright control-plane up", which starts the last healthy release and settings on a new instance',
+        });
+      },
+    );
+    await finish(installer, restored);
+    throw new ClientError(
+      'failed',
+      `The ${change.unfinished} failed, so the control plane went back to ${lastHealthy.imageId} and its earlier settings`,
+      { cause: error },
+    );
+  }
+  return finish(installer, status);
+}
+
+async function waitUntilHealthy({ account, record, progress }: Installer): Promise<ControlPlaneStatus> {
+  const deadline = performance.now() + GIVE_UP_MS;
+  for (let shown = ''; ; await sleep(POLL_MS)) {
+    const status = await readStatus(account, record);
+    if (status.healthy) return status;
+    const problems = status.problems.join('; ');
+    if (problems !== shown) progress(`waiting: ${problems}`);
+    shown = problems;
+    const hasEnded = ['stopped', 'terminated'].includes(status.instanceState);
+    if (!hasEnded && status.restarts < MAX_RESTARTS && performance.now() < deadline) continue;
+    const report = await readReport(account);
+    if (report?.machineNumber === record.machineNumber)
+      for (const line of report.log.slice(-LOG_LINES_IN_ERROR)) progress(line);
+    throw new ClientError('failed', `The control plane is not healthy: ${problems}`);
+  }
+}
+
+export const needsUpError = (command: string, why: string): ClientError =>
+  new ClientError('refused', `Cannot ${command} the control plane: ${why}`, {
+    expectation: '"zonewright control-plane up" first',
+  });
+
+/** Returns what the command would go back to. @throws {ClientError} if another command has left its work unfinished */
+export function requireLastHealthy(
+  { lastHealthy, unfinished }: Installation,
+  command: 'update' | 'upgrade',
+): Deployment {
+  if (lastHealthy !== undefined && (unfinished ?? command) === command) return lastHealthy;
+  throw new ClientError('refused', `Cannot ${command} the control plane: "${unfinished}" has not finished`, {
+    expectation: `"zonewright control-plane ${unfinished}" first`,
+  });
+}

@@ -1,0 +1,67 @@
+/** Sets `zonewright serve` up from the stored settings, and checks its health. */
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { parseEnv } from 'node:util';
+import { stringify } from 'yaml';
+import { modulePath } from '../../../bin/installation.ts';
+import { contextPath } from '../../../connections/contexts.ts';
+import type { MachineReport, ServerSettings } from '../../../domain/control-plane/installation.ts';
+import type { HealthReport } from '../../serve/health.ts';
+import type { ProcessDefinition, SupervisedProcess } from '../../serve/supervised-process.ts';
+import { TEMPORAL_UI, zoneProxyAt } from '../state/addresses.ts';
+
+export const CONTEXT_NAME = 'control-plane';
+const HEALTH_ADDRESS = '127.0.0.1:9466';
+/** The unit's working directory, against which the relative paths in the settings resolve. */
+const FILES_FOLDER = '/run/zonewright-server';
+
+const { AWS_ENDPOINT_URL: endpoint } = process.env;
+/** Empty on EC2. The sandbox's machines have another address for AWS than the user's computer has. */
+export const AWS_ENDPOINT: { readonly endpoint?: string } = endpoint === undefined ? {} : { endpoint };
+
+function write(path: string, text: string): void {
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  writeFileSync(path, text, { mode: 0o600 });
+}
+
+/** Writes the files that `serve` reads, and returns its process. */
+export function prepareServe(
+  { context, namespace, ca, contextFiles, files }: ServerSettings,
+  address: string,
+): ProcessDefinition {
+  const zoneProxy = zoneProxyAt(address, CONTEXT_NAME);
+  const temporal = { address: 'localhost:7233', namespace, embedded: true, ui: TEMPORAL_UI };
+  const aws = { ...(context['aws'] as object), ...AWS_ENDPOINT };
+  write(contextPath(CONTEXT_NAME), stringify({ ...context, aws, temporal, zoneProxy }));
+  write(zoneProxy.caKeyFile, ca.keyPem);
+  write(zoneProxy.caFile, ca.certificatePem);
+  for (const name of readdirSync(FILES_FOLDER)) rmSync(join(FILES_FOLDER, name), { recursive: true });
+  for (const [name, text] of Object.entries({ ...files, ...contextFiles }))
+    write(join(FILES_FOLDER, name), text);
+  return {
+    name: 'serve',
+    command: [process.execPath, modulePath('clients/cli/main.ts'), 'serve', `--health=${HEALTH_ADDRESS}`],
+    env: { ...parseEnv(files['serve.env'] ?? ''), ...process.env, ZONEWRIGHT_CONTEXT: CONTEXT_NAME },
+    ready: /^Serving context /,
+  };
+}
+
+/** An overdue backup is no problem here: it is to be expected after an outage, and no other release would cure it. */
+export async function healthOf({
+  status,
+}: SupervisedProcess): Promise<Pick<MachineReport, 'problems' | 'restarts'>> {
+  if (status.state !== 'ready')
+    return { problems: [`serve ${status.lastExit ?? 'is starting'}`], restarts: status.restarts };
+  const response = await fetch(`http://${HEALTH_ADDRESS}/healthz`, { signal: AbortSignal.timeout(15_000) });
+  const { temporal, credentials, processes } = (await response.json()) as HealthReport;
+  return {
+    problems: [
+      ...(temporal === 'reachable' ? [] : ['Temporal does not answer']),
+      ...(credentials === 'rejected' ? ['AWS rejects the credentials'] : []),
+      ...processes.flatMap(({ name, state, lastExit }) =>
+        state === 'ready' ? [] : `${name} ${lastExit ?? 'is starting'}`,
+      ),
+    ],
+    restarts: processes.reduce((sum, { restarts }) => sum + restarts, status.restarts),
+  };
+}

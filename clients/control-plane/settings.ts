@@ -1,0 +1,108 @@
+/** Turns an administrator's context into the settings of the control plane. */
+import { randomUUID } from 'node:crypto';
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { contextPath, type ZonewrightContext } from '../../connections/contexts.ts';
+import { ClientError } from '../../connections/errors.ts';
+import { readFileUpToLimit } from '../../connections/read-limited.ts';
+import { personWithArn, type AccessUsers } from '../../domain/access.ts';
+import { permissionsBoundaryArn, workerRoleArn } from '../../domain/aws/account-names.ts';
+import { workerRolesFor } from '../../domain/aws/worker-roles.ts';
+import type { ContextFile } from '../../domain/context.ts';
+import { settingsKey, type ServerSettings } from '../../domain/control-plane/installation.ts';
+import { InvalidInput } from '../../domain/errors.ts';
+import { payloadKmsKeysOf } from '../../domain/payload-encryption.ts';
+import { differenceText, valueDifferences } from '../../domain/services/spec/difference.ts';
+import type { ControlPlaneAccount } from './installer.ts';
+import { writeSealedDocument, type Bucket } from './state/sealed-objects.ts';
+import { USER_INPUT_LIMITS } from '../../domain/input/limits.ts';
+
+export type SharedContext = Omit<ContextFile, 'temporal' | 'zoneProxy'>;
+
+export const sharedContextOf = ({ context }: ServerSettings): SharedContext => context as SharedContext;
+
+/** Adds the caller to `people`, under the last part of their ARN, unless they are listed. */
+export function withCaller({ people = {} }: ZonewrightContext, arn: string): AccessUsers {
+  if (personWithArn(people, arn) !== undefined) return people;
+  const name = (arn.split(/[:/]/).at(-1) ?? '').replaceAll(/[^\w.@+-]/g, '-');
+  return { [name]: { aws: arn, may: 'cluster-admin' }, ...people };
+}
+
+/**
+ * Leaves out how this computer connects, and gives each server its least-privilege role.
+ *
+ * @throws {InvalidInput} if the settings would lock the caller out
+ */
+export function serverContextOf(
+  { context, caller }: Pick<ControlPlaneAccount, 'context' | 'caller'>,
+  regionalNames: boolean,
+): Pick<ServerSettings, 'context' | 'contextFiles'> {
+  const { name, temporal: _temporal, zoneProxy: _proxy, awsCredentials: _credentials, ...rest } = context;
+  if (personWithArn(rest.people ?? {}, caller.arn)?.may !== 'cluster-admin') {
+    const expected = `an entry for yourself: { aws: '${caller.arn}', may: cluster-admin }. "zonewright control-plane context" prints the control plane's present settings`;
+    throw new InvalidInput(contextPath(name), [
+      { path: 'people', value: Object.keys(rest.people ?? {}), expected },
+    ]);
+  }
+  const { region } = rest.aws;
+  const place = { region, accountId: caller.accountId, regionalNames };
+  const roles = Object.fromEntries(
+    workerRolesFor(payloadKmsKeysOf(context)).map((role) => [role, workerRoleArn(role, place)]),
+  );
+  const shared: SharedContext = structuredClone({
+    ...rest,
+    aws: { region, permissionsBoundary: permissionsBoundaryArn(place), roles },
+  });
+  const contextFiles: Record<string, string> = {};
+  const carry = (path: string, as: string): string => {
+    contextFiles[as] = readText(path);
+    return as;
+  };
+  if (shared.prices !== undefined) shared.prices = carry(shared.prices, 'context/prices.yaml');
+  for (const key of shared.payloadEncryption?.keys ?? [])
+    if (key.file !== undefined) key.file = carry(key.file, `context/${key.id}`);
+  return { context: shared, contextFiles };
+}
+
+function readText(path: string): string {
+  try {
+    const bytes = readFileUpToLimit(path);
+    if (bytes.length > USER_INPUT_LIMITS.fileBytes)
+      throw new Error(`it has more than ${USER_INPUT_LIMITS.fileBytes} bytes`);
+    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+  } catch (cause) {
+    throw new ClientError('usage', `Cannot read "${path}" for the control plane`, {
+      cause,
+      expectation: 'a text file in UTF-8',
+    });
+  }
+}
+
+/** Reads the files of `--files`, except hidden ones. */
+export function readServerFiles(folder: string): ServerSettings['files'] {
+  if (statSync(folder, { throwIfNoEntry: false })?.isDirectory() !== true)
+    throw new ClientError('usage', `Invalid --files "${folder}"`, {
+      expectation: 'a folder, with files such as notify.yaml and serve.env',
+    });
+  const names = readdirSync(folder).filter((name) => !name.startsWith('.'));
+  return Object.fromEntries(names.map((name) => [name, readText(join(folder, name))]));
+}
+
+/** One line for each difference. Files can hold secrets, so they are only named. */
+export function settingsDifferences(before: ServerSettings, after: ServerSettings): string[] {
+  const filesOf = ({ files, contextFiles }: ServerSettings): object => ({ ...files, ...contextFiles });
+  return [
+    ...valueDifferences(before.context, after.context).map(differenceText),
+    ...valueDifferences(filesOf(before), filesOf(after)).map(
+      (file) =>
+        `file ${file.path}: ${'after' in file ? ('before' in file ? 'changed' : 'added') : 'removed'}`,
+    ),
+  ];
+}
+
+/** Returns the id of the stored settings. */
+export async function storeSettings(store: Bucket, settings: ServerSettings): Promise<string> {
+  const id = randomUUID();
+  await writeSealedDocument(store, settingsKey(id), settings);
+  return id;
+}

@@ -1,0 +1,232 @@
+/** `control-plane up`: installs the control plane, or brings back one that was lost. */
+import { randomUUID } from 'node:crypto';
+import { contextPath, loadContext, SANDBOX_CONTEXT_NAME } from '../../connections/contexts.ts';
+import { ClientError } from '../../connections/errors.ts';
+import { probe } from '../../connections/temporal-probe.ts';
+import { createProxyCa } from '../../connections/zone-proxy-ca.ts';
+import { iamName } from '../../domain/aws/account-names.ts';
+import {
+  INSTALLATION_ID_PREFIX,
+  type Deployment,
+  type Installation,
+  type ServerSettings,
+} from '../../domain/control-plane/installation.ts';
+import { CONTROL_PLANE_MACHINE, CONTROL_PLANE_ROLE } from '../../domain/control-plane/machine.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
+import { dnsDelegationIssues } from '../../planning/account/delegation.ts';
+import { assertAdministrator, planAccountChange } from './account.ts';
+import { deployOnNewInstance, finish } from './deploy.ts';
+import type { ControlPlaneAccount, ControlPlaneChange, Installer } from './installer.ts';
+import { connectContextFile } from './local-context.ts';
+import { machineLines, planPlacement, type Placement, firstZoneWarnings } from './placement.ts';
+import { listServerImages, prepareServerImage } from './server-image.ts';
+import { readServerFiles, serverContextOf, storeSettings, withCaller } from './settings.ts';
+import { readSettings } from './state/documents.ts';
+import { readStatus } from './status.ts';
+import { planThisRelease } from './upgrade.ts';
+import { adoptZones, existingZones, zonesConnectedElsewhere } from './zones.ts';
+import type { UpResult } from '../../domain/control-plane/results.ts';
+
+export interface UpOptions {
+  readonly instanceType?: string;
+  readonly availabilityZone?: string;
+  readonly files?: string;
+  readonly takeOver?: boolean;
+}
+
+export async function planUp(
+  installer: Installer,
+  options: UpOptions,
+): Promise<ControlPlaneChange<UpResult>> {
+  const { found } = installer.account;
+  if (found?.unfinished === 'down')
+    throw new ClientError('refused', 'Cannot start the control plane: it is half removed', {
+      expectation: '"zonewright control-plane down" first',
+    });
+  await assertAdministrator(installer.account);
+  return found?.lastHealthy === undefined
+    ? planInstallation(installer, options)
+    : planRecovery(installer, found.lastHealthy, options);
+}
+
+async function planInstallation(
+  installer: Installer,
+  options: UpOptions,
+): Promise<ControlPlaneChange<UpResult>> {
+  const { account } = installer;
+  const { found, caller } = account;
+  if (found === undefined) await refuseSecondControlPlane(account, options);
+  const files = options.files === undefined ? {} : readServerFiles(options.files);
+  const { instanceType = CONTROL_PLANE_MACHINE.instanceType } = options;
+  const placement = await planPlacement(account, instanceType, options.availabilityZone);
+  const context = { ...account.context, people: withCaller(account.context, caller.arn) };
+  const setup = await planAccountChange(installer, context);
+  // An interrupted installation may already have given its CA to a user or a zone.
+  const ca = found ? (await readSettings(account, found.wanted)).ca : createProxyCa();
+  const settings: ServerSettings = {
+    format: 1,
+    ...serverContextOf({ context, caller }, setup.regionalNames),
+    namespace: context.temporal.namespace,
+    ca,
+    files,
+  };
+  return {
+    plan: [
+      ...setup.plan,
+      `image     release ${ZONEWRIGHT_VERSION}, baked from this installation`,
+      ...(await machineLines(account, instanceType, placement)),
+      `users     ${Object.keys(context.people).join(', ')}`,
+      `context   ${contextPath(context.name)} is pointed at the control plane`,
+      ...(found || options.takeOver ? [] : await firstZoneWarnings(account, instanceType)),
+    ],
+    question: `Install the control plane in ${context.aws.region}?`,
+    async apply() {
+      const bake = await prepareServerImage(installer);
+      await setup.apply();
+      const wanted = {
+        release: ZONEWRIGHT_VERSION,
+        instanceType,
+        imageId: await bake(),
+        settings: await storeSettings(account, settings),
+      };
+      return start(
+        installer,
+        { ...(found ?? newInstallation(account, setup.regionalNames)), wanted },
+        placement,
+      );
+    },
+  };
+}
+
+type Unplaced = Omit<Installation, 'availabilityZone'>;
+
+const newInstallation = (
+  { context }: ControlPlaneAccount,
+  regionalNames: boolean,
+): Omit<Unplaced, 'wanted'> => ({
+  format: 1,
+  id: `${INSTALLATION_ID_PREFIX}${randomUUID().slice(0, 8)}`,
+  environment: context.environment.name,
+  instanceProfile: iamName(CONTROL_PLANE_ROLE, { region: context.aws.region, regionalNames }),
+  machineNumber: 0,
+  volumeNumber: 0,
+  resources: {},
+});
+
+async function refuseSecondControlPlane(
+  account: ControlPlaneAccount,
+  { takeOver }: UpOptions,
+): Promise<void> {
+  const { name, temporal } = account.context;
+  const refusal = (why: string, expectation: string): ClientError =>
+    new ClientError('refused', `Cannot install a second control plane: ${why}`, { expectation });
+  if (name === SANDBOX_CONTEXT_NAME || !(temporal.embedded || temporal.awsIdentity))
+    throw refusal(
+      `context "${name}" uses the Temporal at "${temporal.address}"`,
+      'a context from "zonewright init" without --temporal',
+    );
+  const zones = await existingZones(account);
+  if (zones.length === 0) return;
+  if (takeOver !== true)
+    throw refusal(
+      `another one manages ${zones.join(', ')}`,
+      '--take-over, after you have stopped the other control plane for good',
+    );
+  if (
+    await probe(temporal.address).then(
+      () => true,
+      () => false,
+    )
+  )
+    throw refusal(
+      `the other one still answers at "${temporal.address}"`,
+      'no "zonewright serve" running for this environment',
+    );
+}
+
+/** Starts the last healthy release and settings, whichever release and context this computer has. */
+async function planRecovery(
+  installer: Installer,
+  lastHealthy: Deployment,
+  options: UpOptions,
+): Promise<ControlPlaneChange<UpResult>> {
+  const { account, record } = installer;
+  const { healthy, problems } = await readStatus(account, record);
+  if (healthy && record.unfinished === undefined)
+    throw new ClientError('refused', `The control plane is already up and healthy at ${record.address}`, {
+      expectation: `"zonewright control-plane update" for a changed context, "zonewright control-plane upgrade" for another release, or "zonewright context login --bucket ${account.bucket}" to use it`,
+    });
+  if (options.files !== undefined)
+    throw new ClientError(
+      'usage',
+      'Cannot use --files while bringing the control plane back with its stored settings',
+      {
+        expectation: '"zonewright control-plane update --files" afterwards',
+      },
+    );
+  const { instanceType = lastHealthy.instanceType } = options;
+  const placement = await planPlacement(account, instanceType, options.availabilityZone);
+  const hasImage = (await listServerImages(account)).some(({ id }) => id === lastHealthy.imageId);
+  const release = hasImage ? undefined : await planThisRelease(installer, lastHealthy);
+  return {
+    plan: [
+      `found     ${healthy ? `an interrupted "${record.unfinished}"` : problems.join('; ')}`,
+      ...(release?.plan ?? [
+        `image     ${lastHealthy.imageId}, release ${lastHealthy.release}, with the stored settings`,
+      ]),
+      ...(await machineLines(account, instanceType, placement)),
+    ],
+    question: "Replace the control plane's instance?",
+    apply: async () =>
+      start(
+        installer,
+        { ...record, wanted: { ...lastHealthy, instanceType, ...(await release?.apply()) } },
+        placement,
+      ),
+  };
+}
+
+async function start(
+  installer: Installer,
+  planned: Unplaced,
+  { availabilityZone, keepsVolume }: Placement,
+): Promise<UpResult> {
+  const { account } = installer;
+  const volumeNumber = planned.volumeNumber + (keepsVolume ? 0 : 1);
+  const status = await deployOnNewInstance(installer, {
+    ...planned,
+    availabilityZone,
+    volumeNumber,
+    unfinished: 'up',
+  }).catch((cause: unknown) => {
+    throw new ClientError('failed', 'Cannot start the control plane; what was created stays', {
+      cause,
+      expectation:
+        '"zonewright control-plane up" to try again, or "zonewright control-plane down" to delete it',
+    });
+  });
+  const { address = '', adoptedVolume } = installer.record;
+  connectContextFile(account.context, await readSettings(account, planned.wanted), address);
+  const unadopted =
+    adoptedVolume === volumeNumber ? [] : await adoptZones(installer, loadContext(account.context.name));
+  await installer.save({ ...installer.record, adoptedVolume: volumeNumber });
+  const moved = await zonesConnectedElsewhere(account, address);
+  const next = [
+    ...unadopted,
+    ...moved.map(
+      (zone) =>
+        `Run "zonewright zone update FILE --zone-proxy" with the file of ${zone}, whose borders have another address for the control plane.`,
+    ),
+    ...(await delegationAdvice(account)),
+  ];
+  return { ...(await finish(installer, status)), next };
+}
+
+async function delegationAdvice({ aws, context }: ControlPlaneAccount): Promise<string[]> {
+  const issues = await dnsDelegationIssues(aws, context).catch(() => undefined);
+  return (
+    issues?.map(({ expected }) => `Add ${expected}.`) ?? [
+      'Run "zonewright doctor" to check the delegation of your domain.',
+    ]
+  );
+}

@@ -1,0 +1,67 @@
+/** `control-plane upgrade`: replaces the instance with one that runs this release. */
+import type { Deployment } from '../../domain/control-plane/installation.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
+import { assertAdministrator, planAccountChange } from './account.ts';
+import { deployOnNewInstance, deployOrGoBack, needsUpError, requireLastHealthy } from './deploy.ts';
+import type { ControlPlaneChange, Installer } from './installer.ts';
+import { machineLines, planPlacement } from './placement.ts';
+import { prepareServerImage } from './server-image.ts';
+import { sharedContextOf } from './settings.ts';
+import { readSettings } from './state/documents.ts';
+import { readStatus } from './status.ts';
+import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
+
+export interface UpgradeOptions {
+  readonly instanceType?: string;
+  readonly securityUpdates?: boolean;
+}
+
+export async function planUpgrade(
+  installer: Installer,
+  options: UpgradeOptions,
+): Promise<ControlPlaneChange<ControlPlaneStatus>> {
+  const { account, record } = installer;
+  const lastHealthy = requireLastHealthy(record, 'upgrade');
+  await assertAdministrator(account);
+  const { instanceType = lastHealthy.instanceType } = options;
+  const placement = await planPlacement(account, instanceType);
+  if (!placement.keepsVolume || !placement.keepsAddress)
+    throw needsUpError('upgrade', 'its volume or its address is lost');
+  const release = await planThisRelease(installer, lastHealthy, options.securityUpdates);
+  return {
+    plan: [...release.plan, ...(await machineLines(account, instanceType, placement))],
+    question:
+      'Upgrade the control plane? Zones keep serving, and operations wait while its instance is replaced.',
+    async apply() {
+      const wanted = { ...lastHealthy, instanceType, ...(await release.apply()) };
+      const isSame = wanted.imageId === lastHealthy.imageId && instanceType === lastHealthy.instanceType;
+      if (!isSame || record.unfinished !== undefined)
+        return deployOrGoBack(installer, deployOnNewInstance, { unfinished: 'upgrade', wanted }, lastHealthy);
+      installer.progress('the control plane already has this image');
+      return readStatus(account, record);
+    },
+  };
+}
+
+/** Plans the image of this release, and its IAM policies for the stored settings. */
+export async function planThisRelease(
+  installer: Installer,
+  before: Deployment,
+  securityUpdates?: boolean,
+): Promise<Omit<ControlPlaneChange<Pick<Deployment, 'release' | 'imageId'>>, 'question'>> {
+  const { name, temporal, aws } = installer.account.context;
+  const stored = sharedContextOf(await readSettings(installer.account, before));
+  const setup = await planAccountChange(installer, { ...stored, name, temporal, aws });
+  return {
+    plan: [
+      ...setup.plan,
+      `image     release ${before.release} (${before.imageId}) → ${ZONEWRIGHT_VERSION}, baked from this installation`,
+    ],
+    async apply() {
+      const bake = await prepareServerImage(installer);
+      const imageId = await bake(securityUpdates);
+      await setup.apply();
+      return { release: ZONEWRIGHT_VERSION, imageId };
+    },
+  };
+}
