@@ -1,172 +1,229 @@
 /**
- * Follows docs/start/aws.md against an empty sandbox account: every `$` line of the page runs in a shell, in order, and what the page asks
- * for in prose is done at its place. Only addresses and names differ, and `--yes` stands in for the terminal's question.
+ * Follows docs/start/aws.md in an empty sandbox account, which enforces IAM: every `$` line of the page runs in a shell, in
+ * order. Only addresses and names differ, and `--yes` stands in for the terminal's question. A team then uses the result.
  */
 import assert from 'node:assert/strict';
-import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { Resolver } from 'node:dns/promises';
-import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
-import { parse, parseDocument } from 'yaml';
-import { adminArn } from '../../sandbox/aws/iam/identity.ts';
-import { stopSandboxWhileHoldingLock } from '../../sandbox/down.ts';
-import { TEMPORAL_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
-import { SANDBOX_SERVERS } from '../../sandbox/services.ts';
-import { SANDBOX_ENVIRONMENT } from '../../sandbox/settings.ts';
-import { bringSandboxUp } from '../../sandbox/up.ts';
-import '../aws-environment.ts';
-import { freeAddresses } from '../free-addresses.ts';
-import { installCommands, readGuide } from './guide.ts';
+import { test } from 'node:test';
+import { CloudFormation } from '@aws-sdk/client-cloudformation';
+import { S3 } from '@aws-sdk/client-s3';
+import { parse } from 'yaml';
+import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { until } from '../waiting.ts';
+import {
+  BUCKET,
+  cleanUps,
+  computerOf,
+  connection,
+  DOMAIN,
+  ec2,
+  s3,
+  sandboxCall,
+  setInYaml,
+  SHORT_WAITS,
+  state,
+  terminate,
+} from './empty-account.ts';
+import { readGuide } from './guide.ts';
+import { startAcmeFor } from './sandbox-https.ts';
+import { createColleague, createPipeline, pipelineApprovals, workflowCommands } from './team.ts';
 
-const SANDBOX_HOME = '/var/lib/zonewright/aws-guide';
-const DOMAIN = 'prod.zonewright.test';
-const ASKS = /^zonewright (aws setup|zone create|service apply)/;
+const HOST = `hello.zone01.${DOMAIN}`;
+const APPLY = 'zonewright service apply services.yml --zone zone01 --yes';
+const UP = 'zonewright control-plane up --yes';
+const COPY = { Bucket: BUCKET, Key: 'control-plane/machine/temporal.db.sealed' };
 
-const folder = mkdtempSync(join(tmpdir(), 'zonewright-guide-'));
-const contextFile = join(folder, 'config/contexts/prod.yaml');
-const servers: ChildProcess[] = [];
-after(async () => {
-  await Promise.all(servers.map((server) => server.kill() && once(server, 'exit')));
-  await stopSandboxWhileHoldingLock(SANDBOX_HOME);
-  rmSync(folder, { recursive: true });
-});
+const alice = computerOf('alice');
+let https, load, bob, viewer, pipeline, firstCopy;
+const answer = () => https.curl(`https://${HOST}/`);
 
-mkdirSync(SANDBOX_HOME, { recursive: true });
-await stopSandboxWhileHoldingLock(SANDBOX_HOME);
-const state = await bringSandboxUp({
-  home: SANDBOX_HOME,
-  // "zonewright serve" brings its own Temporal.
-  servers: SANDBOX_SERVERS.filter(({ name }) => name !== 'temporal'),
-  workers: [],
-  environment: async () => undefined,
-});
-
-const addresses = await freeAddresses(['temporal', 'health', 'metrics', 'workerMetrics']);
-
-const env = {
-  ...process.env,
-  PATH: await installCommands(folder),
-  ZONEWRIGHT_HOME: join(folder, 'config'),
-  ZONEWRIGHT_CONTEXT: undefined,
-  ZONEWRIGHT_SANDBOX_HOME: join(folder, 'no-sandbox'),
-  KUBECONFIG: join(folder, 'kubeconfig'),
-  AWS_ACCESS_KEY_ID: state.accessKeyId,
-  AWS_SECRET_ACCESS_KEY: state.secretAccessKey,
-  // As the sandbox's own workers have them: its AWS is consistent within two seconds.
-  ZONEWRIGHT_CONSISTENCY_WINDOW_MS: '2000',
-  ZONEWRIGHT_POLL_MS: '500',
-};
-
-const commands = readGuide('start/aws.md', {
-  'eu-central-1': state.region,
-  'prod.example.com': DOMAIN,
-  'zones.example.com:7234': `${TEMPORAL_SERVICE_ADDRESS}:7233`,
-});
-
-function shell(command: string): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const options = { cwd: folder, env, timeout: 20 * 60_000, maxBuffer: Infinity };
-    const child = execFile('sh', ['-c', `exec ${command}`], options, (error, stdout, stderr) =>
-      error === null ? resolve(stdout) : reject(new Error(`${command}\n${stderr}\n${stdout}`)),
-    );
-    child.stdin?.end();
-  });
+async function follow(command) {
+  if (command.startsWith('curl ')) return https.curl(command.split(' ')[1]);
+  if (command.startsWith('zonewright init ')) {
+    await alice.run(command);
+    alice.useSandbox();
+    https = await startAcmeFor(join(alice.folder, 'zone.yaml'), state);
+    return cleanUps.push(() => https.stop());
+  }
+  if (command !== 'zonewright control-plane up') return alice.run(`${command} --yes`);
+  mkdirSync(join(alice.folder, 'files'));
+  writeFileSync(
+    join(alice.folder, 'files/serve.env'),
+    Object.entries(SHORT_WAITS)
+      .map(([name, value]) => `${name}=${value}\n`)
+      .join(''),
+  );
+  assert.match(await alice.run(`${UP} --files files`), /Add NS records/);
+  const { Body, Metadata } = await s3.getObject(COPY);
+  firstCopy = { Body: await Body.transformToByteArray(), Metadata };
+  return sandboxCall('domains', { domain: DOMAIN });
 }
 
-function setInContext(section: string, values: object): void {
-  const document = parseDocument(readFileSync(contextFile, 'utf8'));
-  for (const [key, value] of Object.entries(values)) document.setIn([section, key], value);
-  writeFileSync(contextFile, document.toString());
+function writeServices({ folder }, greeting, name = 'hello') {
+  const text = readFileSync(join(alice.folder, 'services.yml'), 'utf8');
+  writeFileSync(
+    join(folder, 'services.yml'),
+    text.replace('Hello from', `${greeting} from`).replaceAll('hello', name),
+  );
 }
 
-async function serve(command: string, ready: RegExp): Promise<string> {
-  const log = join(SANDBOX_HOME, 'log', `${command.split(' ')[1]}.log`);
-  const output = openSync(log, 'w');
-  const server = spawn('sh', ['-c', `exec ${command}`], {
-    cwd: folder,
-    env,
-    stdio: ['ignore', output, output],
-  });
-  servers.push(server);
-  await until(`"${command}" to be ready`, 240, async () => {
-    assert.equal(server.exitCode, null, readFileSync(log, 'utf8'));
-    return ready.test(readFileSync(log, 'utf8'));
-  });
-  return '';
-}
-
-/** Step 6 has the user name who may connect from where. The rest points at the sandbox, or at free ports. */
-function completeProject(): void {
-  setInContext('temporal', { address: addresses.temporal });
-  setInContext('zoneProxy', { listen: state.zoneProxy });
-  setInContext('people', { alice: { aws: adminArn(state.accountId), may: 'cluster-admin' } });
-  setInContext('aws', { endpoint: state.awsEndpoint });
-  setInContext('dns', { resolvers: [state.addresses.resolver] });
-  const zone = parseDocument(readFileSync(join(folder, 'zone.yaml'), 'utf8'));
-  zone.setIn(['border', 'sshFrom'], [SANDBOX_ENVIRONMENT.hostRange]);
-  writeFileSync(join(folder, 'zone.yaml'), zone.toString());
-}
-
-/** Pastes the printed settings into the context, and delegates the domain in its parent. */
-async function followSetup(printed: string): Promise<void> {
-  assert.match(printed, /\bNS\b/);
-  const [settings = assert.fail(printed)] = /^aws:\n(?: .*\n)+/m.exec(printed) ?? [];
-  setInContext('aws', (parse(settings) as { aws: object }).aws);
-  const body = JSON.stringify({ domain: DOMAIN });
-  assert.ok((await fetch(`${state.awsEndpoint}/_sandbox/domains`, { method: 'POST', body })).ok);
-}
-
-/** This computer does not use the sandbox's resolver, so curl is told what that answers. */
-async function curl(command: string): Promise<string> {
-  const { hostname } = new URL(command.split(' ').at(-1) ?? '');
+async function startLoad() {
   const resolver = new Resolver();
   resolver.setServers([state.addresses.resolver]);
-  const [address] = await resolver.resolve4(hostname);
-  return shell(`${command} --fail --silent --noproxy '*' --resolve ${hostname}:80:${address}`);
+  const [address] = await resolver.resolve4(HOST);
+  const lookup = (_name, { all }, done) =>
+    all ? done(null, [{ address, family: 4 }]) : done(null, address, 4);
+  load = startHttpLoadGenerator({
+    url: `https://${HOST}/`,
+    ca: readFileSync(https.caFile, 'utf8'),
+    lookup,
+    rate: 10,
+    keepAlive: true,
+  });
+  cleanUps.push(() => load.stop());
 }
 
-async function follow(command: string): Promise<string> {
-  if (command === 'zonewright serve') {
-    const { health, metrics, workerMetrics } = addresses;
-    const flags = `--health ${health} --metrics ${metrics} --worker-metrics ${workerMetrics}`;
-    return serve(`${command} ${flags}`, /^Serving context "prod"/m);
-  }
-  if (command.startsWith('curl ')) return curl(command);
-  const printed = await shell(ASKS.test(command) ? `${command} --yes` : command);
-  if (command.startsWith('zonewright init ')) completeProject();
-  if (command === 'zonewright aws setup') await followSetup(printed);
-  return printed;
-}
-
-test('the commands of docs/start/aws.md lead from an empty account to a service that answers', async (t) => {
-  const printed = new Map<string, string>();
+test('four commands lead from an empty account to an answer over HTTPS', async (t) => {
+  const commands = readGuide('start/aws.md', { 'eu-central-1': state.region, 'prod.example.com': DOMAIN });
+  assert.equal(commands.filter(({ command }) => command.startsWith('zonewright ')).length, 4);
+  let printed;
   for (const { command } of commands) {
-    t.diagnostic(command);
-    printed.set(command, await follow(command));
+    const began = performance.now();
+    printed = await follow(command);
+    t.diagnostic(`${Math.round((performance.now() - began) / 1_000)} s: ${command}`);
   }
-  const outputOf = (words: string): string =>
-    [...printed].find(([command]) => command.includes(words))?.[1] ?? '';
-  assert.match(outputOf('curl '), /^Hello from /);
-  assert.equal(outputOf('kubectl get nodes').match(/ Ready /g)?.length, 2);
-  assert.match(outputOf('journalctl'), /kubelet/);
-  assert.match(await shell('zonewright aws setup --yes'), /Account \d+ is already set up/);
+  assert.match(printed, /^Hello from /);
+  await startLoad();
+});
 
-  // The zone's border must reconnect to a control plane that was killed.
-  const killed = servers.pop() ?? assert.fail('the guide does not run "zonewright serve"');
-  killed.kill('SIGKILL');
-  await once(killed, 'exit');
-  await follow('zonewright serve');
-  await until('the border to answer', 120, async () =>
-    /hello/.test(await shell('zonewright service show zone01 hello')),
+test('doctor finds no problem, and the control plane cannot be deleted under a zone', async () => {
+  await alice.run('zonewright doctor');
+  await alice.run('zonewright aws self-test --plan');
+  assert.match(await alice.run('zonewright control-plane down --yes', 3), /zone destroy zone01/);
+});
+
+test('a colleague is refused until the control plane lists them, and then rolls', async () => {
+  const colleague = await createColleague(state, await alice.run('zonewright aws policy --for user'));
+  pipeline = await createPipeline(state, {
+    policy: await alice.run('zonewright aws policy --for pipeline'),
+    trust: await alice.run('zonewright aws policy --for pipeline --github acme/hello'),
+  });
+  viewer = await createColleague(state, await alice.run('zonewright aws policy --for viewer'), 'vera');
+  bob = computerOf('bob', colleague.env);
+  await bob.run(`zonewright context login --bucket ${BUCKET}`);
+  const refused = await bob.start('zonewright op list').ended;
+
+  const people = { ...parse(readFileSync(alice.contextFile, 'utf8')).people, ...colleague.people };
+  setInYaml(alice.contextFile, {
+    people: { ...people, ...pipeline.people, vera: { ...viewer.people.vera, may: 'view' } },
+    approvals: pipelineApprovals(Object.keys(people)),
+  });
+  await alice.run('zonewright control-plane update --yes');
+  writeServices(bob, 'Hi');
+  await bob.run(APPLY);
+  assert.match(await answer(), /^Hi from /);
+  assert.equal(refused.code, 3);
+  assert.match(refused.stderr, /not listed under "people"/);
+  await bob.run('zonewright control-plane context', 3);
+});
+
+test('a viewer reads, and can write neither through the control plane nor to the bucket', async () => {
+  const vera = computerOf('vera', viewer.env);
+  await vera.run(`zonewright context login --bucket ${BUCKET}`);
+  assert.match(await vera.run('zonewright service show zone01 hello'), /hello/);
+  await vera.run('zonewright etcd backup zone01 --yes', 3);
+  const {
+    AWS_ACCESS_KEY_ID: accessKeyId,
+    AWS_SECRET_ACCESS_KEY: secretAccessKey,
+    AWS_SESSION_TOKEN: sessionToken,
+  } = viewer.env;
+  const own = new S3({
+    ...connection,
+    forcePathStyle: true,
+    credentials: { accessKeyId, secretAccessKey, sessionToken },
+  });
+  await assert.rejects(
+    own.putObject({ Bucket: BUCKET, Key: 'zones/zone01/backups/retention.json', Body: '{}' }),
+    { name: 'AccessDenied' },
   );
-  await until(
-    'a healthy control plane',
-    60,
-    async () => (await fetch(`http://${addresses.health}/healthz`)).ok,
+});
+
+test('a pipeline shows the difference on a pull request, rolls on a merge, and can do nothing else', async () => {
+  const job = async (event) => {
+    const runner = computerOf(event, await pipeline.env(event));
+    writeServices(runner, 'Howdy');
+    let printed;
+    for (const command of workflowCommands(event, BUCKET)) printed = await runner.run(command);
+    return { runner, printed };
+  };
+  assert.match((await job('pull_request')).printed, /Hi from.*→.*Howdy from/);
+  assert.match(await answer(), /^Hi from /);
+  const { runner } = await job('push');
+  assert.match(await answer(), /^Howdy from /);
+  writeServices(runner, 'Howdy', 'other');
+  await runner.run(APPLY, 3);
+  await runner.run('zonewright zone destroy zone01 --yes', 3);
+});
+
+test('a roll ends by itself after the instance was terminated under it and brought back', async (t) => {
+  const { instanceId } = await alice.json('zonewright control-plane status');
+  writeServices(bob, 'Ahoy');
+  setInYaml(join(bob.folder, 'services.yml'), { 'hello.strategy.soak_seconds': 60 });
+  const roll = bob.start(APPLY);
+  await until('the new version to answer', 120, async () =>
+    Object.keys(load.report().answers).some((one) => one.startsWith('Ahoy')),
   );
-  await shell('zonewright zone destroy zone01 --yes');
+  await terminate(instanceId);
+  assert.equal(await Promise.race([roll.ended, Promise.resolve('running')]), 'running');
+  const began = performance.now();
+  assert.notEqual((await alice.json(UP)).instanceId, instanceId);
+  t.diagnostic(`back after ${Math.round((performance.now() - began) / 1_000)} s`);
+  const { code, stderr } = await roll.ended;
+  assert.equal(code, 0, stderr);
+  assert.match(await answer(), /^Ahoy from /);
+});
+
+test('after the loss of the volume, a zone that is newer than the last copy reconnects and has its schedule', async (t) => {
+  await terminate((await alice.json('zonewright control-plane status')).instanceId);
+  const volume = (await sandboxCall('inventory')).find(
+    ({ kind, tags }) => kind === 'volume' && 'zonewright:control-plane' in tags,
+  );
+  await ec2.deleteVolume({ VolumeId: volume.id });
+  // As if the machine had had no time for another copy.
+  await s3.putObject({ ...COPY, ...firstCopy });
+  const began = performance.now();
+  assert.deepEqual((await alice.json(UP)).next, []);
+  t.diagnostic(`back after ${Math.round((performance.now() - began) / 1_000)} s`);
+  assert.match(await bob.run('zonewright schedule list'), /zone01/);
+  writeServices(bob, 'Welcome');
+  await bob.run(APPLY);
+  assert.match(await answer(), /^Welcome from /);
+});
+
+test('no request has failed', async (t) => {
+  const { sent, errors } = await load.stop();
+  t.diagnostic(`${sent} requests`);
+  assert.ok(sent > 1_000);
+  assert.deepEqual(errors, {});
+});
+
+test('"down" leaves only what it names', async () => {
+  await alice.run('zonewright zone destroy zone01 --yes');
+  const named = (await alice.json('zonewright control-plane down --yes')).remains.flatMap(({ ids }) => ids);
+  assert.ok(named.includes('zonewright'));
+  const { StackResources } = await new CloudFormation(connection).describeStackResources({
+    StackName: 'zonewright',
+  });
+  const inStack = StackResources.filter(({ ResourceType }) => ResourceType.startsWith('AWS::IAM::')).map(
+    ({ PhysicalResourceId }) => PhysicalResourceId,
+  );
+  // The test has made the team's roles, and the bucket that stands in for GitHub.
+  const isTeams = ({ id }) => /^(bob$|vera$|hello-pipeline$|zonewright-issuer-)/.test(id);
+  const left = (await sandboxCall('inventory')).filter((item) => !isTeams(item));
+  const unnamed = left.filter(
+    ({ kind, id, parent }) => ![...named, ...inStack].includes(kind === 's3-prefix' ? parent : id),
+  );
+  assert.deepEqual(unnamed, []);
 });

@@ -20,7 +20,9 @@ import { REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { realServer } from '../workflows/toy-runtime.ts';
 
 const LEVELS = { alice: 'cluster-admin', eddie: 'edit', vera: 'view', pipeline: 'view', preview: 'view' };
-const people = Object.fromEntries(Object.entries(LEVELS).map(([name, may]) => [name, { aws: sessionArn(name), may }]));
+const people = Object.fromEntries(
+  Object.entries(LEVELS).map(([name, may]) => [name, { aws: sessionArn(name), may }]),
+);
 
 export const BUCKET = 'team-store';
 
@@ -29,7 +31,9 @@ export async function startListenerFixture() {
   const uiPort = await findFreeLocalPort();
   const [cloud, temporal] = await Promise.all([startCloud(), realServer(['--namespace=other'], uiPort)]);
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-users-'));
-  const [certFile, keyFile, caFile, caKeyFile] = ['crt', 'key', 'ca', 'ca-key'].map((name) => join(folder, name));
+  const [certFile, keyFile, caFile, caKeyFile] = ['crt', 'key', 'ca', 'ca-key'].map((name) =>
+    join(folder, name),
+  );
   const identity = readServerIdentity({ address: '127.0.0.1:1', certFile, keyFile, caFile, caKeyFile });
   const aws = { region: REGION, endpoint: cloud.front.url };
   const opened: { close(): unknown }[] = [];
@@ -51,7 +55,11 @@ export async function startListenerFixture() {
     return proxy;
   }
 
-  async function logIn(name: string, { address }, { tls = { caFile }, codec, ...more } = {}): Promise<Client> {
+  async function logIn(
+    name: string,
+    { address },
+    { tls = { caFile }, codec, ...more } = {},
+  ): Promise<Client> {
     const context = {
       name,
       temporal: { address, namespace: 'default', awsIdentity: true, tls },

@@ -70,7 +70,14 @@ function awsSettings(service: Service, aws: ContextFile['aws']): ContextFile['aw
 /** Every service gets the CA's certificate, which is public. Only the proxy gets a key. */
 function zoneProxySettings(
   service: Service,
-  { address, checkReachability, certFile = '', keyFile = '', caFile, caKeyFile }: UserSettings['context']['zoneProxy'],
+  {
+    address,
+    checkReachability,
+    certFile = '',
+    keyFile = '',
+    caFile,
+    caKeyFile,
+  }: UserSettings['context']['zoneProxy'],
   copy: CopyFile,
 ): UserSettings['context']['zoneProxy'] {
   const common = {

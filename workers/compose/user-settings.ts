@@ -109,7 +109,8 @@ function composeIssues({ temporal, zoneProxy }: ContextFile, env: Variables): In
     issues.push({ path: 'temporal.tls', value: temporal.tls, expected });
   }
   if (zoneProxy?.users !== undefined) {
-    const expected = 'no listener for users: docker-compose.yml publishes no port for it; use "zonewright serve"';
+    const expected =
+      'no listener for users: docker-compose.yml publishes no port for it; use "zonewright serve"';
     issues.push({ path: 'zoneProxy.users', value: zoneProxy.users, expected });
   }
   if (zoneProxy?.listen === undefined) {

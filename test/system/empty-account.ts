@@ -1,0 +1,145 @@
+/** A sandbox account in which nothing is set up, and computers that reach it, each with a home folder of its own. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after } from 'node:test';
+import { EC2 } from '@aws-sdk/client-ec2';
+import { S3 } from '@aws-sdk/client-s3';
+import { parseDocument } from 'yaml';
+import { stopSandboxWhileHoldingLock } from '../../sandbox/down.ts';
+import { SANDBOX_SERVERS } from '../../sandbox/services.ts';
+import { bringSandboxUp } from '../../sandbox/up.ts';
+import '../aws-environment.ts';
+import { until } from '../waiting.ts';
+import { installCommands } from './guide.ts';
+
+const SANDBOX_HOME = '/var/lib/zonewright/aws-guide';
+export const DOMAIN = 'prod.zonewright.test';
+export const BUCKET = 'zonewright-prod-zonewright-test';
+/** As the sandbox's own workers have them: its AWS is consistent within two seconds. */
+export const SHORT_WAITS = { ZONEWRIGHT_CONSISTENCY_WINDOW_MS: '2000', ZONEWRIGHT_POLL_MS: '500' };
+
+export const scratch = mkdtempSync(join(tmpdir(), 'zonewright-guide-'));
+/** Functions that run before the sandbox stops. */
+export const cleanUps = [];
+after(async () => {
+  await Promise.allSettled(cleanUps.map((cleanUp) => cleanUp()));
+  await stopSandboxWhileHoldingLock(SANDBOX_HOME);
+  rmSync(scratch, { recursive: true });
+});
+
+mkdirSync(SANDBOX_HOME, { recursive: true });
+await stopSandboxWhileHoldingLock(SANDBOX_HOME);
+export const state = await bringSandboxUp({
+  home: SANDBOX_HOME,
+  // The control plane brings its own Temporal.
+  servers: SANDBOX_SERVERS.filter(({ name }) => name !== 'temporal'),
+  workers: [],
+  environment: async () => undefined,
+});
+
+const { region, awsEndpoint: endpoint, accessKeyId, secretAccessKey } = state;
+export const connection = { region, endpoint, credentials: { accessKeyId, secretAccessKey } };
+export const ec2 = new EC2(connection);
+export const s3 = new S3({ ...connection, forcePathStyle: true });
+const PATH = await installCommands(scratch);
+
+export async function sandboxCall(path, body) {
+  const response = await fetch(
+    `${endpoint}/_sandbox/${path}`,
+    body && { method: 'POST', body: JSON.stringify(body) },
+  );
+  assert.ok(response.ok, path);
+  return body ? undefined : response.json();
+}
+
+export async function terminate(instanceId) {
+  const InstanceIds = [instanceId];
+  await ec2.terminateInstances({ InstanceIds });
+  await until(`the end of ${instanceId}`, 180, async () => {
+    const { Reservations } = await ec2.describeInstances({ InstanceIds });
+    return Reservations[0].Instances[0].State.Name === 'terminated';
+  });
+}
+
+/** @param values by dotted path */
+export function setInYaml(file, values) {
+  const document = parseDocument(readFileSync(file, 'utf8'));
+  for (const [path, value] of Object.entries(values)) document.setIn(path.split('.'), value);
+  writeFileSync(file, document.toString());
+}
+
+const ADMINISTRATOR = { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey };
+
+export function computerOf(user, credentials = ADMINISTRATOR) {
+  const folder = join(scratch, user);
+  mkdirSync(folder);
+  const contextFile = join(folder, 'config/contexts/prod.yaml');
+  const env = {
+    ...process.env,
+    ...SHORT_WAITS,
+    PATH,
+    ZONEWRIGHT_HOME: join(folder, 'config'),
+    ZONEWRIGHT_CONTEXT: undefined,
+    ZONEWRIGHT_SANDBOX_HOME: join(folder, 'no-sandbox'),
+    KUBECONFIG: join(folder, 'kubeconfig'),
+    AWS_ENDPOINT_URL: endpoint,
+    AWS_ACCESS_KEY_ID: undefined,
+    AWS_SECRET_ACCESS_KEY: undefined,
+    ...credentials,
+  };
+  const log = (text) => appendFileSync(join(SANDBOX_HOME, 'log', 'commands.log'), text);
+
+  function start(command) {
+    log(`${new Date().toISOString()} ${user}$ ${command}\n`);
+    const child = spawn('sh', ['-c', `exec ${command}`], {
+      cwd: folder,
+      env,
+      stdio: ['ignore', 'pipe', 'pipe'],
+      timeout: 20 * 60_000,
+    });
+    const printed = { stdout: '', stderr: '' };
+    for (const stream of ['stdout', 'stderr'])
+      child[stream].setEncoding('utf8').on('data', (text) => {
+        printed[stream] += text;
+        log(text);
+      });
+    const ended = once(child, 'close').then(([code]) => ({ code, ...printed }));
+    const kill = (signal) => {
+      child.kill(signal);
+      return ended;
+    };
+    cleanUps.push(kill);
+    const has = (pattern) => pattern.test(printed.stderr + printed.stdout);
+    async function prints(pattern) {
+      await until(
+        `"${command}" to print ${pattern}`,
+        600,
+        async () => has(pattern) || child.exitCode !== null,
+      );
+      assert.ok(has(pattern), `${command}\n${printed.stderr}`);
+    }
+    return { ended, kill, prints };
+  }
+
+  /** Returns the standard output, or the standard error of a command that is expected to fail. */
+  async function run(command, expectedCode = 0) {
+    const { code, stdout, stderr } = await start(command).ended;
+    assert.equal(code, expectedCode, `${command}\n${stderr}\n${stdout}`);
+    return code === 0 ? stdout : stderr + stdout;
+  }
+
+  return {
+    folder,
+    contextFile,
+    start,
+    run,
+    json: async (command) => JSON.parse(await run(`${command} --json`)),
+    /** Points the context that `init` wrote at the sandbox's AWS and DNS. */
+    useSandbox: () =>
+      setInYaml(contextFile, { 'aws.endpoint': endpoint, 'dns.resolvers': [state.addresses.resolver] }),
+  };
+}
