@@ -2,7 +2,7 @@ import { createHmac } from 'node:crypto';
 import { BUNDLES_FOLDER } from '../../domain/services/spec/deployment.ts';
 
 /**
- * The key of an empty object which shows that a bundle was uploaded for a zone. It cannot be computed from the bundle's
+ * The key of a marker which shows that a bundle was uploaded for a zone. It cannot be computed from the bundle's
  * digest, so a user who lacks the manifests cannot have their Secrets delivered to another zone.
  */
 export const bundleReceiptKey = (zone: string, text: string): string =>

@@ -51,7 +51,7 @@ export class PendingBundles {
       const [{ bucket }, key] = [context.store, bundleKey(digest)];
       await withAws(context, async (aws) => {
         await writeHashedObject(aws, bucket, key, await sealText(aws, text, `${bucket}/${key}`));
-        await writeHashedObject(aws, bucket, bundleReceiptKey(zone, text), '');
+        await writeHashedObject(aws, bucket, bundleReceiptKey(zone, text), '{}');
       });
       this.#texts.delete(digest);
     }

@@ -153,7 +153,7 @@ test('the workers refuse inputs that no client would write', async () => {
     const texts = new Map();
     const { shop: spec } = await read(objects, { texts });
     await uploadSealed(clients, bucket, bundleKey(spec.from.bundle), texts.get(spec.from.bundle));
-    await writeObjectText(clients, bucket, bundleReceiptKey(zone, texts.get(spec.from.bundle)), '');
+    await writeObjectText(clients, bucket, bundleReceiptKey(zone, texts.get(spec.from.bundle)), '{}');
     return { service: 'shop', spec, applications: ['shop'] };
   };
   const role = object('ClusterRole', 'x', {}, 'rbac.authorization.k8s.io/v1');
