@@ -53,7 +53,7 @@ for (const [what, changes, message] of [
     { network: groupFor('192.0.2.0/24') },
     /securityGroups\.db\.ingress\[0\]\.cidr: .* — expected a private range/,
   ],
-]) {
+] as const) {
   test(`${what} is refused only without a NAT gateway`, () => {
     zoneSpec(changes);
     assert.throws(() => zoneSpec({ ...changes, network: { ...changes.network, nat: 'none' } }), message);

@@ -250,7 +250,7 @@ test("no worker or machine reaches the control plane, or another team's security
         'arn:aws:route53:::hostedzone/Z1',
         { 'route53:ChangeResourceRecordSetsNormalizedRecordNames': 'example.com' },
       ],
-    ])
+    ] as const)
       assert.notEqual(
         evaluatePolicies([workerPolicy(host, place)], { action, resource, context }),
         'allowed',

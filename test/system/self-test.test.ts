@@ -147,7 +147,7 @@ test('workers without the roles of "aws setup" are refused', async () => {
     // The stack of this context has regional role names, so the running worker has another role.
     [{ permissionsBoundary: `${permissionsBoundary}-${region}` }, /"aws" Temporal worker runs as "arn:/],
     [{ roles: { ...roles, pki: roles.aws } }, /"aws.roles.pki" is not/],
-  ]) {
+  ] as const) {
     writeFileSync(
       join(folder, 'other.yaml'),
       JSON.stringify({ ...context, aws: { ...context.aws, ...change } }),

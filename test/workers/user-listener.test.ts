@@ -381,14 +381,10 @@ test('every workflow is an operation, a listed query, or known to be internal', 
   const index = readFileSync(new URL('../../workflows/index.ts', import.meta.url), 'utf8');
   const types = [...index.matchAll(/ as ([A-Z]\w+)/g)].map(([, type]) => type);
   const others = types.filter((type) => !(type in operations) && !(type in QUERY_WORKFLOWS));
-  assert.deepEqual(others.toSorted(), [
-    'LaunchControlPlane',
-    'RemoveControlPlane',
-    'SpotInterruption',
-    'SpotWatch',
-    'ZoneKeeper',
-    'ZoneWatch',
-  ]);
+  assert.deepEqual(
+    others.toSorted((a, b) => a.localeCompare(b)),
+    ['LaunchControlPlane', 'RemoveControlPlane', 'SpotInterruption', 'SpotWatch', 'ZoneKeeper', 'ZoneWatch'],
+  );
 });
 
 test('a pipeline reads and controls only the operations on its own service', async () => {

@@ -100,7 +100,7 @@ suite('the small zone of init', { timeout: 1_800_000 }, () => {
     ['its only worker node is replaced', ['node', 'replace', ZONE, 'worker-0']],
     ['its border is replaced', ['node', 'replace', ZONE, 'border-0']],
     ['etcd is restored on a new director', ['etcd', 'restore', ZONE, 'latest']],
-  ]) {
+  ] as const) {
     test(`the zone serves after ${what}`, async () => {
       await good(...command, ...NO_QUESTIONS);
       assert.match(await https.curl(HELLO), /^Hello from hello-/);
