@@ -221,6 +221,8 @@ test('"down" leaves only what it names', async () => {
   );
   // The test has made the team's roles, and the bucket that stands in for GitHub.
   const isTeams = ({ id }) => /^(bob$|vera$|hello-pipeline$|zonewright-issuer-)/.test(id);
+  // AWS creates this key with an account's first encrypted volume. It is free, and cannot be deleted.
+  named.push('alias/aws/ebs');
   const left = (await sandboxCall('inventory')).filter((item) => !isTeams(item));
   const unnamed = left.filter(
     ({ kind, id, parent }) => ![...named, ...inStack].includes(kind === 's3-prefix' ? parent : id),
