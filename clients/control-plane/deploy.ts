@@ -86,7 +86,12 @@ export async function deployOrGoBack(
 async function waitUntilHealthy({ account, record, progress }: Installer): Promise<ControlPlaneStatus> {
   const deadline = performance.now() + GIVE_UP_MS;
   for (let shown = ''; ; await sleep(POLL_MS)) {
-    const status = await readStatus(account, record);
+    const status = await readStatus(account, record).catch((error: unknown) => {
+      // A failed request to AWS says nothing about the new release.
+      if (performance.now() >= deadline) throw error;
+      progress(`waiting: ${reasonOf(error)}`);
+    });
+    if (status === undefined) continue;
     if (status.healthy) return status;
     const problems = status.problems.join('; ');
     if (problems !== shown) progress(`waiting: ${problems}`);

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { WorkflowFailedError, type WorkflowResultType } from '@temporalio/client';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
-import { assertContextHasDomain, type ZonewrightContext } from '../../connections/contexts.ts';
+import { assertContextHasDomain, type ZonewrightContext, contextPath } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { writeObjectText } from '../../connections/zone-store.ts';
@@ -58,6 +58,12 @@ export function withControlPlaneAccount<T>(
     if (issues.length > 0) throw new InvalidInput(`context "${context.name}"`, issues);
     const hasBucket = (await bucketStatus(aws, bucket, caller.accountId)) === 'own';
     const found = hasBucket ? await readInstallation({ aws, bucket }) : undefined;
+    if (found !== undefined && found.environment !== context.environment.name) {
+      const expected = `"${found.environment}", for which the control plane in "${bucket}" was installed`;
+      throw new InvalidInput(contextPath(context.name), [
+        { path: 'environment.name', value: context.environment.name, expected },
+      ]);
+    }
     return body({ context, aws, bucket, caller, hasBucket, found });
   });
 }

@@ -9,7 +9,7 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { join, dirname } from 'node:path';
 import { parseDocument, type Document } from 'yaml';
 import { contextPath, type ZonewrightContext } from '../../connections/contexts.ts';
 import type { ServerSettings } from '../../domain/control-plane/installation.ts';
@@ -20,18 +20,27 @@ import { TEMPORAL_UI, zoneProxyAt } from './state/addresses.ts';
 const formerFile = (name: string): string => join(dataFolder(name), 'context-before-control-plane.yaml');
 const read = (path: string): Document => parseDocument(readFileSync(path, 'utf8'));
 
-/** Saves the control plane's CA certificate, and returns the context with which the caller reaches it. */
+/** Returns the context with which the caller reaches a control plane that has these settings, and saves its files. */
 export function connectedContext(
-  context: ZonewrightContext,
-  { ca, namespace }: ServerSettings,
+  { payloadEncryption: _, ...context }: ZonewrightContext,
+  settings: ServerSettings,
   address: string,
 ): ZonewrightContext {
-  const caFile = join(dataFolder(context.name), 'control-plane-ca.crt');
-  mkdirSync(dataFolder(context.name), { recursive: true, mode: 0o700 });
-  writeFileSync(caFile, ca.certificatePem);
+  const { ca, namespace, contextFiles } = settings;
+  const save = (name: string, text = ''): string => {
+    const path = join(dataFolder(context.name), 'control-plane', name);
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    replaceFile(path, text, 0o600);
+    return path;
+  };
+  const caFile = save('ca.crt', ca.certificatePem);
+  const payloadEncryption = structuredClone(sharedContextOf(settings).payloadEncryption);
+  for (const key of payloadEncryption?.keys ?? [])
+    if (key.file !== undefined) key.file = save(key.id, contextFiles[key.file]);
   const proxy = zoneProxyAt(address, context.name);
   return {
     ...context,
+    ...(payloadEncryption && { payloadEncryption }),
     temporal: {
       address: proxy.users.address,
       namespace,
@@ -48,7 +57,7 @@ export function connectContextFile(
   settings: ServerSettings,
   address: string,
 ): void {
-  const { name, temporal, zoneProxy } = connectedContext(context, settings, address);
+  const { name, temporal, zoneProxy, payloadEncryption } = connectedContext(context, settings, address);
   const { aws, people = {}, approvals } = sharedContextOf(settings);
   const isFirst = context.temporal.awsIdentity !== true;
   if (isFirst) copyFileSync(contextPath(name), formerFile(name));
@@ -57,6 +66,7 @@ export function connectContextFile(
     document.set('zoneProxy', zoneProxy);
     document.setIn(['aws', 'permissionsBoundary'], aws.permissionsBoundary);
     document.setIn(['aws', 'roles'], aws.roles);
+    if (payloadEncryption && !context.payloadEncryption) document.set('payloadEncryption', payloadEncryption);
     if (context.people === undefined) {
       document.set('people', people);
       if (approvals !== undefined) document.set('approvals', approvals);
@@ -82,7 +92,12 @@ function edit(name: string, change: (document: Document) => void): void {
   const path = realpathSync(contextPath(name));
   const document = read(path);
   change(document);
+  replaceFile(path, document.toString({ lineWidth: 0 }), statSync(path).mode);
+}
+
+/** Another command may be reading the file. */
+function replaceFile(path: string, text: string, mode: number): void {
   const draft = `${path}.${process.pid}`;
-  writeFileSync(draft, document.toString({ lineWidth: 0 }), { mode: statSync(path).mode });
+  writeFileSync(draft, text, { mode });
   renameSync(draft, path);
 }

@@ -1,7 +1,5 @@
 /** `control-plane update`: gives the control plane this computer's context, and restarts its servers. */
-import { contextPath } from '../../connections/contexts.ts';
 import { iamNamingOf } from '../../domain/aws/account-names.ts';
-import { InvalidInput } from '../../domain/errors.ts';
 import { deployInPlace, deployOrGoBack, needsUpError, requireLastHealthy } from './deploy.ts';
 import type { ControlPlaneChange, Installer } from './installer.ts';
 import {
@@ -25,13 +23,6 @@ export async function planUpdate(
 ): Promise<ControlPlaneChange<ControlPlaneStatus>> {
   const { account, record } = installer;
   const lastHealthy = requireLastHealthy(record, 'update');
-  const { name, environment } = account.context;
-  if (environment.name !== record.environment) {
-    const expected = `"${record.environment}", for which the control plane was installed`;
-    throw new InvalidInput(contextPath(name), [
-      { path: 'environment.name', value: environment.name, expected },
-    ]);
-  }
   const before = await readSettings(account, lastHealthy);
   const after = {
     ...before,

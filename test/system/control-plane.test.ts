@@ -88,6 +88,8 @@ test('without the permissions, the quota or the instance type, nothing is create
 
 test('"up" is killed during its bake and during its launch, and then leaves one of everything', async () => {
   const first = alice.start(UP);
+  await first.prints(/packing/);
+  assert.match(await alice.run(UP, 3), /process \d+ is changing it/);
   await first.prints(/uploading the recipe/);
   assert.match(await bob.run(UP, 3), /"control-plane up" of \S+ is changing it/);
   await until('a builder', 300, async () => (await ofKind('instance')).length > 0, 1_000);
@@ -154,7 +156,10 @@ test('an upgrade to a release whose worker cannot start goes back, and keeps the
   await assertOneOfEach();
 });
 
-test('a healthy upgrade stays', async () => {
+test('a healthy update and a healthy upgrade stay', async () => {
+  const { key } = await alice.json(`zonewright payload-key --file '${alice.folder}/payload.key'`);
+  setInYaml(alice.contextFile, { payloadEncryption: { keys: [key], encryptWith: key.id } });
+  await alice.run('zonewright control-plane update --yes');
   const { instanceId } = await alice.json('zonewright control-plane upgrade --instance-type t3.medium --yes');
   const { Reservations } = await ec2.describeInstances({ InstanceIds: [instanceId] });
   assert.equal(Reservations[0].Instances[0].InstanceType, 't3.medium');
@@ -170,6 +175,8 @@ test('another computer brings it back in another availability zone, after the lo
 
   const now = await bob.json(`${UP} --availability-zone ${state.region}c`);
   assert.notEqual(now.availabilityZone, before.availabilityZone);
+  // Reading the result needs the payload key, which this computer did not have.
+  assert.match(await bob.run('zonewright context login'), /with cluster-admin access/);
   // Alice's context is unchanged, so the address and the CA are the same.
   assert.deepEqual(await history(), operations);
   await assertOneOfEach();

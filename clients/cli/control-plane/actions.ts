@@ -1,4 +1,6 @@
 /** The actions of `zonewright control-plane`, by the name of their command. */
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { loadContext } from '../../../connections/contexts.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
@@ -8,6 +10,7 @@ import {
   requireInstallation,
   withControlPlaneAccount,
   type ControlPlaneChange,
+  type ControlPlaneAccount,
 } from '../../control-plane/installer.ts';
 import { remainsText } from '../../control-plane/remains.ts';
 import { readReport, readSettings } from '../../control-plane/state/documents.ts';
@@ -19,6 +22,9 @@ import { confirm } from '../../terminal/confirm.ts';
 import type { Output } from '../../terminal/output.ts';
 import { selectOnlyContext } from '../../project/only-context.ts';
 import type { ControlPlaneStatus, UpResult } from '../../../domain/control-plane/results.ts';
+import { withLock } from '../../../toolchain/lock.ts';
+import { dataFolder } from '../../serve/data-folder.ts';
+import { busyError } from '../../control-plane/state/lock.ts';
 
 interface ChangeOptions {
   readonly plan?: true;
@@ -26,6 +32,18 @@ interface ChangeOptions {
 }
 
 type Action<Options = object> = (output: Output, options: Options & ChangeOptions) => Promise<ExitCode>;
+
+/** The lock in the bucket cannot keep two commands apart before the bucket exists. */
+function aloneOnThisComputer(body: (account: ControlPlaneAccount) => Promise<ExitCode>): Promise<ExitCode> {
+  const current = loadContext();
+  const folder = dataFolder(current.name);
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  return withLock(join(folder, 'control-plane.lock'), () => withControlPlaneAccount(current, body), {
+    onWait: (pid) => {
+      throw busyError(`process ${pid}`);
+    },
+  });
+}
 
 /** Returns an action that plans a change under the lock, asks, and applies it. */
 const changing =
@@ -35,7 +53,7 @@ const changing =
     print: (output: Output, result: Result) => ExitCode,
   ): Action<Options> =>
   (output, options) =>
-    withControlPlaneAccount(loadContext(), async (account) => {
+    aloneOnThisComputer(async (account) => {
       const installer = new Installer(account, command, (line) => output.progress(line));
       try {
         if (account.hasBucket && !options.plan) await installer.lock();

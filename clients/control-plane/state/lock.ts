@@ -48,7 +48,7 @@ export class InstallationLock {
       await sleep(this.#renewalMs);
       const { etag } = found;
       found = await this.#read();
-      if (found.holder && found.etag !== etag) throw busyError(found);
+      if (found.holder && found.etag !== etag) throw busyError(found.holder?.name);
     }
     await this.#hold(found);
     this.#timer = setInterval(() => void this.#renew().catch(() => undefined), this.#renewalMs).unref();
@@ -86,8 +86,8 @@ export class InstallationLock {
 
   #lose(found: LockDocument): never {
     this.#renewedAt = 0;
-    this.#lost.reject(busyError(found));
-    throw busyError(found);
+    this.#lost.reject(busyError(found.holder?.name));
+    throw busyError(found.holder?.name);
   }
 
   #isOwn({ holder }: LockDocument): boolean {
@@ -106,11 +106,7 @@ export class InstallationLock {
   }
 }
 
-const busyError = ({ holder }: LockDocument): ClientError =>
-  new ClientError(
-    'refused',
-    `Cannot change the control plane: ${holder?.name ?? 'another command'} is changing it`,
-    {
-      expectation: 'one "zonewright control-plane" command at a time; wait until that one has ended',
-    },
-  );
+export const busyError = (holder = 'another command'): ClientError =>
+  new ClientError('refused', `Cannot change the control plane: ${holder} is changing it`, {
+    expectation: 'one "zonewright control-plane" command at a time; wait until that one has ended',
+  });
