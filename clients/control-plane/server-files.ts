@@ -15,10 +15,23 @@ import { sha256Hex } from '../../domain/hash.ts';
 import { bundleAgents } from '../../planning/recipes/bundle-agents.ts';
 import { cacheRoot, writableCacheFolder } from '../../toolchain/cache-folder.ts';
 
-const CODE =
-  'activities agents bin clients connections domain examples machine planning sandbox schema toolchain workers workflows package.json'.split(
-    ' ',
-  );
+const CODE = [
+  'activities',
+  'agents',
+  'bin',
+  'clients',
+  'connections',
+  'domain',
+  'examples',
+  'machine',
+  'planning',
+  'sandbox',
+  'schema',
+  'toolchain',
+  'workers',
+  'workflows',
+  'package.json',
+];
 
 /** Types, source maps, and the sources and other platforms' builds of Temporal's native module. */
 const NOT_NEEDED =

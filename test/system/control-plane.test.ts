@@ -22,6 +22,7 @@ import {
   state,
   terminate,
 } from './empty-account.ts';
+import { connectTemporal } from '../../connections/temporal.ts';
 
 const UP = 'zonewright control-plane up --yes';
 const inventory = () => sandboxCall('inventory');
@@ -38,8 +39,21 @@ async function initialized(user, credentials) {
 const alice = await initialized('alice');
 const bob = await initialized('bob');
 const status = () => alice.json('zonewright control-plane status');
-const history = async () =>
-  (await alice.json('zonewright op list --all')).operations.map(({ operation }) => operation);
+
+/** Asks Temporal with Alice's context, because `op list` would also find the records in the bucket. */
+async function history() {
+  const context = parse(readFileSync(alice.contextFile, 'utf8'));
+  const client = await connectTemporal({ name: 'prod', ...context, aws: connection });
+  const runs = client.workflow.list({ query: "WorkflowType = 'CleanUp'" });
+  return Array.fromAsync(runs, ({ runId }) => runId).finally(() => client.connection.close());
+}
+
+function copyRelease(name) {
+  const release = join(scratch, name);
+  copyCheckout(release);
+  symlinkSync(join(CHECKOUT, 'node_modules'), join(release, 'node_modules'));
+  return release;
+}
 
 async function assertOneOfEach() {
   for (const kind of ['instance', 'vpc', 'elastic-ip', 'volume'])
@@ -137,9 +151,7 @@ test('an update that locks its user out is refused, and one that breaks the serv
 test('an upgrade to a release whose worker cannot start goes back, and keeps the history', async () => {
   const [before, operations] = [await status(), await history()];
   assert.equal(operations.length, 1);
-  const release = join(scratch, 'broken-release');
-  copyCheckout(release);
-  symlinkSync(join(CHECKOUT, 'node_modules'), join(release, 'node_modules'));
+  const release = copyRelease('broken-release');
   const worker = join(release, 'workers/run-worker.ts');
   appendFileSync(worker, "throw new Error('this release is broken');\n");
 
@@ -160,9 +172,16 @@ test('a healthy update and a healthy upgrade stay', async () => {
   const { key } = await alice.json(`zonewright payload-key --file '${alice.folder}/payload.key'`);
   setInYaml(alice.contextFile, { payloadEncryption: { keys: [key], encryptWith: key.id } });
   await alice.run('zonewright control-plane update --yes');
-  const { instanceId } = await alice.json('zonewright control-plane upgrade --instance-type t3.medium --yes');
+  const { imageId } = await status();
+  // Users have the compiled package rather than a checkout.
+  const release = copyRelease('package');
+  await alice.run(`'${process.execPath}' '${release}/bin/build.mjs'`);
+  const { instanceId } = await alice.json(
+    `'${process.execPath}' '${release}/dist/clients/cli/main.js' control-plane upgrade --instance-type t3.medium --yes`,
+  );
   const { Reservations } = await ec2.describeInstances({ InstanceIds: [instanceId] });
   assert.equal(Reservations[0].Instances[0].InstanceType, 't3.medium');
+  assert.notEqual(Reservations[0].Instances[0].ImageId, imageId);
   await assertOneOfEach();
 });
 
