@@ -15,6 +15,7 @@ import { bringSandboxUp } from '../../sandbox/up.ts';
 import '../aws-environment.ts';
 import { until } from '../waiting.ts';
 import { installCommands } from './guide.ts';
+import { listImages, removeImage } from '../../planning/images/catalog.ts';
 
 const SANDBOX_HOME = '/var/lib/zonewright/aws-guide';
 export const DOMAIN = 'prod.zonewright.test';
@@ -45,6 +46,8 @@ const { region, awsEndpoint: endpoint, accessKeyId, secretAccessKey } = state;
 export const connection = { region, endpoint, credentials: { accessKeyId, secretAccessKey } };
 export const ec2 = new EC2(connection);
 export const s3 = new S3({ ...connection, forcePathStyle: true });
+// A sandbox keeps its images when it stops.
+for (const image of await listImages({ ec2 })) await removeImage({ ec2 }, image);
 const PATH = await installCommands(scratch);
 
 export async function sandboxCall(path, body) {
