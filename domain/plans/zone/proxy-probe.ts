@@ -12,8 +12,8 @@ import { initialZoneLayout } from '../../zone/layout/layout.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
 
-const STEP_PREFIX = 'probe/';
-export const PROBE_STEP: StepName<'instance'> = `${STEP_PREFIX}instance`;
+const STEP_GROUP = 'probe/';
+export const PROBE_STEP: StepName<'instance'> = `${STEP_GROUP}instance`;
 
 export interface ProbePlan {
   readonly address: string;
@@ -104,5 +104,5 @@ function planProbe(
       root: { encrypted: true },
     }),
   ];
-  return { address, bucket, prefix, steps: withStepPrefix(STEP_PREFIX, steps) };
+  return { address, bucket, prefix, steps: withStepPrefix(STEP_GROUP, steps) };
 }

@@ -93,7 +93,7 @@ const ZONES: readonly (readonly [path: string, value: unknown, line: string | Re
     /border\.spot: true — expected false or no value: only worker nodes can be spot instances/,
   ],
   ['workers.0.spot', { maxPrice: '0.1' }, /workers\[0\]\.spot\.maxPrice/],
-  ['network.nat', 'none', /network\.nat: "none" — expected .*not supported yet/],
+  ['network.nat', 'border', /network\.nat: "border" — expected .*none/],
   ['director.count', 2, /director\.count: 2 — expected 1, 3 or 5/],
   [
     'environment.domain',

@@ -31,7 +31,7 @@ before(async () => {
   store = await openTestStore();
   const { accessKeyId, secretAccessKey } = CREDENTIALS;
   const aws = { region: REGION, endpoint: store.endpoint, credentials: { accessKeyId, secretAccessKey } };
-  context = { name: 'dev', aws, store: { bucket: BUCKET } } as ZonewrightContext;
+  context = { name: 'dev', temporal: {}, aws, store: { bucket: BUCKET } } as ZonewrightContext;
 });
 after(() => store[Symbol.asyncDispose]());
 
