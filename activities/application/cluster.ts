@@ -20,7 +20,7 @@ import { objectsOfOlderBundle } from '../compat/stateful-set-manifests/conversio
 import type { ServicesAccess } from '../service/access.ts';
 import { connectKubernetesClients, type KubernetesClients } from '../service/stateful-sets.ts';
 import type { ZoneConnectionSettings } from '../zone-access.ts';
-import { mapImagesOfObject } from '../../domain/recovery/registries.ts';
+import { mapImagesOfObject } from '../../domain/registry-map.ts';
 
 export type ApplicationAccess = ServicesAccess & Pick<ZoneConnectionSettings, 'readDelivered'>;
 

@@ -18,7 +18,7 @@ import { withBackupApiServer, type BackupToServe } from '../etcd/backup-api-serv
 import { reportProgress } from '../etcd/progress.ts';
 import type { BackupAccess } from '../zone-access.ts';
 import { visitObjects } from './inventory.ts';
-import { mapImagesOfObject } from '../../domain/recovery/registries.ts';
+import { mapImagesOfObject } from '../../domain/registry-map.ts';
 
 /** An object of the backup that is worth restoring. */
 export interface Candidate {

@@ -5,7 +5,7 @@ import type { ZoneRules } from '../services/spec/zone-rules.ts';
 import type { PodTemplate } from '../services/spec/deployment.ts';
 import type { CountOrPercentage } from '../services/spec/strategy.ts';
 import type { Generation } from '../services/state/record.ts';
-import type { RegistryMap } from '../recovery/registries.ts';
+import type { RegistryMap } from '../registry-map.ts';
 
 /** In a service's description, says that the border releases applications. */
 export const RELEASES_APPLICATIONS = 'applications';

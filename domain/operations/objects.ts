@@ -4,7 +4,7 @@ import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from 
 import * as short from './short-inputs.ts';
 import { DNS_LABEL } from '../kubernetes-names.ts';
 import type { RestoreObjectsResult } from '../objects/summary.ts';
-import { registryMapSchema } from '../recovery/registries.ts';
+import { registryMapSchema } from '../registry-map.ts';
 
 export const namespaceNameSchema = z.string().regex(DNS_LABEL, 'the name of a namespace, e.g. "shop"');
 

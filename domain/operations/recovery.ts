@@ -9,7 +9,7 @@ import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from 
 import * as short from './short-inputs.ts';
 import { objectRestoreFields } from './objects.ts';
 import type { RecoveryReport } from '../recovery/report.ts';
-import { registryMapSchema } from '../recovery/registries.ts';
+import { registryMapSchema } from '../registry-map.ts';
 
 const mapRegistry = registryMapSchema
   .max(20)

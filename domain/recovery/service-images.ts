@@ -3,7 +3,7 @@ import { parseEcrImageName } from '../aws/ecr.ts';
 import type { ServiceSpec } from '../services/spec/service.ts';
 import type { ServicesSpec } from '../services/spec/spec.ts';
 import { podNeedsOf } from '../services/spec/zone-rules.ts';
-import { mapImage, mapImageFields, type RegistryMap } from './registries.ts';
+import { mapImage, mapImageFields, type RegistryMap } from '../registry-map.ts';
 
 export function mapImagesOfServices(services: ServicesSpec, map: RegistryMap): ServicesSpec {
   if (map.length === 0) return services;

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { defineResourceKind } from './resource.ts';
-import { registryMapSchema } from '../recovery/registries.ts';
+import { registryMapSchema } from '../registry-map.ts';
 
 /** The pod settings that the zone's rules check. */
 const podNeedsSchema = z.object({

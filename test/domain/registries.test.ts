@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseExactJson } from '../../domain/input/exact-json.ts';
-import { mapImage, mapImagesOfObject, registryMapSchema } from '../../domain/recovery/registries.ts';
+import { mapImage, mapImagesOfObject, registryMapSchema } from '../../domain/registry-map.ts';
 import { imagePlanLines, mapImagesOfServices } from '../../domain/recovery/service-images.ts';
 import { deployment, read } from '../services/manifest-fixtures.ts';
 

@@ -5,7 +5,7 @@ import type { KubernetesObject } from '../../../domain/zone/kubernetes/initial-r
 import type { ZoneConnectionSettings } from '../../zone-access.ts';
 import { bundlesDeliveryId } from '../../../domain/services/spec/deployment.ts';
 import type { ListedObject, ServiceObjects } from '../../../domain/resources/service-objects.ts';
-import { mapImagesOfObject } from '../../../domain/recovery/registries.ts';
+import { mapImagesOfObject } from '../../../domain/registry-map.ts';
 
 export type ManifestsAccess = Pick<ZoneConnectionSettings, 'kubernetes' | 'readDelivered'>;
 

@@ -1,6 +1,6 @@
 /** The plan of an object restore. The border computes it; it holds names, but nothing of any object's content. */
 import { objectListText, type ObjectList } from '../../objects/summary.ts';
-import type { RegistryMap } from '../../recovery/registries.ts';
+import type { RegistryMap } from '../../registry-map.ts';
 
 /** What a restore does with one object of the backup. Each is one character in the plan's `actions`. */
 export const ACTIONS = {

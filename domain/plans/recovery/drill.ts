@@ -15,7 +15,7 @@ import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { planRecovery, type RecoveryOutline, type RecoveryPlan } from './recover.ts';
 import { refuseBackup, type RecoverySource } from '../../recovery/source.ts';
 import type { ClientRelease } from '../../compat/older-clients.ts';
-import type { RegistryMap } from '../../recovery/registries.ts';
+import type { RegistryMap } from '../../registry-map.ts';
 
 export type KnownZone = Pick<ZoneManifest, 'zone' | 'state' | 'spec' | 'facts'>;
 

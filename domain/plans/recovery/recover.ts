@@ -17,7 +17,7 @@ import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import type { RecoverySource } from '../../recovery/source.ts';
 import type { ReleasedService } from '../application/plan.ts';
 import type { ClientRelease } from '../../compat/older-clients.ts';
-import type { RegistryMap } from '../../recovery/registries.ts';
+import type { RegistryMap } from '../../registry-map.ts';
 import { mapImagesOfServices } from '../../recovery/service-images.ts';
 
 /** The HTTP request that shows whether a service answers through the router. */
