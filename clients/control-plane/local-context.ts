@@ -22,10 +22,11 @@ const read = (path: string): Document => parseDocument(readFileSync(path, 'utf8'
 
 /** Returns the context with which the caller reaches a control plane that has these settings, and saves its files. */
 export function connectedContext(
-  { payloadEncryption: _, ...context }: ZonewrightContext,
+  own: ZonewrightContext,
   settings: ServerSettings,
   address: string,
 ): ZonewrightContext {
+  const { payloadEncryption: _, ...context } = own;
   const { ca, namespace, contextFiles } = settings;
   const save = (name: string, text = ''): string => {
     const path = join(dataFolder(context.name), 'control-plane', name);
