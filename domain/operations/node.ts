@@ -28,6 +28,9 @@ const removalInput = zoneOperationInput.extend({
 /** The index of the worker node's pool in the zone file. */
 const pool = z.number().int().min(0).optional();
 
+/** The most nodes that one NodeJoin adds to a pool. */
+export const MAX_SCALE_UP = 20;
+
 export const nodeOperations = {
   NodeJoin: {
     summary:
@@ -63,6 +66,14 @@ export const nodeOperations = {
         .array(z.strictObject({ machine: z.string(), instanceId: z.string() }))
         .min(1)
         .max(SPOT_BATCH_SIZE)
+        .optional(),
+      /** Joins up to `count` nodes to `pool`, within its maximum, instead of `machine`. */
+      scaleUp: z
+        .strictObject({
+          count: z.number().int().min(1).max(MAX_SCALE_UP),
+          /** Default: all availability zones of the pool. */
+          availabilityZones: z.array(z.string()).min(1).optional(),
+        })
         .optional(),
     }),
   },
@@ -147,6 +158,8 @@ export interface NodeJoinResult {
   readonly machine: string;
   readonly instanceId: string;
   readonly privateIp: string;
+  /** Every node that joined. Set only for `scaleUp` and `interrupted`, where the other fields describe the first node. */
+  readonly machines?: readonly string[];
   /** The response of the test pod on the new node. Only workers have one. */
   readonly answered?: { readonly pod: string; readonly node: string; readonly address: string };
 }
