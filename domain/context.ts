@@ -331,6 +331,10 @@ const contextFields = z.strictObject({
         description:
           'The DNS domain of the environment. Each zone gets a subdomain, such as "zone03.<domain>". Default: none, so the context can only back up attached clusters.',
       }),
+      publicDomain: z.boolean().exactOptional().meta({
+        description:
+          'With false, "domain" is only a name, which you need not own. The account gets no hosted zone, and each zone file must have "dns.public: false". Default: true.',
+      }),
       names: z.array(z.string().min(1)).exactOptional().meta({
         description:
           'DNS names that point at the promoted zone (the one that receives traffic), in addition to "*.<domain>": the domain itself, or names below it. Default: none.',
@@ -384,6 +388,11 @@ export const contextSchema = contextFields
   .refine((context) => context.environment.domain === NO_DOMAIN || !context.store.bucket.includes('/'), {
     path: ['store', 'bucket'],
     error: 'an S3 bucket name without a folder: zones need a bucket of their own',
+  })
+  .refine(({ environment }) => environment.domain !== NO_DOMAIN || environment.publicDomain === undefined, {
+    path: ['environment', 'publicDomain'],
+    error:
+      '"environment.domain" to be set too: it names the zones even if it is not public, e.g. "prod.internal"',
   })
   .superRefine(({ approvals, people }, context) => {
     if (approvals === undefined || context.issues.length > 0) return;

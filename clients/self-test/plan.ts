@@ -24,6 +24,7 @@ import type { SelfTestSession } from './operations.ts';
 import { assertPermissions } from './preflight.ts';
 import { anotherSelfTestError, readRecord, WIPE_COMMAND, type SelfTestRecord } from './record.ts';
 import { OPERATION_STAGES } from '../../domain/self-test/report.ts';
+import { zoneDomain } from '../../domain/zone/spec/spec.ts';
 
 export interface SelfTestPlan {
   readonly record: SelfTestRecord;
@@ -50,7 +51,7 @@ export async function planSelfTest(session: SelfTestSession, limitMs: number): P
   const expiresAt = new Date(Date.now() + limitMs).toISOString();
   const bake = await planOwnBake(session, prepared, expiresAt);
   const lines = [
-    `self-test in the temporary zone ${prepared.naming.domain}, ${context.aws.region}`,
+    `self-test in the temporary zone ${zoneDomain(prepared.spec)}, ${context.aws.region}`,
     `runs      ${OPERATION_STAGES.join(', ')}`,
     `quotas    ${formatQuotaUsage(quotas) || 'not checked: Service Quotas gave no answer'}`,
     ...priceLines(prepared, steps, limitMs),
@@ -100,7 +101,7 @@ async function assertNothingTagged({ client, context }: SelfTestSession, zone: s
 
 /** CreateZone would otherwise wait for a user to add NS records. */
 function assertDelegable({ facts, naming }: PricedZone): void {
-  if (facts.environmentHostedZoneId !== undefined || naming.actual.length > 0) return;
+  if (naming === undefined || facts.environmentHostedZoneId !== undefined || naming.actual.length > 0) return;
   throw new ClientError('refused', `Cannot run a self-test: "${naming.domain}" is not delegated`, {
     expectation: 'NS records for it, or the hosted zone that "zonewright aws setup" creates',
   });
@@ -119,6 +120,7 @@ const zoneFile = (
   image: { recipe: 'builtin:zone' },
   kubernetes: { version: TESTED_KUBERNETES_VERSION, podCidr: '10.64.0.0/16', serviceCidr: '10.96.0.0/16' },
   network: { nat: 'single' },
+  ...(environment.publicDomain === false && { dns: { public: false } }),
   border: { instanceType: 't3.small', publicPorts: [80] },
   director: { instanceType: 't3.medium' },
   workers: [{ instanceType: 't3.medium', count: 1 }],

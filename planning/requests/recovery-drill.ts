@@ -74,7 +74,7 @@ export async function prepare(
   const where = `the temporary copy of ${zone}`;
   const [naming, quotas] = await withAws(context, (aws) =>
     Promise.all([
-      checkZoneDomain(context, aws, facts.accountId, domain, where),
+      checkZoneDomain(context, aws, facts.accountId, spec, where),
       assertWithinQuotas(aws, context, where, quotaNeedsOf(creation.steps)),
     ]),
   );

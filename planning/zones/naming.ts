@@ -23,11 +23,13 @@ import {
 } from '../../domain/zone/dns/delegation.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { getCallerIdentity } from '../account/account.ts';
+import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
+import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 
 type Aws = Pick<AwsClients, 'route53'>;
 
 /**
- * Checks a new zone's domain and returns its DNS delegation status.
+ * Checks a new zone's domain and returns its DNS delegation status, or `undefined` if the domain is not public.
  *
  * @throws {InvalidInput} if Route 53 would reject the zone's hosted zone, or no parent domain could delegate to it
  */
@@ -35,9 +37,11 @@ export async function checkZoneDomain(
   context: ZonewrightContext,
   aws: AwsClients,
   accountId: string,
-  domain: string,
+  spec: ZoneSpec,
   file: string,
-): Promise<DelegationStatus> {
+): Promise<DelegationStatus | undefined> {
+  if (!hasPublicDomain(spec)) return undefined;
+  const domain = zoneDomain(spec);
   const [set = null] = await listDelegationSets(aws, accountId);
   const [naming, issues] = await Promise.all([
     lookUpDelegation(context.dns, domain, set),
@@ -126,6 +130,11 @@ const isWithin = (inner: string, outer: string): boolean => inner === outer || i
  * @throws {ClientError} if the account has no delegation set yet
  */
 export async function listDelegations(context: ZonewrightContext, aws: Pick<AwsClients, 'route53' | 'sts'>) {
+  if (context.environment.publicDomain === false)
+    throw new ClientError(
+      'refused',
+      `Cannot list the NS records: context "${context.name}" has no public domain ("environment.publicDomain: false")`,
+    );
   const { accountId } = await getCallerIdentity(aws);
   const [delegationSet = null] = await listDelegationSets(aws, accountId);
   if (delegationSet === null) {

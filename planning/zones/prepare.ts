@@ -18,7 +18,7 @@ import type { DelegationStatus } from '../../domain/zone/dns/delegation.ts';
 import { planZone, type ZonePlan } from '../../domain/plans/zone/create.ts';
 import { withKubernetesDefaults } from '../../domain/zone/spec/new-zone-defaults.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
-import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { verifyAwsAccount } from '../account/account.ts';
 import { assertNoUrlCredentialsInZone, withoutChartCredentials } from '../input/credentials-in-files.ts';
@@ -39,6 +39,7 @@ import { checkZoneDomain } from './naming.ts';
 import { assertPlacementAvailable } from './placement.ts';
 import { withDownloadedPrivateCharts } from './private-charts.ts';
 import { assertRecipeSuitsZone, readZoneSpec, type LoadedZoneSpec } from './read-spec.ts';
+import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
 
 /** Placeholder AMI id in a plan whose image is not baked yet. */
 export const UNBAKED_IMAGE_ID = 'ami-00000000';
@@ -49,7 +50,8 @@ export interface PreparedZone {
   readonly bake?: BakeRequest;
   /** The account, zone store and Temporal settings that the plan is computed from. */
   readonly facts: Omit<ZoneFacts, 'imageId'>;
-  readonly naming: DelegationStatus;
+  /** Undefined for a zone without a public domain. */
+  readonly naming: DelegationStatus | undefined;
   /** The account's usage of the relevant quotas. */
   readonly quotas: readonly QuotaUsage[];
   /** Initial Kubernetes resources. They must be uploaded before the operation starts. */
@@ -84,12 +86,12 @@ export async function prepareZone(
   const resources = await withDownloadedPrivateCharts(read.spec.resources ?? [], (sources) =>
     renderInitialResources(sources, dirname(file), helm),
   );
-  const [known] = await Promise.all([factsOf(context, aws), assertTemporalTlsTrusted(context)]);
+  const [known] = await Promise.all([factsOf(context, aws, given), assertTemporalTlsTrusted(context)]);
   const [
     naming,
     { architecture, kubernetes: _, release, lacksPolicyAgent, encryptsSecrets, supportsHardening, ...image },
   ] = await Promise.all([
-    checkZoneDomain(context, aws, known.accountId, zoneDomain(given), file),
+    checkZoneDomain(context, aws, known.accountId, given, file),
     resolveZoneImage(context, aws, read, file, options),
   ]);
   const spec = withKubernetesDefaults(given, {
@@ -129,7 +131,7 @@ export async function validateZoneFile(
   const { spec } = await readZoneSpec(file);
   assertNoUrlCredentialsInZone(spec, file);
   assertSpecMatchesContext(spec, context, file);
-  await mustFitAccount(context, aws, file, { spec, facts: await factsOf(context, aws) });
+  await mustFitAccount(context, aws, file, { spec, facts: await factsOf(context, aws, spec) });
 }
 
 /**
@@ -146,6 +148,10 @@ export function assertSpecMatchesContext(
   if (spec.environment.domain !== environment.domain) {
     const expected = `"${environment.domain}", the environment of context "${name}"`;
     issues.push({ path: 'environment.domain', value: spec.environment.domain, expected });
+  }
+  if (environment.publicDomain === false && hasPublicDomain(spec)) {
+    const expected = `false, because context "${name}" has no public domain ("environment.publicDomain: false")`;
+    issues.push({ path: 'dns.public', value: spec.dns.public, expected });
   }
   if (spec.region !== aws.region) {
     issues.push({
@@ -244,10 +250,14 @@ export const planPreparedZone = (
 ): ZonePlan => planZone(spec, { ...facts, imageId }, nodeUserData);
 
 /** Gathers the plan's facts except the image. @throws {InvalidInput} if the account is not set up for zones */
-async function factsOf(context: ZonewrightContext, aws: AwsClients): Promise<Omit<ZoneFacts, 'imageId'>> {
+async function factsOf(
+  context: ZonewrightContext,
+  aws: AwsClients,
+  spec: ZoneSpec,
+): Promise<Omit<ZoneFacts, 'imageId'>> {
   const [accountId, hostedZone] = await Promise.all([
     verifyAwsAccount(aws, context),
-    parentZoneOf(context, aws),
+    parentZoneOf(context, aws, spec),
   ]);
   return {
     accountId,
@@ -264,9 +274,15 @@ async function factsOf(context: ZonewrightContext, aws: AwsClients): Promise<Omi
  *
  * @throws {InvalidInput} if the environment's hosted zone is not delegated in public DNS
  */
-async function parentZoneOf(context: ZonewrightContext, aws: AwsClients): Promise<string | undefined> {
+async function parentZoneOf(
+  context: ZonewrightContext,
+  aws: AwsClients,
+  spec: ZoneSpec,
+): Promise<string | undefined> {
   const { domain } = context.environment;
   const own = await findHostedZoneId(aws, domain);
+  // Nothing is delegated to such a zone, but "zone destroy" looks there for the user's records with its addresses.
+  if (!hasPublicDomain(spec)) return own;
   if (own !== undefined) {
     const issues = await dnsDelegationIssues(aws, context);
     if (issues.length > 0) throw new InvalidInput(`context "${context.name}"`, issues);

@@ -4,7 +4,7 @@
  * 1. Check the AWS account and write access to the zone store. If the input asks for it, probe the zone proxy.
  * 2. Create the zone manifest, which then records every step. Undo: mark the zone destroyed.
  * 3. Create everything that needs no machine: network, roles, CAs, DNS. Undo: delete them in reverse order.
- * 4. Wait until the zone's domain is delegated.
+ * 4. Wait until the zone's domain is delegated, if it has a public one.
  * 5. Launch the machines and create what depends on them. Undo: delete them in reverse order.
  * 6. Run the health checks, apply the initial resources, and mark the zone active.
  * 7. Commit point, if the zone file asks for them: start the ZoneWatch workflow, and schedule the backups.
@@ -208,7 +208,9 @@ function splitStepsAtFirstInstance(steps: readonly PlannedStep[]): {
 
 const publicAddresses = ({ gates }: ZonePlan, refs: StepOutputs): string[] =>
   gates
-    .flatMap((gate) => (gate.gate === 'health' ? Object.values(gate.publicNames) : []))
+    .flatMap((gate) =>
+      gate.gate === 'health' ? (gate.unnamedAddresses ?? Object.values(gate.publicNames)) : [],
+    )
     .map((step) => requireOutput(refs, step, 'publicIp'));
 
 /** Waits until public DNS returns the zone's name servers. That can take days if the records are added by hand. */

@@ -35,6 +35,7 @@ import { assertSpecAllowsGenesis } from './genesis.ts';
 import { joinsAfterZoneIsActive, addNodeStepsForLateJoiners } from './waves.ts';
 import { outsideSteps } from '../../zone/steps/outside-steps.ts';
 import { withRulesKnownTo, type ClientRelease } from '../../compat/older-clients.ts';
+import { hasPublicDomain } from '../../zone/dns/public-domain.ts';
 
 /** All resources of a new zone, planned before any of them is created. Plain JSON. */
 export interface ZonePlan {
@@ -126,6 +127,8 @@ export interface FinalZoneHealthCheck {
   readonly nodes: readonly StepName<'instance'>[];
   /** Ids of the steps that allocate Elastic IPs, keyed by the public DNS name that must resolve to each. */
   readonly publicNames: Readonly<Record<string, StepName<'elastic-ip'>>>;
+  /** Ids of those steps in a zone without a public domain, whose `publicNames` is empty. */
+  readonly unnamedAddresses?: readonly StepName<'elastic-ip'>[];
   readonly after: readonly string[];
 }
 
@@ -134,6 +137,19 @@ export type ZoneCreationCheck = DnsDelegationCheck | FinalZoneHealthCheck;
 function zoneGates(layout: ZoneLayout): ZoneCreationCheck[] {
   const { domain, spec } = layout;
   const workers = machinesWithRole(layout, 'worker').filter((worker) => !joinsAfterZoneIsActive(worker));
+  const borders = machinesWithRole(layout, 'border');
+  const health: FinalZoneHealthCheck = {
+    gate: 'health',
+    etcdEndpoints: etcdEndpoints(layout),
+    apiEndpoint: apiEndpoint(layout),
+    nodes: workers.map(({ name }) => instanceStep(name)),
+    publicNames: Object.fromEntries(
+      borders.map(({ name, slot }) => [`${name}.${domain}`, borderAddressStep(slot)]),
+    ),
+    after: [...workers.map(({ name }) => nodeAdmissionStepId(name)), ...publicDnsStepIds(layout)],
+  };
+  if (!hasPublicDomain(spec))
+    return [{ ...health, publicNames: {}, unnamedAddresses: Object.values(health.publicNames) }];
   return [
     {
       gate: 'delegation',
@@ -143,18 +159,6 @@ function zoneGates(layout: ZoneLayout): ZoneCreationCheck[] {
       byHand: !managesDnsDelegation(layout),
       after: managesDnsDelegation(layout) ? [DELEGATION_STEP] : [HOSTED_ZONE_STEP],
     },
-    {
-      gate: 'health',
-      etcdEndpoints: etcdEndpoints(layout),
-      apiEndpoint: apiEndpoint(layout),
-      nodes: workers.map(({ name }) => instanceStep(name)),
-      publicNames: Object.fromEntries(
-        machinesWithRole(layout, 'border').map(({ name, slot }) => [
-          `${name}.${domain}`,
-          borderAddressStep(slot),
-        ]),
-      ),
-      after: [...workers.map(({ name }) => nodeAdmissionStepId(name)), ...publicDnsStepIds(layout)],
-    },
+    health,
   ];
 }

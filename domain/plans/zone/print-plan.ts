@@ -24,7 +24,7 @@ const GROUPS = {
 
 /** Optional context to print with a plan. */
 export interface PlanPrintContext {
-  readonly naming?: DelegationStatus;
+  readonly naming?: DelegationStatus | undefined;
   /** The Kubernetes version. */
   readonly version?: string;
   /** The account's quota usage including this zone, e.g. `VPCs 3 of 5`. */
@@ -41,6 +41,7 @@ export function formatZonePlan(
 ): string {
   const { zone, domain, region, accountId, bucket, imageId, addresses, machines, steps, gates, hash } = plan;
   const { resources: initial = [] } = plan;
+  const isPublic = gates.some(({ gate }) => gate === 'delegation');
   const blocks = [
     [
       `Zone ${domain} in ${region}, account ${accountId}`,
@@ -59,7 +60,10 @@ export function formatZonePlan(
         ? []
         : [`  watch     ${formatAutoReplaceSettings(plan.selfReplace)}`]),
       ...backupsChangeLines({ after: plan.backups }).map((line) => `  backups   ${line}`),
-      "  undo      abort before the zone is up to delete everything except the account's delegation set",
+      ...(isPublic
+        ? []
+        : ['  domain    not public: clients use the addresses of the borders, without HTTPS']),
+      `  undo      abort before the zone is up to delete everything${isPublic ? " except the account's delegation set" : ''}`,
     ],
     ['Subnets', ...columns(addresses.subnets.map((each) => [each.name, each.cidr, each.availabilityZone]))],
     ['Instances', ...columns(machines.map(machineColumns))],
@@ -128,7 +132,7 @@ const isByHand = (gates: readonly ZoneCreationCheck[]): boolean =>
 
 function gateText(gate: ZoneCreationCheck): string {
   if (gate.gate === 'health') {
-    return `health: etcd, API server at ${gate.apiEndpoint}, ${gate.nodes.length} node(s), public names`;
+    return `health: etcd, API server at ${gate.apiEndpoint}, ${gate.nodes.length} node(s)${gate.unnamedAddresses ? '' : ', public names'}`;
   }
   const who = gate.byHand ? `to be added to the DNS zone of ${gate.parent} manually` : 'written by this plan';
   return `delegation of ${gate.domain}: NS records ${who}`;

@@ -17,6 +17,7 @@ import {
   withHealthChecks,
   type Route53HealthCheck,
 } from '../../zone/dns/weights.ts';
+import { hasPublicDomain, NO_PUBLIC_DOMAIN } from '../../zone/dns/public-domain.ts';
 
 export interface PromoteRequest {
   /** Names to point at the zone in addition to the wildcard: the environment's domain or its subdomains. */
@@ -50,9 +51,14 @@ export interface PromotePlan {
 /**
  * Returns the id of the environment's Route 53 hosted zone.
  *
- * @throws {ZonewrightError} `Conflict` if the hosted zone is not in the zone's account
+ * @throws {ZonewrightError} `Conflict` if the zone has no public domain, or the hosted zone is not in the zone's account
  */
-export function requireEnvironmentHostedZoneId({ zone, environment, facts }: ZoneManifest): string {
+export function requireEnvironmentHostedZoneId({ zone, environment, facts, spec }: ZoneManifest): string {
+  if (!hasPublicDomain(spec))
+    throw cannot(
+      zone,
+      `it has ${NO_PUBLIC_DOMAIN}; point your clients at the address that "zonewright zone show ${zone}" prints`,
+    );
   if (facts?.environmentHostedZoneId !== undefined) return facts.environmentHostedZoneId;
   throw cannot(
     zone,

@@ -4,6 +4,7 @@ import { DELEGATION_TTL_SECONDS, delegationSetCallerReference } from './delegati
 import { borderAddressStep } from '../steps/network-steps.ts';
 import { privateHostedZoneSteps } from './private-names.ts';
 import { aliasRecordForLoadBalancer } from '../steps/load-balancer-steps.ts';
+import { hasPublicDomain } from './public-domain.ts';
 
 const DELEGATION_SET_STEP: StepName<'delegation-set'> = 'dns/delegation-set';
 export const HOSTED_ZONE_STEP: StepName<'hosted-zone'> = 'dns/hosted-zone';
@@ -15,13 +16,18 @@ export const managesDnsDelegation = ({ spec, facts }: ZoneLayout): boolean =>
   spec.dns.delegation === 'automatic' && facts.environmentHostedZoneId !== undefined;
 
 /** Returns the ids of the steps that must finish before the zone's public DNS names can resolve. */
-export const publicDnsStepIds = (layout: ZoneLayout): string[] => [
-  PUBLIC_DNS_STEP,
-  ...(managesDnsDelegation(layout) ? [DELEGATION_STEP] : []),
+export const publicDnsStepIds = (layout: ZoneLayout): string[] =>
+  hasPublicDomain(layout.spec)
+    ? [PUBLIC_DNS_STEP, ...(managesDnsDelegation(layout) ? [DELEGATION_STEP] : [])]
+    : [];
+
+export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
+  ...(hasPublicDomain(layout.spec) ? publicHostedZoneSteps(layout) : []),
+  ...privateHostedZoneSteps(layout),
 ];
 
 /** Creates the zone's hosted zone in the account's delegation set, its public records, and its delegation. */
-export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
+const publicHostedZoneSteps = (layout: ZoneLayout): PlannedStep[] => [
   {
     step: DELEGATION_SET_STEP,
     kind: 'delegation-set',
@@ -41,7 +47,6 @@ export const dnsSteps = (layout: ZoneLayout): PlannedStep[] => [
   publicNames(layout),
   ...apiName(layout),
   ...delegation(layout),
-  ...privateHostedZoneSteps(layout),
 ];
 
 /**

@@ -50,6 +50,7 @@ import {
 } from './outside-networks.ts';
 import { securityGroupsSchema } from './pool-fields.ts';
 import { initialWorkerSlots, maxWorkerNodes } from '../layout/pool-slots.ts';
+import { publicDomainProblems, type PublicDomainFields } from '../dns/public-domain.ts';
 
 /** The severities that the zone's Prometheus rules use. */
 const severity = z.enum(['page', 'ticket'], { error: '"page" or "ticket"' });
@@ -169,6 +170,10 @@ const network = z
 
 const dns = z
   .strictObject({
+    public: z.boolean().optional().meta({
+      description:
+        'With false, the zone has no public hosted zone, and "environment.domain" only names it. Clients use the addresses of its borders. "https", "api.by: dns" and "zone promote" are refused. Default: true.',
+    }),
     ttlSeconds: wholeNumber(1, 86_400)
       .default(60)
       .meta({ description: 'TTL of the zone’s DNS records, in seconds. Default: 60.' }),
@@ -313,6 +318,7 @@ interface Fields {
   readonly border: EtcdQuotaFields['border'] & { readonly publicPorts: readonly number[] };
   readonly director: EtcdQuotaFields['director'];
   readonly hosts?: { readonly cidr: string } | undefined;
+  readonly dns: PublicDomainFields['dns'];
   readonly https?: object | undefined;
   readonly signIn?: object | undefined;
   readonly monitoring?: boolean | undefined;
@@ -340,6 +346,7 @@ const RULES: readonly (readonly [
   [['network', 'api'], publicIngressProblems],
   [['border', 'https'], httpsProblems],
   [['border', 'director'], etcdQuotaProblems],
+  [['dns', 'https', 'api'], publicDomainProblems],
   [['https', 'signIn'], signInProblems],
   [['monitoring', 'alerts'], alertsProblems],
 ];
