@@ -39,6 +39,7 @@ import { createDnsRecordLookups } from '../cloud/aws/dns-sources.ts';
 import { planStore, readPlan } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
+import { entriesWithPools } from '../../domain/zone/layout/pool-changes.ts';
 
 /** Common input of zone manifest updates. It names the operation, because only one may write the manifest at a time. */
 export interface ManifestChange extends S3ObjectLocation {
@@ -113,7 +114,12 @@ export const manifestMutations = (
     'manifest.specify': asActivity(
       'write the manifest',
       ({ spec, imageId, ...input }: ManifestChange & Pick<ZoneManifest, 'spec' | 'imageId'>) =>
-        change(input, (manifest) => ({ ...withSettings(manifest, { spec }), imageId, updatedAt: input.at })),
+        change(input, (manifest) => ({
+          ...withSettings(manifest, { spec }),
+          made: entriesWithPools(manifest, spec),
+          imageId,
+          updatedAt: input.at,
+        })),
     ),
 
     /** Records that the zone's settings begin to change or, without `record`, that they have changed. */

@@ -17,6 +17,8 @@ export const instance = defineResourceKind({
     instanceType: z.string(),
     ...instanceOptionFields,
     ...poolSettingFields,
+    /** In a zone with a pool that scales: the index of a worker node's pool, or -1 once that is removed. EC2 does not get this field. */
+    pool: z.number().int().optional(),
     subnetId: z.string(),
     /** The instance's private IP address. Default: EC2 chooses one. */
     privateIp: z.ipv4().optional(),

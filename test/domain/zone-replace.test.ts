@@ -57,13 +57,12 @@ test('if pods can have EBS volumes, a replacement stays in the same availability
   assert.deepEqual(successors([]), ['worker-0 worker-2', 'worker-0 worker-2', 'worker-1 worker-3']);
 });
 
-test('the pool must be given if the instance type does not identify it', () => {
-  const twice = zone(POOLS.map((pool) => ({ ...pool, instanceType: 't3.medium' })));
-  assert.throws(() => plan(twice, 'worker-1'), {
-    type: 'InvalidInput',
-    message: /the node pool of the worker node/,
-  });
-  assert.equal(plan(twice, 'worker-1', { pool: 1 }).join.machine.name, 'worker-2');
+test('a replacement finds its pool among pools of one instance type, unless another pool is given', () => {
+  const twice = zone(
+    POOLS.map((pool, at) => ({ ...pool, instanceType: 't3.medium', rootVolume: { sizeGib: 50 + at } })),
+  );
+  assert.equal(plan(twice, 'worker-1').join.machine.rootVolume.sizeGib, 51);
+  assert.equal(plan(twice, 'worker-1', { pool: 0 }).join.machine.rootVolume.sizeGib, 50);
 });
 
 test('a single director is replaced in a new slot, and a border in its own slot', () => {

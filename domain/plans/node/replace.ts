@@ -1,23 +1,19 @@
 import { ZonewrightError } from '../../errors.ts';
-import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
+import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { isExternalHostId } from '../../hosts.ts';
-import type { PlanOf } from '../../resources/index.ts';
 import { maxDirectors } from '../../zone/layout/addresses.ts';
-import { planMachineInSlot } from '../../zone/layout/layout.ts';
 import {
   selectorForMachineResources,
   parseMachineName,
   availabilityZoneIndex,
 } from '../../zone/layout/machine-names.ts';
-import { nodeAcceptsPods } from '../../zone/spec/node-labels.ts';
 import {
   selectManifestEntries,
   zoneOverview,
-  type ManifestEntry,
   type ZoneManifest,
   type ZoneOverview,
 } from '../../zone/state/zone-manifest.ts';
-import { instanceStep, type RenderUserData } from '../../zone/steps/machine-steps.ts';
+import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { unusedWorkerNodeNames, chooseReplacementName, freeNamesForPool } from './join-slot.ts';
 import { planJoin, type JoinPlan } from './join.ts';
 import { planMachineRemoval, type RemovePlan, type RemoveRequest } from './remove.ts';
@@ -26,20 +22,22 @@ import {
   planSameAddressReplacement,
   type SameAddressReplacementPlan,
 } from './replace-in-slot.ts';
-import { choosesAvailabilityZones, poolAllowsSlot } from '../../zone/layout/pool-slots.ts';
-import { poolSettingsOf } from '../../zone/layout/pool-settings.ts';
-import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';
-import { pickInstanceOptions } from '../../resources/instance-options.ts';
-import type { WorkerPool } from '../../zone/spec/machine-fields.ts';
+import { choosesAvailabilityZones } from '../../zone/layout/pool-slots.ts';
 import type { ClientRelease } from '../../compat/older-clients.ts';
-import { planAt, nodeLabelsInManifest, dataVolumeMatchesPool } from '../../zone/layout/pools.ts';
+import {
+  closestPools,
+  NO_POOL,
+  poolsByMachine,
+  nodeLabelsInManifest,
+  dataVolumeMatchesPool,
+} from '../../zone/layout/pools.ts';
 
 export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
   /**
    * Name of the new machine. Default: the old name if it has a data volume or an Elastic IP, otherwise an unused one.
    */
   readonly joining?: string | undefined;
-  /** Index of the new machine's node pool in `spec.workers`. Required if several pools match the old machine. */
+  /** Index of the new machine's node pool in `spec.workers`. Default: the old machine's pool. */
   readonly pool?: number | undefined;
 }
 
@@ -78,7 +76,7 @@ export function planMachineReplacement(
   }
   const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
   const like = {
-    pool: pool ?? poolOf(manifest, machine, parts),
+    pool: pool ?? poolOf(manifest, machine),
     labels: nodeLabelsInManifest(machine, parts),
   };
   if (role === 'worker' && hasResourcesToTakeOver(parts))
@@ -120,50 +118,8 @@ function assertDataVolumeReusable(manifest: ZoneManifest, machine: string, joini
   throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
 }
 
-/**
- * Returns the index of the node pool that matches the machine's type, data volume and settings, if it is clear which.
- */
-function poolOf(
-  manifest: ZoneManifest,
-  machine: string,
-  parts: readonly ManifestEntry[],
-): number | undefined {
-  const { instanceType } = (planAt(parts, instanceStep(machine)) ?? {}) as Partial<PlanOf<'instance'>>;
-  const hasPods = nodeAcceptsPods(nodeLabelsInManifest(machine, parts));
-  const pools = [...manifest.spec.workers.entries()].filter(([at]) =>
-    dataVolumeMatchesPool(manifest, machine, at),
-  );
-  // If the machine has no instance, only its data volume can be compared.
-  const like = pools.filter(
-    ([, { pods = true, ...pool }]) =>
-      instanceType === undefined || (pool.instanceType === instanceType && pods === hasPods),
-  );
-  return like.length === 1 ? like[0]?.[0] : poolBySettings(manifest, machine, like);
-}
-
-/** Tells pools of one instance type apart. A spot node always gets a pool, because its replacement cannot wait for a user. */
-function poolBySettings(
-  { spec, made }: ZoneManifest,
-  machine: string,
-  pools: readonly (readonly [number, WorkerPool])[],
-): number | undefined {
-  const actual = planAt(made, instanceStep(machine)) as PlanOf<'instance'> | undefined;
-  if (actual === undefined) return undefined;
-  const slot = parseMachineName(machine)?.slot ?? 0;
-  const same = pools.filter(
-    ([at, pool]) =>
-      poolAllowsSlot(spec, at, slot) && isEqualJson(poolSettingsOf(spec, pool), pickPoolSettings(actual)),
-  );
-  const inUse = same.length > 1 ? same.filter(([, { count }]) => count > 0) : same;
-  if (inUse.length === 1) return inUse[0]?.[0];
-  if (!actual.spot) return undefined;
-  // The replacement inherits the labels and availability zone, so any pool with the same hardware gives the same node.
-  const twin = same.find(([at]) => {
-    const wanted = planMachineInSlot(spec, 'worker', slot, at);
-    return isEqualJson(
-      [wanted.rootVolume, pickInstanceOptions(wanted)],
-      [actual.root?.volume ?? {}, pickInstanceOptions(actual)],
-    );
-  });
-  return (twin ?? same[0] ?? pools[0])?.[0];
+/** A node whose pool has been removed gets the most similar pool, because a repair cannot wait for a user. */
+function poolOf(manifest: ZoneManifest, machine: string): number | undefined {
+  const pool = poolsByMachine(manifest).get(machine);
+  return pool === NO_POOL ? closestPools(manifest, machine)[0] : pool;
 }

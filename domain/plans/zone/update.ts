@@ -18,6 +18,8 @@ import {
   hasPoolSettings,
   dataVolumeMatchesPool,
   nodeLabelsInManifest,
+  NO_POOL,
+  poolsByMachine,
 } from '../../zone/layout/pools.ts';
 import { formatAutoReplaceSettings } from '../../zone/spec/machine-fields.ts';
 import { withKubernetesDefaults } from '../../zone/spec/new-zone-defaults.ts';
@@ -72,6 +74,8 @@ import {
 } from './outside-access.ts';
 import { poolAllowsSlot } from '../../zone/layout/pool-slots.ts';
 import { withRulesKnownTo, type ClientRelease } from '../../compat/older-clients.ts';
+import { entriesWithPools, newPoolIndexes } from '../../zone/layout/pool-changes.ts';
+import { hasScalingPool } from '../../zone/spec/pool-size.ts';
 
 /**
  * Plans the changes to worker nodes. Joins come first, and plain removals last.
@@ -111,7 +115,9 @@ function inSlot(
       dataVolumeMatchesPool(next, machine, one) &&
       poolAllowsSlot(next.spec, one, parseMachineName(machine)?.slot ?? 0),
   );
-  const pool = pools.find((one) => hasPoolLabels(next, machine, one)) ?? pools[0];
+  const own = hasScalingPool(next.spec) ? poolsByMachine(next).get(machine) : undefined;
+  const pool =
+    pools.find((one) => one === own) ?? pools.find((one) => hasPoolLabels(next, machine, one)) ?? pools[0];
   if (pool === undefined) {
     const why = `no node pool has room for ${machine} with its "dataVolume"; "zonewright node remove ${zone} ${machine}" deletes the machine and its volume`;
     throw new ZonewrightError('Conflict', `Cannot change zone "${zone}": ${why}`);
@@ -141,12 +147,7 @@ function surge(
   userDataOf: RenderUserData,
   client: ClientRelease,
 ): PlannedMachineChange[] {
-  const both = Math.min(leaving.length, lacking.length);
-  const pairs: readonly Pair[] = [
-    ...lacking.slice(both).map((pool) => ({ pool })),
-    ...inWaveOrder(next.spec, pairUp(next, leaving.slice(0, both), lacking.slice(0, both))),
-    ...leaving.slice(both).map((old) => ({ old })),
-  ];
+  const pairs = (hasScalingPool(next.spec) ? pairWithinPools : pairAcrossPools)(next, leaving, lacking);
   let free = unusedWorkerNodeNames(next.spec, workerNodeNames(next));
   const joined: string[] = [];
   return pairs.map(({ old, pool }): PlannedMachineChange => {
@@ -176,6 +177,33 @@ function surge(
 interface Pair {
   readonly old?: string;
   readonly pool?: number | undefined;
+}
+
+/** Additions, replacements and removals, where a node can be replaced in any pool that lacks a node. */
+function pairAcrossPools(next: ZoneManifest, leaving: readonly string[], lacking: readonly number[]): Pair[] {
+  const both = Math.min(leaving.length, lacking.length);
+  return [
+    ...lacking.slice(both).map((pool) => ({ pool })),
+    ...inWaveOrder(next.spec, pairUp(next, leaving.slice(0, both), lacking.slice(0, both))),
+    ...leaving.slice(both).map((old) => ({ old })),
+  ];
+}
+
+/** Replaces a node only in its own pool, so that the changes to one pool do not depend on the size of another. */
+function pairWithinPools(next: ZoneManifest, leaving: readonly string[], lacking: readonly number[]): Pair[] {
+  const [pools, open] = [poolsByMachine(next), [...lacking]];
+  const pairs = leaving.map((old): Pair => {
+    const at = open.indexOf(pools.get(old) ?? NO_POOL);
+    return at < 0 ? { old } : { old, pool: open.splice(at, 1)[0] };
+  });
+  return [
+    ...open.map((pool) => ({ pool })),
+    ...inWaveOrder(
+      next.spec,
+      pairs.filter(({ pool }) => pool !== undefined),
+    ),
+    ...pairs.filter(({ pool }) => pool === undefined).toReversed(),
+  ];
 }
 
 /**
@@ -220,7 +248,10 @@ function planRelabelling(
   manifest: ZoneManifest,
   spec: ZoneSpec,
 ): { readonly labels: LabelPlan[]; readonly then: ZoneManifest } {
-  const { pools } = compareWorkerNodesWithPools(manifest);
+  const indexes = [manifest.spec, spec].some(hasScalingPool)
+    ? newPoolIndexes(manifest.spec, spec)
+    : undefined;
+  const pools = indexes ? poolsByMachine(manifest) : compareWorkerNodesWithPools(manifest).pools;
   const labels = workerNodeNames(manifest).flatMap((machine) => {
     const has = nodeLabelsInManifest(
       machine,
@@ -234,7 +265,7 @@ function planRelabelling(
       );
     const changes = diffTags(
       { ...manifest.spec.labels, ...poolLabels(manifest.spec, pool) },
-      { ...spec.labels, ...newPoolLabels(manifest.spec, spec, pool) },
+      { ...spec.labels, ...newPoolLabels(manifest.spec, spec, pool, indexes) },
     );
     const open = Object.entries(changes).filter(
       ([key, value]) => has && (ownProperty(has, key) ?? null) !== value,
@@ -256,9 +287,11 @@ const poolLabels = ({ workers }: ZoneSpec, at: number): Tags => ({
 
 /**
  * The labels of a pool in the new spec. Pools have no names, so they are matched by index, unless a pool was removed or
- * the list was only reordered.
+ * the list was only reordered. `indexes` matches them in a zone with a pool that scales.
  */
-function newPoolLabels(before: ZoneSpec, after: ZoneSpec, pool: number): Tags {
+function newPoolLabels(before: ZoneSpec, after: ZoneSpec, pool: number, indexes?: readonly number[]): Tags {
+  const index = indexes?.[pool];
+  if (index !== undefined) return index === NO_POOL ? poolLabels(before, pool) : poolLabels(after, index);
   const [was, is] = [poolLabels(before, pool), poolLabels(after, pool)];
   const count = (spec: ZoneSpec, labels: Tags) =>
     spec.workers.filter((_, at) => isEqualJson(poolLabels(spec, at), labels)).length;
@@ -375,7 +408,10 @@ export function planUpdate(
   const encryption = planSecretsEncryption(manifest, spec);
   const outside = planOutsideAccessUpdate(manifest, spec);
   const createdFirst = [...(encryption?.key ?? []), ...(outside?.create ?? [])];
-  const withKey = [...then.made, ...createdFirst.map((step) => placeholderEntry(manifest, step))];
+  const withKey = [
+    ...entriesWithPools(then, spec),
+    ...createdFirst.map((step) => placeholderEntry(manifest, step)),
+  ];
   // Without `kubernetesUpgrade`, worker nodes get the new image: by their turn, every director has it.
   const upgraded = { ...next, made: withKey, kubernetesUpgrade: undefined };
   const directors = planDirectorOrBorderChanges(upgraded, 'director', userDataOf, client);

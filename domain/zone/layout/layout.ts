@@ -22,6 +22,7 @@ import type { PoolSettings } from '../../resources/instance-pool-settings.ts';
 import { poolSettingsOf } from './pool-settings.ts';
 import { initialWorkerSlots } from './pool-slots.ts';
 import { labelsForTaints } from '../../machines/taints.ts';
+import { hasScalingPool } from '../spec/pool-size.ts';
 
 const DATA_GIB = 100;
 
@@ -44,6 +45,8 @@ export interface MachinePlan extends InstanceOptions, PoolSettings {
   readonly subnet: SubnetName;
   readonly availabilityZone: string;
   readonly privateIp: string;
+  /** The index of a worker node's pool. Set only in a zone with a pool that scales. */
+  readonly pool?: number;
   /** The pod CIDR of a worker node. */
   readonly podCidr?: string;
   /** Labels of the machine's Kubernetes Node. Absent for borders and directors, which run no kubelet. */
@@ -137,7 +140,11 @@ export function planMachineInSlot(spec: ZoneSpec, role: MachineRole, slot: numbe
     ...labelsForSchedulingGroups(groups),
     ...(pods === false ? { [NO_PODS_LABEL]: 'true' } : {}),
   };
-  const worker = { ...machine, ...poolSettingsOf(spec, spec.workers[pool]!) };
+  const worker = {
+    ...machine,
+    ...poolSettingsOf(spec, spec.workers[pool]!),
+    ...(hasScalingPool(spec) && { pool }),
+  };
   return { ...worker, podCidr, labels: nodeLabels(spec, worker, poolLabels) };
 }
 

@@ -19,17 +19,102 @@ import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';
 import { choosesAvailabilityZones, poolAllowsSlot } from './pool-slots.ts';
 import { poolSettingsOf } from './pool-settings.ts';
 import { dataVolumeStep } from '../steps/slot-steps.ts';
+import { hasScalingPool, sizeWithinBounds } from '../spec/pool-size.ts';
+
+/** The recorded pool of a node whose pool has been removed from the zone file. */
+export const NO_POOL = -1;
 
 /**
- * Compares a zone's worker nodes with the node pools in its spec. `leaving` lists the surplus or outdated nodes, and
- * `lacking` has the index of a pool once for each node that the pool is missing.
+ * The machine names of each pool, by its index, including machines that are outdated or still joining. Hosts outside EC2
+ * are in no pool.
  */
-export function compareWorkerNodesWithPools(next: ZoneManifest): {
+export function poolMembers(manifest: ZoneManifest): string[][] {
+  const members = manifest.spec.workers.map((): string[] => []);
+  for (const [machine, pool] of poolsByMachine(manifest)) members[pool]?.push(machine);
+  return members;
+}
+
+/**
+ * The pool of each worker node in EC2, or `NO_POOL`. A zone with a pool that scales records it. In other zones a node
+ * belongs to the pool that it resembles most, and equal pools are filled in order.
+ */
+export function poolsByMachine(manifest: ZoneManifest): Map<string, number> {
+  const choices = [...manifestsByWorkerNode(manifest)].map(([machine, own]) => {
+    const recorded = planOfInstance(own, machine)?.pool;
+    return { machine, pools: recorded === undefined ? closestPools(own, machine) : [recorded] };
+  });
+  const { taken, take } = poolAssignment(manifest);
+  for (const { machine, pools } of choices.toSorted((a, b) => a.pools.length - b.pools.length))
+    take(machine, pools);
+  return new Map(choices.map(({ machine, pools }) => [machine, taken.get(machine) ?? pools[0] ?? NO_POOL]));
+}
+
+/** For each worker node in EC2, the zone manifest with only that node's entries, which is fast to search. */
+function manifestsByWorkerNode(manifest: ZoneManifest): Map<string, ZoneManifest> {
+  const entries = Map.groupBy(manifest.made, ({ step }) => /^machines\/([^/]+)\//.exec(step)?.[1]);
+  return new Map(
+    workerNodeNames(manifest)
+      .map((machine) => [machine, { ...manifest, made: entries.get(machine) ?? [] }] as const)
+      .filter(([machine, own]) => !isExternalHostId(instanceIdOfMachine(own, machine))),
+  );
+}
+
+/** The pools that a worker node resembles most. The image and the zone's settings are ignored, because all pools share them. */
+export function closestPools(manifest: ZoneManifest, machine: string): number[] {
+  const { spec, made } = manifest;
+  const possible = [...spec.workers.keys()].filter((pool) => dataVolumeMatchesPool(manifest, machine, pool));
+  const actual = planOfInstance(manifest, machine);
+  if (possible.length === 1) return possible;
+  if (actual === undefined) return [];
+  const hasPods = nodeAcceptsPods(nodeLabelsInManifest(machine, made));
+  const wanted = (pool: number) => planMachineInSlot(spec, 'worker', 0, pool);
+  const criteria: ((pool: number) => number | boolean)[] = [
+    (pool) => (spec.workers[pool]!.pods ?? true) === hasPods,
+    (pool) => spec.workers[pool]!.instanceType === actual.instanceType,
+    (pool) => hasPoolSettings(manifest, machine, pool),
+    (pool) =>
+      isEqualJson(
+        [wanted(pool).rootVolume, pickInstanceOptions(wanted(pool))],
+        [actual.root?.volume ?? {}, pickInstanceOptions(actual)],
+      ),
+    (pool) => (hasPoolLabels(manifest, machine, pool) ? labelsIn(manifest, pool).length : -1),
+  ];
+  return criteria.reduce((pools, criterion) => {
+    const scores = pools.map((pool) => Number(criterion(pool)));
+    return pools.filter((_, at) => scores[at] === Math.max(...scores));
+  }, possible);
+}
+
+export interface PoolComparison {
+  /** The surplus or outdated nodes. */
   readonly leaving: string[];
+  /** The index of a pool, once for each node that the pool is missing. */
   readonly lacking: number[];
   /** For each worker node that stays, the index of its node pool in `spec.workers`, keyed by machine name. */
   readonly pools: ReadonlyMap<string, number>;
-} {
+}
+
+/** Compares a zone's worker nodes with the node pools in its spec. */
+export const compareWorkerNodesWithPools = (next: ZoneManifest): PoolComparison =>
+  hasScalingPool(next.spec) ? compareByRecordedPool(next) : compareByHardware(next);
+
+/** Each pool keeps its size if its bounds allow that. A pool that shrinks loses its outdated nodes first. */
+function compareByRecordedPool(next: ZoneManifest): PoolComparison {
+  const nodes = manifestsByWorkerNode(next);
+  const pools = new Map<string, number>();
+  const lacking = poolMembers(next).flatMap((members, pool) => {
+    const size = sizeWithinBounds(next.spec.workers[pool]!, members.length);
+    const staying = members
+      .filter((machine) => machineMatchesSpec(nodes.get(machine)!, machine, pool))
+      .slice(0, size);
+    for (const machine of staying) pools.set(machine, pool);
+    return Array.from({ length: size - staying.length }, () => pool);
+  });
+  return { leaving: [...nodes.keys()].filter((machine) => !pools.has(machine)), lacking, pools };
+}
+
+/** A node can stay in any pool that it matches. */
+function compareByHardware(next: ZoneManifest): PoolComparison {
   const { workers } = next.spec;
   const matchingPools = (machine: string): number[] =>
     workers.flatMap((_, pool) =>

@@ -20,6 +20,8 @@ import {
   taintsSchema,
 } from './pool-fields.ts';
 import { repelsPods } from '../../machines/taints.ts';
+import { invalidKeys, REFINE_EVEN_IF_INVALID } from '../../input/parse.ts';
+import { DEFAULT_SCALE_DOWN_AFTER_SECONDS, poolBounds } from './pool-size.ts';
 
 const hardware = {
   instanceType: instanceType.meta({ description: 'EC2 instance type, e.g. "m6i.large".' }),
@@ -96,11 +98,28 @@ export const apiAccessSchema = z
       'Exposes the API server at https://director.<zone domain>:6443. Default: it is reachable only through "zonewright zone tunnel".',
   });
 
-const pool = z.strictObject({
+const poolFields = z.strictObject({
   ...hardware,
   spot: spotSchema,
   dataVolume: dataVolume.optional(),
-  count: wholeNumber(0, MAX_WORKERS).meta({ description: 'Number of worker nodes in the pool.' }),
+  // The type says that the key has a default, which `pool` below takes from `min`.
+  count: wholeNumber(0, MAX_WORKERS).optional().meta({
+    description:
+      'Number of worker nodes in the pool. With "min" and "max" it is optional, and only the size at which the zone is created. Default: "min".',
+  }) as unknown as z.ZodDefault<z.ZodNumber>,
+  min: wholeNumber(0, MAX_WORKERS).optional().meta({
+    description:
+      'Fewest nodes of a pool that scales with demand. Needs "max". Changing it replaces no machine. Default: the pool has a fixed "count".',
+  }),
+  max: wholeNumber(0, MAX_WORKERS).optional().meta({
+    description:
+      'Most nodes of a pool that scales with demand. Needs "min". Approving the plan approves scaling up to it. Changing it replaces no machine. Default: the pool has a fixed "count".',
+  }),
+  scaleDownAfterSeconds: wholeNumber(1, 86_400)
+    .optional()
+    .meta({
+      description: `How long a node must be underused before it is removed, in seconds. Needs "min" and "max". Default: ${DEFAULT_SCALE_DOWN_AFTER_SECONDS}.`,
+    }),
   availabilityZones: poolAvailabilityZonesSchema,
   securityGroups: poolSecurityGroupsSchema,
   taints: taintsSchema,
@@ -129,18 +148,53 @@ const pool = z.strictObject({
     }),
 });
 
-export type WorkerPool = z.output<typeof pool>;
+export type WorkerPool = z.output<typeof poolFields>;
 
-/** True if the pool has nodes for pods without tolerations. */
-export const runsAnyPod = ({ count, pods, taints = [] }: WorkerPool): boolean =>
-  count !== 0 && pods !== false && !taints.some(repelsPods);
+function sizeProblem({
+  count,
+  min,
+  max,
+  pods,
+  scaleDownAfterSeconds,
+}: Partial<WorkerPool>): readonly [key: keyof WorkerPool, expected: string] | undefined {
+  if (min === undefined && max === undefined) {
+    if (count === undefined) return ['count', `a whole number from 0 to ${MAX_WORKERS}, or "min" and "max"`];
+    if (scaleDownAfterSeconds === undefined) return undefined;
+    return [
+      'scaleDownAfterSeconds',
+      '"min" and "max" to be set too: a pool with a fixed "count" does not scale',
+    ];
+  }
+  if (min === undefined) return ['min', `a whole number from 0 to ${max}: "max" needs "min"`];
+  if (max === undefined) return ['max', `a whole number from ${min} to ${MAX_WORKERS}: "min" needs "max"`];
+  if (min > max) return ['min', `at most ${max}, the pool's "max"`];
+  if (pods === false)
+    return [
+      'max',
+      'a "count" instead of "min" and "max": pods make a pool scale, and this pool has "pods: false"',
+    ];
+  if (count === undefined || (min <= count && count <= max)) return undefined;
+  return ['count', `a whole number from ${min} to ${max}, the pool's "min" and "max", or no "count"`];
+}
+
+const pool = poolFields
+  .superRefine((fields, context) => {
+    const invalid = invalidKeys(context.issues);
+    const problem = ['count', 'min', 'max'].some((key) => invalid.has(key)) ? undefined : sizeProblem(fields);
+    if (problem) context.addIssue({ code: 'custom', path: [problem[0]], message: problem[1] });
+  }, REFINE_EVEN_IF_INVALID)
+  .overwrite((fields) => ({ ...fields, count: (fields as Partial<WorkerPool>).count ?? fields.min ?? 0 }));
+
+/** True if the pool always has nodes for pods without tolerations. */
+export const runsAnyPod = ({ pods, taints = [], ...size }: WorkerPool): boolean =>
+  poolBounds(size).min !== 0 && pods !== false && !taints.some(repelsPods);
 
 export const workerPoolsSchema = z
   .array(pool, { error: 'a list of pools of worker nodes' })
   .min(1, { error: 'at least one pool of worker nodes' })
   .refine((pools) => pools.length === 0 || pools.some(runsAnyPod), {
     error:
-      'at least one pool that runs pods, with a count above 0 and no NoSchedule or NoExecute taint: add-ons and health checks need a node',
+      'at least one pool that runs pods, with a count above 0 and no NoSchedule or NoExecute taint: add-ons and health checks need a node, so if that pool scales, its "min" must be above 0',
   })
   .meta({ description: 'Pools of worker nodes. At least one pool must have nodes that accept any pod.' });
 

@@ -82,6 +82,7 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUs
       root: { encrypted: true, volume: rootVolume },
       ...pickInstanceOptions(machine),
       ...pickPoolSettings(machine),
+      ...(machine.pool !== undefined && { pool: machine.pool }),
       ...persistentVolumeAndEniSettings(machine),
       ...(machine.etcdQuotaGib === undefined ? {} : { etcdQuotaGib: machine.etcdQuotaGib }),
       subnetId: output(subnetStep(subnet)),

@@ -1,0 +1,62 @@
+/** Follows pools, which have no names, from one version of a zone file to the next. */
+import { isEqualJson } from '../../hash.ts';
+import type { PlanOf } from '../../resources/index.ts';
+import type { WorkerPool } from '../spec/machine-fields.ts';
+import { hasScalingPool } from '../spec/pool-size.ts';
+import type { ZoneSpec } from '../spec/spec.ts';
+import type { ManifestEntry, ZoneManifest } from '../state/zone-manifest.ts';
+import { NO_POOL, poolsByMachine } from './pools.ts';
+
+/** The keys by which pods select a pool say most about its identity, and its size says least. */
+const WEIGHTS: Readonly<Record<string, number>> = {
+  dataVolume: 1000,
+  pods: 1000,
+  labels: 100,
+  groups: 100,
+  taints: 100,
+  min: 1,
+  max: 1,
+  count: 1,
+  maxSurge: 1,
+  scaleDownAfterSeconds: 1,
+} satisfies Partial<Record<keyof WorkerPool, number>>;
+const HARDWARE_WEIGHT = 10;
+
+const distance = (one: WorkerPool, other: WorkerPool): number =>
+  (Object.keys({ ...one, ...other }) as (keyof WorkerPool)[])
+    .filter((key) => !isEqualJson(one[key] ?? null, other[key] ?? null))
+    .reduce((sum, key) => sum + (WEIGHTS[key] ?? HARDWARE_WEIGHT), 0);
+
+/** For each pool of `before`, its index in `after`, or `NO_POOL`. The most similar pools are paired first. */
+export function newPoolIndexes(before: ZoneSpec, after: ZoneSpec): number[] {
+  const pairs = before.workers
+    .flatMap((old, from) => after.workers.map((pool, to) => ({ from, to, apart: distance(old, pool) })))
+    .toSorted((a, b) => a.apart - b.apart || Math.abs(a.from - a.to) - Math.abs(b.from - b.to));
+  const indexes = before.workers.map(() => NO_POOL);
+  for (const { from, to } of pairs)
+    if (indexes[from] === NO_POOL && !indexes.includes(to)) indexes[from] = to;
+  return indexes;
+}
+
+/**
+ * The zone manifest's entries, with each worker node's pool recorded as an index into `spec`. A zone in which no pool
+ * scales records none.
+ *
+ * @param manifest has the old spec, but its nodes already have the labels of `spec`
+ */
+export function entriesWithPools(manifest: ZoneManifest, spec: ZoneSpec): ManifestEntry[] {
+  if (![manifest.spec, spec].some(hasScalingPool)) return manifest.made;
+  const indexes = newPoolIndexes(manifest.spec, spec);
+  const workers = manifest.spec.workers.map((pool, at) => {
+    const { labels, groups } = spec.workers[indexes[at]!] ?? pool;
+    return { ...pool, labels, groups };
+  });
+  const pools = poolsByMachine({ ...manifest, spec: { ...manifest.spec, workers } });
+  return manifest.made.map((entry) => {
+    const machine = /^machines\/(worker-\d+)\//.exec(entry.step)?.[1];
+    if (entry.kind !== 'instance' || machine === undefined) return entry;
+    const { pool: _old, ...plan } = entry.plan as PlanOf<'instance'>;
+    const pool = indexes[pools.get(machine) ?? NO_POOL] ?? NO_POOL;
+    return { ...entry, plan: hasScalingPool(spec) ? { ...plan, pool } : plan };
+  });
+}
