@@ -2,7 +2,7 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../domain/errors.ts';
 import {
   zoneLockDocumentKey,
-  isServiceStateKey,
+  lockCoversKey,
   isSameFence,
   zoneToLockForStoreKey,
   type Fence,
@@ -72,13 +72,13 @@ export const FENCE_CHECK_TTL_MS = 2_000;
  * more than `FENCE_CHECK_TTL_MS` ago, even if the process was suspended in between.
  *
  * The check throws `Fenced` if the lease has ended, or if the request writes a zone store object that the lease does
- * not cover (a shared lock covers only service objects). An operation without a lock passes for all other requests.
+ * not cover. An operation without a lock passes for all other requests.
  */
 export function createZoneLockCheck(readFence: FencingTokenReader | undefined, lease: Lease): MutationCheck {
   const mustBeOpen = 'none' in lease ? () => Promise.resolve() : openLeaseCheck(readFence, lease);
   return async (request, key = '') => {
     const zone = zoneToLockForStoreKey(key);
-    const isCovered = 'zone' in lease && lease.zone === zone && (!lease.turn || isServiceStateKey(key));
+    const isCovered = 'zone' in lease && lease.zone === zone && lockCoversKey(lease, key);
     if (zone === undefined || isCovered) return mustBeOpen(request);
     const operation = 'none' in lease ? lease.none : holderOf(lease);
     throw new ZonewrightError(

@@ -1,14 +1,16 @@
 import { z } from 'zod';
 
 /**
- * A lock on individual services, stored as `turn`. Operations on different services share one zone lease and hold one
- * each.
+ * A lock on services, or for a join of worker nodes, stored as `turn`. Operations that do not conflict share one zone lease
+ * and hold one each.
  */
 export const serviceLockSchema = z.object({
   /** A counter within the lease. It increases each time a service lock is granted or ends. */
   number: z.number().int().min(1),
   /** The operation that holds the service lock, together with its child operations. */
   operation: z.string().min(1),
+  /** Set for a join of worker nodes. */
+  joins: z.literal(true).optional(),
 });
 export type ServiceLock = z.output<typeof serviceLockSchema>;
 
@@ -46,8 +48,12 @@ export const zoneToLockForStoreKey = (key: string): string | undefined =>
   /(?:^|\/)zones\/([^/]+)\/(?!backups\/)/.exec(key)?.[1];
 
 /** Whether a zone store key is for service state, which an operation can write while holding only a service lock. */
-export const isServiceStateKey = (key: string): boolean =>
+const isServiceStateKey = (key: string): boolean =>
   /(?:^|\/)zones\/[^/]+\/(?:services\.json$|revisions\/)/.test(key);
+
+/** Whether a lock allows writing an object of its zone. A join and a service operation never write the same object. */
+export const lockCoversKey = ({ turn }: Fence, key: string): boolean =>
+  turn === undefined || (turn.joins ? !isServiceStateKey(key) : isServiceStateKey(key));
 
 /**
  * Whether two fencing tokens are equal. Compares more than the number, which could repeat after a zone store restore.

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { isAdoptZoneRequest } from './epoch.ts';
 import { isSameFence, leaseSchema, serviceLockSchema, type Fence, type ServiceLock } from './fence.ts';
-import { scopesConflict, lockScopeSchema } from './scope.ts';
+import { scopesConflict, lockedPartOf, lockScopeSchema, type LockScope } from './scope.ts';
 import { withHolders } from '../compat/stored-documents.ts';
 import { declareStoredFormat } from '../store/formats.ts';
 
@@ -56,7 +56,7 @@ export type LockRequest = z.output<typeof lockRequestSchema>;
  * - released: the fence names no operation, so no new mutation starts, but requests of `holders` may be in flight;
  * - free: it has no holders.
  *
- * Operations on different services can hold the zone together. Each has a service lock (`turn`), which also ends in two
+ * Operations on different services, and one join, can hold the zone together. Each has a `turn`, which also ends in two
  * steps: it is marked `over`, so no new mutation starts, and its services are free once its holder leaves the list.
  */
 export const lockStateSchema = leaseSchema.extend({
@@ -173,22 +173,49 @@ function admitRequests(holding: LockState, requests: readonly LockRequest[], sin
   for (const request of requests) {
     if (holdsLock({ ...holding, holders }, request)) continue;
     const parent = holders.find(({ workflowId, over }) => workflowId === request.under && over === undefined);
-    const { operation, workflowId, firstRunId, type, services, interrupts } = request;
+    const { operation, workflowId, firstRunId, type, interrupts } = request;
     const holder = { operation, workflowId, firstRunId, type, ...(interrupts && { interrupts }) };
     if (parent) holders.push({ ...holder, ...shareOf(parent, since) });
-    else if (
-      holders.length >= MAX_HOLDERS ||
-      [...holders, ...waiting].some((other) => scopesConflict(other, request))
-    )
-      waiting.push(request);
-    else if (services === undefined) holders.push(holder);
-    else holders.push({ ...holder, services, turn: { number: (turns += 1), operation }, since });
+    else if (mustWait(request, holders, waiting)) waiting.push(request);
+    else if (lockedPartOf(request) === 'zone') holders.push(holder);
+    else {
+      const joins = lockedPartOf(request) === 'joins' && { joins: true as const };
+      holders.push({
+        ...holder,
+        ...scopeOf(request),
+        turn: { number: (turns += 1), operation, ...joins },
+        since,
+      });
+    }
   }
   return holders.length === holding.holders.length ? holding : { ...holding, turns, holders };
 }
 
-const shareOf = ({ services, turn }: LockHolder, since: string) =>
-  turn === undefined ? {} : { services, turn, since };
+function mustWait(
+  request: LockRequest,
+  holders: readonly LockHolder[],
+  waiting: readonly LockRequest[],
+): boolean {
+  const conflicts = (other: LockScope): boolean => scopesConflict(other, request);
+  if (holders.some(conflicts)) return true;
+  // A restore or a repair preempts the roll, so a join would only delay it.
+  if (isJoinBesideRoll(request, holders))
+    return waiting.some((one) => one.interrupts === 'any' && conflicts(one));
+  return holders.length >= MAX_HOLDERS || waiting.some(conflicts);
+}
+
+/**
+ * Such a join passes the queue: the roll may be waiting for its nodes, while the queue waits for the roll. No request
+ * starves, because no further roll passes the queue.
+ */
+export const isJoinBesideRoll = (request: LockScope, holders: readonly LockHolder[]): boolean =>
+  lockedPartOf(request) === 'joins' &&
+  holders.some((holder) => lockedPartOf(holder) === 'services' && holder.over === undefined);
+
+const scopeOf = ({ services, part }: LockScope): LockScope => (services ? { services } : { part });
+
+const shareOf = ({ turn, ...parent }: LockHolder, since: string) =>
+  turn === undefined ? {} : { ...scopeOf(parent), turn, since };
 
 export const isServiceLockRevoked = ({ over }: LockHolder): boolean => over !== undefined;
 

@@ -10,6 +10,8 @@ export const PREEMPTION_REASON = 'urgent work needs the zone lock';
 
 const RESTORE_TYPES: readonly string[] = ['EtcdRestore', 'RestoreObjects'];
 
+const SERVICE_TYPES: readonly string[] = ['RollingServiceUpdate', 'ApplyServices'];
+
 /** There is no working zone to recover while one of these runs. */
 const UNINTERRUPTED_TYPES: readonly string[] = ['CreateZone', 'DestroyZone', 'WipeZone', 'AdoptZone'];
 
@@ -55,6 +57,9 @@ export function shouldPreempt(
   // A canary's question is a normal part of a roll. An automatic replacement can wait for it, because a drain needs no lock.
   if (question?.id.startsWith('canary-') && request.interrupts === 'idle') return false;
   if (question) return Date.parse(question.deadline) - nowMs > MINUTE;
+  // The roll may be waiting for a node that is joining. The removal of a reclaimed spot node gives it nothing.
+  if (request.type === 'NodeRemove' && request.interrupts === 'idle' && SERVICE_TYPES.includes(type))
+    return false;
   // The holder is urgent too.
   if (interrupts) return state === 'blocked' && waitedMs >= waits.othersMs;
   return state === 'blocked' || (request.interrupts === 'any' && waitedMs >= waits.othersMs);

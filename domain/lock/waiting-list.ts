@@ -4,12 +4,13 @@ import {
   compareByArrival,
   compareByGrantOrder,
   holdsLock,
+  isJoinBesideRoll,
   yieldsToOthers,
   type LockRequest,
   type LockState,
   type OperationLiveness,
 } from './leases.ts';
-import type { LockScope } from './scope.ts';
+import { lockedPartOf, type LockScope } from './scope.ts';
 
 /** Limit on the requests passed to one `keeper.settle`, so that payloads stay small however long the queue is. */
 export const FRONT_LENGTH = 50;
@@ -102,26 +103,29 @@ export function requestsToCheck(
 ): LockRequest[] {
   const isUnchecked = ({ operation }: LockRequest) => !lives.has(operation);
   const isUrgent = (request: LockRequest) =>
-    skipsQueue(request) || holdsLock(holding, request) || ending.includes(request.operation);
+    skipsQueue(request) ||
+    isJoinBesideRoll(request, holding.holders) ||
+    holdsLock(holding, request) ||
+    ending.includes(request.operation);
   const queued = requests.filter((request) => !isUrgent(request)).toSorted(compareByGrantOrder);
   const isBlocked = queued.some(
-    (one) => one.services === undefined && !yieldsToOthers(one) && lives.get(one.operation) === 'at work',
+    (one) => lockedPartOf(one) === 'zone' && !yieldsToOthers(one) && lives.get(one.operation) === 'at work',
   );
   const unchecked = isBlocked ? [] : queued.filter(isUnchecked);
-  const firstWholeZone = unchecked.findIndex(({ services }) => services === undefined);
+  const firstWholeZone = unchecked.findIndex((one) => lockedPartOf(one) === 'zone');
   const next = firstWholeZone < 0 ? unchecked : unchecked.slice(0, firstWholeZone + LIVENESS_BATCH);
   return [...requests.filter(isUrgent).filter(isUnchecked), ...next];
 }
 
 /** Counts the scopes added so far that conflict with a given one, without comparing it with each of them. */
 export class ConflictCounter {
-  #all = 0;
-  #wholeZone = 0;
+  readonly #byPart = { zone: 0, services: 0, joins: 0 };
+  #allServices = 0;
   readonly #byService = new Map<string, LockScope[]>();
 
   add(scope: LockScope): void {
-    this.#all++;
-    if (scope.services === undefined) this.#wholeZone++;
+    this.#byPart[lockedPartOf(scope)]++;
+    if (scope.part === 'services') this.#allServices++;
     for (const service of new Set(scope.services)) {
       const others = this.#byService.get(service);
       if (others) others.push(scope);
@@ -129,10 +133,15 @@ export class ConflictCounter {
     }
   }
 
-  count({ services }: LockScope): number {
-    if (services === undefined) return this.#all;
+  count({ services, part }: LockScope): number {
+    const counts = this.#byPart;
+    if (services === undefined) return counts.zone + (part ? counts[part] : counts.services + counts.joins);
     const lists = services.map((service) => this.#byService.get(service) ?? []);
-    return this.#wholeZone + (lists.length === 1 ? (lists[0]?.length ?? 0) : new Set(lists.flat()).size);
+    return (
+      counts.zone +
+      this.#allServices +
+      (lists.length === 1 ? (lists[0]?.length ?? 0) : new Set(lists.flat()).size)
+    );
   }
 }
 

@@ -62,7 +62,7 @@ export type InputSchema = z.ZodType<OperationInput & LockScopeInput>;
 /** The definition of an operation. The operation runtime enforces it, and the reference page is generated from it. */
 export interface OperationDefinition<S extends InputSchema = InputSchema> {
   readonly summary: string;
-  /** What the operation locks. `services` locks the services named in its input, or the zone if none are named. */
+  /** What the operation locks. `services` locks the services named in its input, or all of them. See also `WORKER_JOIN_SCOPE`. */
   readonly conflicts: 'zone' | 'services' | 'nothing';
   /** Whether a second request with the same workflow id shares the running operation or is refused. */
   readonly again: 'shares' | 'refused';

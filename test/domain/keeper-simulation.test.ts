@@ -45,11 +45,14 @@ interface Zone {
 const WEB: LockScope = { services: ['web'] };
 const API: LockScope = { services: ['api'] };
 const ZONE: LockScope = {};
+const JOIN: LockScope = { part: 'joins' };
 /** In each case two operations can share a lease, and the third must wait for one or both of them. */
 const SCOPES = {
   'two services and the zone': [WEB, API, ZONE],
   'two services, one of them twice': [WEB, API, WEB],
   'the zone between two services': [WEB, ZONE, API],
+  'the zone between a service and a join': [WEB, ZONE, JOIN],
+  'all services and two joins': [{ part: 'services' }, JOIN, JOIN],
 };
 
 const requestsFor = ({ isFamily = false, scopes }: Zone) => requestsOf(isFamily, scopes);

@@ -1,5 +1,5 @@
 /**
- * ZoneKeeper: the lock manager of one zone. It admits one operation at a time, or several that change different services.
+ * ZoneKeeper: the lock manager of one zone. It admits one operation at a time, or several whose scopes do not conflict.
  *
  * 1. Wait for a lock request, a release, or the end of a lock holder.
  * 2. Decide who holds the lock, with one conditional write to the zone store (`keeper.settle`).
@@ -245,8 +245,8 @@ function holderText(settled: ReconcileLockResult | undefined): string {
   if (turns.length > 0)
     return turns
       .map(
-        ({ services = [], workflowId, since }) =>
-          `- ${services.join(', ')}: held by ${escapeMarkdown(workflowId)} since ${since}`,
+        ({ services, part, workflowId, since }) =>
+          `- ${services?.join(', ') ?? `all ${part}`}: held by ${escapeMarkdown(workflowId)} since ${since}`,
       )
       .join('\n\n');
   return `- zone lock held by ${escapeMarkdown(heldBy.workflowId)}${children} since ${heldBy.since}, fencing token ${fence.number}`;

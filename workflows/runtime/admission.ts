@@ -13,7 +13,7 @@ import {
 } from '@temporalio/workflow';
 import type { Fence } from '../../domain/lock/fence.ts';
 import type { LockRequest } from '../../domain/lock/leases.ts';
-import { lockScopeOf } from '../../domain/lock/scope.ts';
+import { lockScopeOf, WORKER_JOIN_SCOPE } from '../../domain/lock/scope.ts';
 import type { LockReply, LockBlocker } from '../../domain/lock/messages.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { lockReplySignal } from './messages.ts';
@@ -190,6 +190,7 @@ function requestOf(operation: Operation): LockRequest | undefined {
     startedAt: workflowInfo().startTime.toISOString(),
     wait: whenHeld === 'wait',
     ...(conflicts === 'services' ? lockScopeOf(operation.input) : {}),
+    ...(type === 'NodeJoin' && operation.input.role === 'worker' ? WORKER_JOIN_SCOPE : {}),
     ...urgencyOf(type, operation.input),
     ...(parent === undefined ? {} : { under: parent.workflowId }),
   };
