@@ -66,7 +66,10 @@ const httpsRules = ({ hosts, thumbprint, hstsSeconds }: RouterHttps): string[] =
     : [`http-response set-header Strict-Transport-Security max-age=${hstsSeconds} if { ssl_fc }`]),
 ];
 
-/** Routes by public name, then by the first label of the host name under any domain, then by the first path segment. */
+/**
+ * Routes by public name, then by the first label of the host name under any domain, then by the first path segment, and
+ * last to the default service.
+ */
 export function httpFrontendLines(
   services: readonly NamedServiceRoute[],
   {
@@ -91,6 +94,13 @@ export function httpFrontendLines(
     `http-request set-header X-Forwarded-Prefix /${name} if { var(txn.path) -m str ${name} }`,
     `http-request set-path %[path,regsub(^/${name}/*,/)] if { var(txn.path) -m str ${name} }`,
   ]);
+  // A name in zone.local always means one service, so the default service must not answer for a missing one.
+  const byDefault = open
+    .filter(([, { proxy }]) => proxy?.isDefault)
+    .map(
+      ([name]) =>
+        `http-request set-var(txn.service) str(${name}) if ${unless} !{ var(txn.path) -m found } !{ var(txn.host) -m end .zone.local }`,
+    );
   const { rules, backend } = signInRules(http);
   return [
     `bind ${bind}:${port}`,
@@ -104,6 +114,7 @@ export function httpFrontendLines(
     ...byPublicName,
     ...byLabel,
     ...byPath,
+    ...byDefault,
     ...rules,
     `http-request return status 404 content-type text/plain string "${NO_SUCH_SERVICE}" if ${unless} !{ var(txn.path) -m found }`,
     ...backend,

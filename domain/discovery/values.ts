@@ -45,6 +45,8 @@ export const DEFAULT_DRAIN_SECONDS = 60;
 export const proxySettingsSchema = z.object({
   /** Set if the instances speak HTTP/2. */
   http2: z.literal(true).optional(),
+  /** Set if the service gets the requests that name no service. */
+  isDefault: z.literal(true).optional(),
   connectSeconds: z.number().int().min(1).optional(),
   responseSeconds: z.number().int().min(1).optional(),
   idleSeconds: z.number().int().min(1).optional(),

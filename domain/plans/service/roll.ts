@@ -214,7 +214,7 @@ export function routingText(service: string, definition: ServiceDefinition): str
   const names = [service, ...definition.publicNames].join(', ');
   const reached =
     definition.scheme !== 'tcp'
-      ? `${definition.scheme.toUpperCase()}${definition.proxy?.http2 ? '/2' : ''} by name (${names})${definition.signIn ? ' for signed-in users' : ''}, port ${definition.port} of instances`
+      ? `${definition.scheme.toUpperCase()}${definition.proxy?.http2 ? '/2' : ''} by name (${names})${definition.proxy?.isDefault ? ' and by default' : ''}${definition.signIn ? ' for signed-in users' : ''}, port ${definition.port} of instances`
       : definition.hostPort === undefined
         ? 'not published'
         : `TCP port ${definition.hostPort}`;

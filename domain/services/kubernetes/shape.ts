@@ -236,6 +236,7 @@ export function serviceDefinitionOf(
 function proxySettingsOf({ router = {} }: ServiceSpec, scheme: string): ProxySettings {
   const all: ProxySettings = {
     http2: scheme === 'grpc' || (router.http2 && scheme !== 'tcp') ? true : undefined,
+    isDefault: router.default || undefined,
     connectSeconds: router.connect_timeout_seconds,
     responseSeconds: router.response_timeout_seconds,
     idleSeconds: router.idle_timeout_seconds,

@@ -169,6 +169,10 @@ export const healthCheckSpecSchema = z.strictObject({
 const seconds = (description: string) => wholeNumber(1, 43_200).optional().meta({ description });
 
 export const routerSchema = z.strictObject({
+  default: z.boolean().optional().meta({
+    description:
+      'Also send the service every HTTP request that names no service, such as one for the address of a border. Only one service of a zone can have it. Default: false.',
+  }),
   http2: z.boolean().optional().meta({
     description: 'Speak HTTP/2 to the service instances. Default: only with scheme "grpc".',
   }),

@@ -41,6 +41,7 @@ const withinService = (spec: ServiceSpec): CrossFieldError[] => [
   ...findInvalidContainerValues(spec),
   ...mountPointErrors(spec),
   ...endpoints(spec),
+  ...defaultServiceErrors(spec),
   ...(spec.from ? deploymentErrors(spec) : [...portErrors(spec), ...httpsErrors(spec)]),
   ...credentials(spec),
   ...secretErrors(spec),
@@ -83,6 +84,12 @@ const deploymentErrors = (spec: ServiceSpec): CrossFieldError[] => [
       : [],
   ),
 ];
+
+function defaultServiceErrors({ router, public_endpoints: all }: ServiceSpec): CrossFieldError[] {
+  const isOpen = all.length > 0 && all.every((one) => one.scheme !== 'tcp' && !one.enable_sso_proxy);
+  const message = 'no value: the default service needs a public HTTP endpoint without sign-in';
+  return router?.default && !isOpen ? [{ path: ['router', 'default'], message }] : [];
+}
 
 function gateAddress({ strategy }: ServiceSpec): CrossFieldError[] {
   const message = metricGateUrlProblem(strategy?.gate);
