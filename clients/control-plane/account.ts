@@ -46,6 +46,7 @@ const SETUP_ACTIONS = [
 /** @throws {ClientError} naming the actions that IAM's simulator denies */
 export async function assertAdministrator({ aws, context, caller }: ControlPlaneAccount): Promise<void> {
   const actions = new Set([...SETUP_ACTIONS, ...KINDS.flatMap((kind) => resources[kind].actions)]);
+  if (context.environment.publicDomain === false) actions.delete('route53:CreateHostedZone');
   const denied = await deniedToCaller(aws, context.aws.region, caller.arn, [...actions]).catch(
     (error: unknown) => {
       if (isAccessDenied(error)) return ['iam:GetRole or iam:SimulatePrincipalPolicy'];

@@ -91,7 +91,7 @@ export async function machineLines(
     `instance  a new ${instanceType} in ${availabilityZone}, in a VPC of its own`,
     `address   ${(keepsAddress && found?.address) || 'a new Elastic IP'}, with ports ${Object.values(CONTROL_PLANE_PORTS).join(' and ')} open to the internet`,
     `data      ${keepsVolume ? 'the existing volume' : newVolume}`,
-    `cost      ${costsText(controlPlaneCosts(context.aws.region, await readPrices(context.prices), instanceType))}`,
+    `cost      ${costsText(controlPlaneCosts(context.aws.region, await readPrices(context.prices), instanceType, context.environment.publicDomain))}`,
   ];
 }
 

@@ -223,6 +223,7 @@ async function start(
 }
 
 async function delegationAdvice({ aws, context }: ControlPlaneAccount): Promise<string[]> {
+  if (context.environment.publicDomain === false) return [];
   const issues = await dnsDelegationIssues(aws, context).catch(() => undefined);
   return (
     issues?.map(({ expected }) => `Add ${expected}.`) ?? [

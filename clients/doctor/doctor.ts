@@ -154,6 +154,10 @@ function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: s
         ];
   const people: Check[] =
     sharedRolesOf(context).size === 0 ? [] : [['people', (skip) => findChosenSessionNames(examiner, skip)]];
+  const delegation: Check[] =
+    context.environment.publicDomain === false
+      ? []
+      : [['delegation', () => dnsDelegationIssues(aws, context)]];
   const zone: Check[] =
     file === undefined ? [] : [[file, () => validateZoneFile(context, aws, file).then(noIssues)]];
   return [
@@ -167,7 +171,7 @@ function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: s
     ...encryption,
     ['quotas', () => quotaIssues(aws, context, MINIMUM_QUOTA_NEEDS)],
     ['availability zones', () => listAvailabilityZones(aws).then(noIssues)],
-    ['delegation', () => dnsDelegationIssues(aws, context)],
+    ...delegation,
     [
       'volume keys',
       async (skip) => {

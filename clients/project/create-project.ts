@@ -18,6 +18,7 @@ import {
   type ZoneSettings,
 } from './settings.ts';
 import {
+  DEFAULT_SERVICE_YAML,
   ownCaFiles,
   renderContextFile,
   STARTER_SERVICES_YAML,
@@ -76,7 +77,8 @@ export function createAwsProject(directory: string, options: ProjectOptions): Pr
   const project = { context: settings.name, contextFile };
   if (exists(contextFile)) {
     checkReusable(contextFile, settings, options);
-    return createProject(directory, settings, project, []);
+    const { domain } = loadContext(settings.name).environment;
+    return createProject(directory, { ...settings, domain }, project, []);
   }
   const text = withSchemaLine('context', contextFile, renderContextFile(settings));
   parse(contextSchema, parseYaml(text, contextFile, contextSchema), 'the new context');
@@ -110,10 +112,11 @@ function createProject(
   const text = withSchemaLine('zone', zoneFile, renderZoneFile(settings));
   const spec = parse(zoneSpecSchema, parseYaml(text, zoneFile, zoneSpecSchema), 'the new zone file');
   assertNoProjectFiles(directory);
+  const services = STARTER_SERVICES_YAML + (settings.publicDomain ? '' : DEFAULT_SERVICE_YAML);
   const files = [
     ...otherFiles,
     { path: zoneFile, text },
-    { path: servicesFile, text: withSchemaLine('services', servicesFile, STARTER_SERVICES_YAML) },
+    { path: servicesFile, text: withSchemaLine('services', servicesFile, services) },
   ];
   writeAll(files);
   return {
@@ -131,7 +134,7 @@ function checkReusable(path: string, settings: ProjectSettings, options: Project
   const { aws, environment, store, temporal, zoneProxy } = loadContext(settings.name);
   const existing = {
     region: aws.region,
-    domain: environment.domain,
+    domain: environment.publicDomain !== false && environment.domain,
     bucket: store.bucket,
     profile: aws.profile,
     temporal: temporal.address,
@@ -142,7 +145,9 @@ function checkReusable(path: string, settings: ProjectSettings, options: Project
     (option) => options[option] !== undefined && options[option] !== existing[option],
   );
   if (differing.length === 0) return;
-  const values = differing.map((option) => `${optionToFlag(option)} ${existing[option] ?? '(not set)'}`);
+  const values = differing.map((option) =>
+    existing[option] === false ? '--no-domain' : `${optionToFlag(option)} ${existing[option] ?? '(not set)'}`,
+  );
   throw new ClientError(
     'refused',
     `Cannot create context "${settings.name}": "${path}" already exists with other settings`,

@@ -20,7 +20,7 @@ export function estimateText(settings: ProjectSettings, prices: PriceList): stri
   if (zone.monthly === null) return costsText(zone);
   if (settings.selfHosted)
     return `about ${dollars(zone.monthly)} a month for the zone${exclusions([zone])}, plus your machine for "serve"`;
-  const controlPlane = controlPlaneCosts(settings.region, prices);
+  const controlPlane = controlPlaneCosts(settings.region, prices, undefined, settings.publicDomain);
   // Round first, so that the printed parts add up to the printed total.
   const forZone = Math.round(zone.monthly);
   const forControlPlane = Math.round(controlPlane.monthly ?? 0);

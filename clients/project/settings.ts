@@ -1,4 +1,5 @@
 /** The settings of a new project: the user's options plus defaults, validated with the schemas of the target files. */
+import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { SANDBOX_CONTEXT_NAME, type ZonewrightContext } from '../../connections/contexts.ts';
 import { regionSpellingProblem } from '../../domain/aws/partitions.ts';
@@ -12,7 +13,8 @@ import { TESTED_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
 /** The flags of `zonewright init` for a project on AWS. */
 export interface ProjectOptions {
   readonly region: string;
-  readonly domain: string;
+  /** False with `--no-domain`. */
+  readonly domain: string | false;
   readonly name?: string;
   readonly availabilityZones?: readonly string[];
   readonly sshFrom?: readonly string[];
@@ -31,6 +33,8 @@ export interface ZoneSettings {
   /** Name of the environment, and of its context. */
   readonly name: string;
   readonly domain: string;
+  /** False if the domain is only a name. */
+  readonly publicDomain: boolean;
   readonly region: string;
   readonly availabilityZones: readonly string[];
   readonly kubernetesVersion: string;
@@ -100,7 +104,7 @@ export const optionToFlag = (option: string): string =>
 export function projectOptionIssues(options: Partial<ProjectOptions>): InputIssue[] {
   return Object.entries(RULES).flatMap(([option, rule]) => {
     const value = options[option as keyof ProjectOptions];
-    if (value === undefined) return [];
+    if (value === undefined || value === false) return [];
     const flag = optionToFlag(option);
     try {
       parse(z.object({ [flag]: rule }), { [flag]: value }, flag);
@@ -115,23 +119,36 @@ export function projectOptionIssues(options: Partial<ProjectOptions>): InputIssu
 /** @throws {InvalidInput} naming every flag that is wrong */
 export function assertValidProjectOptions(options: Partial<ProjectOptions>): void {
   const issues = projectOptionIssues(options);
+  if (options.domain === false && options.contact !== undefined)
+    issues.push({
+      path: '--contact',
+      value: options.contact,
+      expected: 'no value: a public certificate needs a public domain',
+    });
   if (issues.length > 0) throw new InvalidInput('the options of "init"', issues);
 }
 
 /** Validates the options of `init` and fills in defaults. @throws {InvalidInput} naming every invalid flag */
 export function projectSettings(options: ProjectOptions): ProjectSettings {
   assertValidProjectOptions(options);
-  const { region, domain } = options;
+  const { region } = options;
+  const publicDomain = options.domain !== false;
+  // ICANN reserves ".internal" for private use.
+  const domain = options.domain || `${options.name ?? 'main'}.internal`;
+  // Bucket names are global, and only a public domain is unique.
+  const unique = publicDomain ? '' : `-${randomBytes(4).toString('hex')}`;
   return {
     name: options.name ?? defaultName(domain),
     domain,
+    publicDomain,
     region,
     availabilityZones: options.availabilityZones ?? defaultAvailabilityZones(region),
     kubernetesVersion: TESTED_KUBERNETES_VERSION,
     sshFrom: options.sshFrom ?? [],
     small: options.small ?? false,
-    contact: options.https === false ? undefined : (options.contact ?? `hostmaster@${domain}`),
-    bucket: options.bucket ?? `zonewright-${domain.replaceAll('.', '-')}`,
+    contact:
+      options.https === false || !publicDomain ? undefined : (options.contact ?? `hostmaster@${domain}`),
+    bucket: options.bucket ?? `zonewright-${domain.replaceAll('.', '-')}${unique}`,
     profile: options.profile,
     temporal: options.temporal ?? 'localhost:7233',
     embedded: options.temporal === undefined,

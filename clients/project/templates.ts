@@ -76,7 +76,7 @@ store:
 
 environment:
   name: ${scalar(name)}
-  domain: ${scalar(domain)}
+  domain: ${scalar(domain)}${settings.publicDomain ? '' : '\n  publicDomain: false # the domain is only a name, and the account has no hosted zone'}
 
 # The border (edge node) of each zone reaches Temporal through the zone proxy, which "zonewright serve" runs.
 zoneProxy:
@@ -117,6 +117,11 @@ https:
   contact: ${scalar(contact)} # sent to Let's Encrypt
 `;
 
+const NO_DOMAIN_SECTION = `
+dns:
+  public: false # no public names, HTTPS or promotion: clients use the address of the border
+`;
+
 export function renderZoneFile(settings: ZoneSettings): string {
   const { name, domain, region, availabilityZones, kubernetesVersion, sshFrom, small, contact } = settings;
   const nat = small
@@ -148,7 +153,7 @@ network:
   ${nat}
   egress: # what pods may connect to; without this key, only ports 80 and 443 and NTP
     - cidr: 0.0.0.0/0 # or, for example: { cidr: 10.20.0.0/16, port: 5432 }
-${contact === undefined ? '' : httpsSection(contact)}
+${contact === undefined ? '' : httpsSection(contact)}${settings.publicDomain ? '' : NO_DOMAIN_SECTION}
 border: # edge nodes
   instanceType: t3.small
   publicPorts: [80, 443]
@@ -187,4 +192,9 @@ ${STARTER_SERVICE_NAME}:
           trap exit TERM
           httpd -f -p 8080 -h /tmp/www &
           wait
+`;
+
+/** Continues the starter service in a project without a public domain. */
+export const DEFAULT_SERVICE_YAML = `  router:
+    default: true # also gets the requests that name no service, such as http://<address of the border>/
 `;

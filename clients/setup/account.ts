@@ -67,7 +67,7 @@ export async function planAccountSetup(
 ): Promise<AccountSetup> {
   const { bucket } = context.store;
   assertContextHasDomain(context);
-  const { domain } = context.environment;
+  const { domain, publicDomain = true } = context.environment;
   const { accountId } = await getCallerIdentity(aws);
   const stack = await waitForStableStack(cloudFormation, STACK_NAME);
   const storeExists = await hasStore(aws, context, accountId);
@@ -103,7 +103,7 @@ export async function planAccountSetup(
     accountId,
     domain,
     allowedNetworks,
-    present: [...present, ...lost],
+    present: [...present, ...lost, ...(publicDomain ? [] : (['Domain'] as const))],
   });
   const warnings = lost.map((one) => lostResourceWarning(one, bucket));
   if (storeExists && !found.includes('SealingKey') && (await hasSealedData(aws, bucket)))

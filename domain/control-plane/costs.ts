@@ -6,13 +6,14 @@ export function controlPlaneCosts(
   region: string,
   prices: PriceList,
   instanceType: string = CONTROL_PLANE_MACHINE.instanceType,
+  publicDomain = true,
 ): Costs {
   const { rootVolumeGiB, dataVolumeGiB } = CONTROL_PLANE_MACHINE;
   const resources = [
     { kind: 'instance', plan: { instanceType, root: { volume: { sizeGib: rootVolumeGiB } } } },
     { kind: 'data-volume', plan: { volume: { sizeGib: dataVolumeGiB } } },
     { kind: 'elastic-ip', plan: {} },
-    { kind: 'hosted-zone', plan: {} },
+    ...(publicDomain ? [{ kind: 'hosted-zone', plan: {} } as const] : []),
     { kind: 'kms-key', plan: {} },
   ] as const;
   return monthlyCosts(resources, region, prices);

@@ -8,7 +8,7 @@ import { projectOptionIssues, projectSettings, type ProjectOptions } from '../..
 
 const QUESTIONS = {
   region: 'AWS region (e.g. eu-central-1): ',
-  domain: 'Domain of the environment; each zone gets a subdomain (e.g. prod.example.com): ',
+  domain: 'Domain of the environment; each zone gets a subdomain (e.g. prod.example.com, or "none"): ',
   small: 'Start with the small zone? (Y/n): ',
 } as const;
 
@@ -36,7 +36,7 @@ export async function askForOptions(output: Output, given: Partial<ProjectOption
   try {
     const region = given.region ?? (await ask('region'));
     const domain = given.domain ?? (await ask('domain'));
-    const options = { ...given, region, domain };
+    const options: ProjectOptions = { ...given, region, domain: domain !== 'none' && domain };
     if (given.small !== undefined) return options;
     for (const line of await sizeLines(options)) output.progress(line);
     return { ...options, small: !/^n/i.test(await ask('small')) };
@@ -48,6 +48,7 @@ export async function askForOptions(output: Output, given: Partial<ProjectOption
 /** Returns the "expected" text for an invalid answer. */
 function answerProblem(option: keyof typeof QUESTIONS, answer: string): string | undefined {
   if (option === 'small') return /^(y|yes|n|no)?$/i.test(answer) ? undefined : '"y" or "n"';
+  if (option === 'domain' && answer === 'none') return undefined;
   return projectOptionIssues({ [option]: answer })[0]?.expected;
 }
 

@@ -28,7 +28,11 @@ export function addInitCommand(program: CliCommand): void {
     .argument('[directory]', 'where to write zone.yaml and services.yml', '.')
     .option('--region <region>', 'AWS region, e.g. eu-central-1')
     .option('--domain <domain>', 'domain of the environment, e.g. prod.example.com')
-    .option('--name <name>', "name of the environment and its context (default: the domain's first label)")
+    .option('--no-domain', "use no public domain: services answer at the border's address, without HTTPS")
+    .option(
+      '--name <name>',
+      "name of the environment and its context (default: the domain's first label, or main)",
+    )
     .option(
       '--availability-zones <names>',
       "three comma-separated availability zones (default: the region's first three)",
@@ -61,6 +65,7 @@ export function addInitCommand(program: CliCommand): void {
     .description('create a project: a context, a zone file and a services file')
     .example('init --region eu-central-1 --domain prod.example.com')
     .example('init --region eu-central-1 --domain prod.example.com --small', 'Start with a cheaper zone')
+    .example('init --region eu-central-1 --no-domain', 'Start without a domain')
     .example('init demo --sandbox', 'Create a project for the local sandbox in ./demo')
     .action(commandAction(initProject));
 }
@@ -100,6 +105,7 @@ async function forSandbox(directory: string, { small = false }: InitOptions): Pr
   const project = createProjectForContext(directory, SANDBOX_CONTEXT_NAME, {
     name,
     domain,
+    publicDomain: true,
     region,
     availabilityZones: defaultAvailabilityZones(region),
     kubernetesVersion,
@@ -159,7 +165,7 @@ async function completeOptions(output: Output, options: InitOptions): Promise<Pr
       `Cannot create a project: specify ${flags}, because zonewright cannot prompt without a terminal or with --json`,
       {
         expectation:
-          'e.g. "--region eu-central-1 --domain prod.example.com", or --sandbox for the local sandbox',
+          'e.g. "--region eu-central-1 --domain prod.example.com", --no-domain if you have none, or --sandbox for the local sandbox',
       },
     );
   }
@@ -200,11 +206,14 @@ async function awsNotes(settings: ProjectSettings): Promise<string[]> {
   return lines;
 }
 
-function controlPlaneSteps({ zoneFile }: Project, { selfHosted }: ProjectSettings): Step[] {
+function controlPlaneSteps({ zoneFile }: Project, { selfHosted, publicDomain }: ProjectSettings): Step[] {
   if (!selfHosted)
     return [[commandLine(['control-plane', 'up']), 'set up the account and start the control plane']];
   return [
-    [commandLine(['aws', 'setup']), 'create the bucket, key, hosted zone and IAM roles'],
+    [
+      commandLine(['aws', 'setup']),
+      `create the bucket, key${publicDomain ? ', hosted zone' : ''} and IAM roles`,
+    ],
     [commandLine(['serve']), 'keep running: executes the operations'],
     [commandLine(['doctor', displayPath(zoneFile)]), 'list what is still missing'],
   ];
@@ -219,10 +228,13 @@ const zoneSteps = ({ zoneFile, servicesFile, zone }: Project): Step[] => [
 ];
 
 /** Only a zone with HTTPS has DNS records for the names of its services. */
-const requestStep = ({ domain }: Project, { contact }: ProjectSettings): Step => [
-  contact === undefined ? `curl http://border.${domain}/hello` : `curl https://hello.${domain}/`,
-  'call the service',
-];
+const requestStep = ({ domain }: Project, { contact, publicDomain }: ProjectSettings): Step =>
+  !publicDomain
+    ? ['curl http://ADDRESS/', 'call the service at the address that "service apply" prints']
+    : [
+        contact === undefined ? `curl http://border.${domain}/hello` : `curl https://hello.${domain}/`,
+        'call the service',
+      ];
 
 const sandboxSteps = (project: Project): string[] => [
   'Next steps, as root on Linux:',

@@ -117,6 +117,16 @@ test("setup gives the bucket lifecycle rules, with the context's limit for old v
   ]);
 });
 
+test('setup creates a hosted zone only for a public domain', async (t) => {
+  const context = contextOf('our-own-store');
+  for (const publicDomain of [true, false]) {
+    const environment = { ...context.environment, publicDomain };
+    const { code, stdout, stderr } = await setUpWith(t, { ...context, environment }, '--template');
+    assert.equal(code, 0, stderr);
+    assert.equal(/AWS::Route53::HostedZone|NameServers/.test(stdout), publicDomain);
+  }
+});
+
 test('addresses of load balancers do not count against the Elastic IP quota', async () => {
   const { ec2 } = front;
   const VpcId = (await ec2.send(new CreateVpcCommand({ CidrBlock: '10.0.0.0/16' }))).Vpc?.VpcId;

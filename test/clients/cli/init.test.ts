@@ -77,6 +77,30 @@ test('init writes a valid and consistent context, zone file and services file', 
   assert.ok(!existsSync(join(dirname(contextFile), '../current-context')), 'it selects no context');
 });
 
+test('init --no-domain writes a project without public names, whose bucket name is unique', async (t) => {
+  const args = ['--region', 'eu-central-1', '--no-domain'];
+  const { init, env, folder, zoneFile, servicesFile } = newUser(t);
+  const { code, stdout, stderr } = await init(...args);
+  assert.equal(code, 0, stderr);
+  const context = loadContext('main');
+  assert.deepEqual(context.environment, { name: 'main', domain: 'main.internal', publicDomain: false });
+  const { spec } = await readZoneSpec(zoneFile);
+  assert.deepEqual([spec.dns.public, spec.https], [false, undefined]);
+  assert.deepEqual((await readServices(servicesFile)).hello.router, { default: true });
+  // Two hosted zones, at $0.50 each, less than with a domain.
+  assert.match(stdout, /about \$209 [^]*control-plane up[^]*curl http:\/\/ADDRESS\/ /);
+  assert.match(
+    (await runWithEnv(env, 'init', join(folder, 'second'), ...args)).stdout,
+    /Kept the existing context/,
+  );
+  assert.match(
+    (await runWithEnv(env, 'init', join(folder, 'third'), ...AWS, '--name', 'main')).stderr,
+    /existing context: --no-domain/,
+  );
+  await newUser(t).init(...args);
+  assert.notEqual(loadContext('main').store.bucket, context.store.bucket);
+});
+
 test('a first context can be selected for the user', async (t) => {
   await newUser(t).init(...AWS);
   assert.equal(selectOnlyContext(), 'prod');
@@ -235,6 +259,10 @@ for (const [args, message] of [
     [...AWS, '--availability-zones', 'eu-central-1a,eu-central-1b,us-east-1c'],
     /"us-east-1c" — expected an availability zone of eu-central-1/,
   ],
+  [
+    ['--region', 'eu-central-1', '--no-domain', '--contact', 'ops@example.org'],
+    /--contact: .* needs a public domain/,
+  ],
   [[...AWS, '--contact', 'ops'], /--contact: "ops" — expected an e-mail address/],
   [
     [...AWS, '--contact', 'ops@example.org', '--no-https'],
@@ -366,6 +394,7 @@ test(
   async (t) => {
     for (const [answers, args] of [
       [['eu-central-1\n', 'prod.example.com\n', 'n\n'], []],
+      [['eu-central-1\n', 'none\n', 'n\n'], []],
       [[], AWS],
     ]) {
       const user = newUser(t);
