@@ -9,6 +9,8 @@ import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { ZoneCredentials } from './credentials.ts';
+import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
+import { balancerDnsName } from '../../domain/zone/layout/endpoints.ts';
 
 const named = z.array(z.looseObject({ name: z.string() })).nullish();
 const schema = z.looseObject({ clusters: named, users: named, contexts: named });
@@ -26,11 +28,27 @@ export const defaultKubeconfigPath = (): string =>
 export const zoneKubeconfigPath = (domain: string): string =>
   join(configHome(), 'kubeconfigs', `${domain}.yaml`);
 
+/** The fields of a kubeconfig's cluster that locate the API server. */
+interface ApiServer {
+  readonly server: string;
+  readonly 'tls-server-name'?: string;
+}
+
+export function apiServerOf(manifest: ZoneManifest): ApiServer {
+  const { spec, domain } = manifest;
+  const name = `director.${domain}`;
+  if (spec.api !== undefined && hasPublicDomain(spec)) return { server: `https://${name}:6443` };
+  const balancer = balancerDnsName(manifest, 'director');
+  // The certificate of the API server does not have the load balancer's name.
+  if (balancer !== undefined) return { server: `https://${balancer}:6443`, 'tls-server-name': name };
+  return { server: `https://127.0.0.1:${apiTunnelPort(manifest)}` };
+}
+
 /** Adds a zone to a kubeconfig as the current context, embedding the CA and the user's key and certificate. */
 export function addZoneToKubeconfig(
   config: Kubeconfig,
   domain: string,
-  server: string,
+  apiServer: ApiServer,
   { person, authority, certificate, privateKey }: ZoneCredentials,
 ): object {
   const user = `${person}@${domain}`;
@@ -39,7 +57,7 @@ export function addZoneToKubeconfig(
     ...(list ?? []).filter(({ name }) => name !== one.name),
     one,
   ];
-  const cluster = { server, 'certificate-authority-data': base64(authority) };
+  const cluster = { ...apiServer, 'certificate-authority-data': base64(authority) };
   const pair = { 'client-certificate-data': base64(certificate), 'client-key-data': base64(privateKey) };
   return {
     apiVersion: 'v1',

@@ -36,7 +36,10 @@ export async function openTunnel(
   while (!state.isOver && !(await isOpen(localPort))) await Promise.race([ended, sleep(POLL_MS)]);
   if (state.isOver) throw new ClientError('failed', `Cannot open a tunnel to "${machine.machine}"`);
   const file = join(folder, 'kubeconfig');
-  writeKubeconfig(file, addZoneToKubeconfig({}, manifest.domain, `https://127.0.0.1:${localPort}`, entry));
+  writeKubeconfig(
+    file,
+    addZoneToKubeconfig({}, manifest.domain, { server: `https://127.0.0.1:${localPort}` }, entry),
+  );
   const env = { ...process.env, KUBECONFIG: file };
   return { address: `127.0.0.1:${localPort}`, env, ended, close: () => child.kill() };
 }

@@ -4,6 +4,7 @@ import { zoneDomain, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { MachineChange } from '../../planning/request.ts';
 import type { Card, CardBadge } from './cards.ts';
 import { drawZoneLayout } from './zone.ts';
+import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
 
 const CHANGE_CHIPS = {
   created: { words: '+ created', tone: 'good' },
@@ -28,6 +29,6 @@ export function drawPlan(spec: ZoneSpec, changes: readonly MachineChange[]): str
     cards,
     nats,
     is: { words: 'as planned' },
-    reached: `border.${domain}${by}`,
+    reached: `${hasPublicDomain(spec) ? `border.${domain}` : 'no public domain'}${by}`,
   });
 }

@@ -63,7 +63,7 @@ export function drawZone(
     cards: cardsIn(zoneAddressesFromSpec(spec), overview),
     is: { words, tone },
     nats: AZ_LETTERS.filter((letter) => addresses.leavesBy[letter] !== undefined),
-    reached: `${addresses.name}: ${addresses.publicIps.join(', ')}`,
+    reached: `${addresses.publicIps.includes(addresses.name) ? '' : `${addresses.name}: `}${addresses.publicIps.join(', ')}`,
   });
 }
 

@@ -14,6 +14,7 @@ import { printable, printableMessage } from '../../domain/text/printable.ts';
 import { certificateLines } from './certificates.ts';
 import { machineReleaseTableLines } from './releases.ts';
 import { questionLines } from './screen.ts';
+import { ingressText } from '../../domain/zone/layout/endpoints.ts';
 
 export function formatZoneOverview(manifest: ZoneManifest, overview: ZoneOverview): string {
   const { domain, state } = manifest;
@@ -39,13 +40,13 @@ function factLines(
   { versions, addresses, backups, retention, watched }: ZoneOverview,
 ): string[] {
   const { region, accountId, imageId, operation, createdAt, updatedAt } = manifest;
-  const { name, publicIps, publicPorts, leavesBy, network } = addresses;
+  const { publicPorts, leavesBy, network } = addresses;
   const { last, proven } = backups;
   const etcd = versions.etcd === undefined ? '' : `, etcd ${versions.etcd}`;
   const by = operation === undefined ? '' : ` by ${operation}`;
   return [
     fact('versions', `Kubernetes ${versions.kubernetes}${etcd}, image ${imageId}`),
-    fact('ingress', `${name} (${listed(publicIps)}), TCP ${listed(publicPorts)}`),
+    fact('ingress', `${ingressText(addresses)}, TCP ${listed(publicPorts)}`),
     fact(
       'egress',
       hasNatGateway(manifest) ? listed(Object.values(leavesBy)) : 'the public address of each machine',

@@ -10,8 +10,9 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import type { Route53RecordSet } from '../../domain/zone/dns/environment-records.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { dnsNamesPointingAtZone } from '../../domain/plans/zone/promote.ts';
-import { zoneEndpoints } from '../../domain/zone/layout/endpoints.ts';
+import { ingressText, zoneEndpoints } from '../../domain/zone/layout/endpoints.ts';
 import type { LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
+import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
 
 /** The domain or its closest ancestor that has working name servers; `undefined` if there is none. */
 export async function closestDomainWithNameServers(
@@ -59,15 +60,17 @@ export async function findLiveRecords(
   known: readonly string[] = [],
 ): Promise<LiveDnsRecords> {
   const { environment, facts } = manifest;
+  const ingress = hasPublicDomain(manifest.spec) ? {} : { ingress: ingressText(zoneEndpoints(manifest)) };
   if (facts?.environmentHostedZoneId !== undefined) {
     const names = dnsNamesPointingAtZone(manifest, await sources.recordSets(facts.environmentHostedZoneId));
-    return { names: [...new Set(names)].slice(0, MAX_NAMES) };
+    return { names: [...new Set(names)].slice(0, MAX_NAMES), ...ingress };
   }
   const asked = [...new Set([`*.${environment}`, environment, ...known])];
   const found = await Promise.all(asked.map((name) => resolvesTo(manifest, name, sources)));
   return {
     names: asked.filter((_, at) => found[at]).slice(0, MAX_NAMES),
     elsewhere: found.includes(undefined) ? 'silent' : 'answered',
+    ...ingress,
   };
 }
 

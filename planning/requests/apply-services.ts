@@ -27,6 +27,9 @@ import { applicationOf } from '../../domain/services/spec/deployment.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { servicesNamed, type ZoneState } from '../../domain/services/state/zone-state.ts';
 import { computePlan } from '../compute-plan.ts';
+import { serviceUrls } from '../../domain/services/state/urls.ts';
+import { routingDefinitionWithFqdns } from '../../domain/plans/service/roll.ts';
+import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 
 interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
@@ -178,8 +181,24 @@ async function requestApply(
       await bundles?.upload(zone);
       await withAws(context, (aws) => uploadServicesSpec(aws, bucket, services));
     },
-    done: appliedText,
+    done: (result) => [appliedText(result), ...addressLines(zoneState, services, only)].join('\n'),
   };
+}
+
+/** Without a public domain, the user cannot tell a service's URL from its name. */
+function addressLines(
+  zoneState: ZoneState,
+  services: ServicesSpec,
+  only: readonly string[] | undefined,
+): string[] {
+  if (zoneState.borderAddress === undefined) return [];
+  return Object.entries(resolveEndpoints(zoneState, services))
+    .filter(([service]) => only?.includes(service) ?? true)
+    .flatMap(([service, spec]) =>
+      serviceUrls(service, routingDefinitionWithFqdns(service, spec, zoneState.domain), zoneState).map(
+        (url) => `${service} is at ${url}`,
+      ),
+    );
 }
 
 const appliedText = ({

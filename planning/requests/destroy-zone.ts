@@ -22,6 +22,7 @@ import {
   zoneDestructionLines,
 } from '../zones/destruction-impact.ts';
 import { readZoneStateForManifest } from '../zones/zone-state.ts';
+import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
 
 /**
  * Plans the destruction of a zone.
@@ -107,7 +108,12 @@ async function assertNoDnsPointsAtZone(
     new ClientError('refused', `Cannot destroy zone "${domain}": ${why}`, { expectation });
   const why = whyTrafficBlocksZoneDestroy(zone, record);
   if (why !== undefined)
-    throw refuse(why, `another zone to be promoted first, or "zonewright zone promote ${zone} --withdraw"`);
+    throw refuse(
+      why,
+      hasPublicDomain(manifest.spec)
+        ? `another zone to be promoted first, or "zonewright zone promote ${zone} --withdraw"`
+        : 'those records to be changed or deleted first',
+    );
   const records = whyDnsRecordsBlockDestroy(dnsRecords);
   if (records !== undefined) throw refuse(records, 'these DNS records to be changed or deleted first');
   return dnsRecords;

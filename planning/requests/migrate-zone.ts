@@ -168,7 +168,7 @@ const afterDirectorsReturn = (zone: string): string =>
   `Restore etcd or start the directors, then run "zonewright migrate ${zone}" again to finish registering the new borders.`;
 
 function changeLines(
-  { zone, imageId, facts }: ZoneManifest,
+  { zone, imageId, facts, spec }: ZoneManifest,
   wanted: MigrateRequest,
   { authorities, rules, borders, register, bootstrap }: MigratePlan,
   { oldKeeper }: Findings,
@@ -194,7 +194,9 @@ function changeLines(
     );
   for (const { step } of register) lines.push(`register ${step.split('/')[1]} in service discovery`);
   for (const { remove, inSlot } of borders)
-    lines.push(`replace ${remove.machine} (cannot be undone), ${sameAddressReplacementText(remove, inSlot)}`);
+    lines.push(
+      `replace ${remove.machine} (cannot be undone), ${sameAddressReplacementText(remove, inSlot, spec)}`,
+    );
   if (bootstrap)
     lines.push('install cluster DNS (used by pods on new worker nodes) and the RBAC roles for users');
   if (wanted.directorsDown && borders.length > 0)

@@ -91,6 +91,9 @@ export const machineDestructionLines = (
   load?: NodeDrainSummary,
 ): string[] => [
   `machine ${machine}${parts.some(({ step }) => step === dataVolumeStep(machine)) ? ', and everything in its /srv/data' : ''}`,
+  ...(parts.some(({ kind }) => kind === 'elastic-ip')
+    ? [`the public address of ${machine}: clients that use it directly lose the zone`]
+    : []),
   ...(load?.lost ?? []).map((pod) => `pod without a controller: ${pod}`),
   ...(load?.emptied ?? []).map((data) => `local data (emptyDir): ${data}`),
   ...(load?.stored ?? []).map((data) => `local data: ${data}`),

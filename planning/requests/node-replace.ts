@@ -76,7 +76,7 @@ export async function prepare(
     formatNodeJoinPlan(join, costs),
     formatNodeRemovalPlan(remove, { state }, load),
   ];
-  const how = inSlot ? sameAddressReplacementText(remove, inSlot) : 'as a new member of etcd';
+  const how = inSlot ? sameAddressReplacementText(remove, inSlot, manifest.spec) : 'as a new member of etcd';
   return {
     type: 'NodeReplace',
     id: `replace-${manifest.zone}-${machine}`,

@@ -27,6 +27,7 @@ import { prepareCreateZoneFromSpec } from './create-zone.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { computePlan } from '../compute-plan.ts';
+import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
 
 /**
  * Plans the creation of a zone from a zone file and a backup.
@@ -119,7 +120,7 @@ async function requestOf(
     hash,
     input: { ...input, ...(creation.input.probeZoneProxy && { probeZoneProxy: true }) },
     provide: async () => creation.provide?.(),
-    done: recoveredText,
+    done: (report) => recoveredText(report, spec),
   };
 }
 
@@ -142,16 +143,20 @@ function planBlocks(outline: RecoveryOutline, { source, names }: RecoveryState, 
   return [
     recoveryPlanLines(outline, source, spec.region).join('\n'),
     ['Does not come back', ...lost.map((line) => `  ${line}`)].join('\n'),
-    names.length === 0
-      ? `Traffic: the environment's DNS records move only when you run "zonewright zone promote ${zone}".`
-      : `Traffic: ${names.join(', ')} still point at the name of ${zone}, so requests arrive as soon as it is up, before its services run. Other names move only with "zonewright zone promote ${zone}".`,
+    !hasPublicDomain(spec)
+      ? `Traffic: ${zone} has no public domain and gets new addresses, so you must point your clients at them.`
+      : names.length === 0
+        ? `Traffic: the environment's DNS records move only when you run "zonewright zone promote ${zone}".`
+        : `Traffic: ${names.join(', ')} still point at the name of ${zone}, so requests arrive as soon as it is up, before its services run. Other names move only with "zonewright zone promote ${zone}".`,
     `Note: ${ACTIVE_AT_ONCE_NOTE}.`,
   ];
 }
 
-const recoveredText = (report: RecoveryReport): string =>
+const recoveredText = (report: RecoveryReport, spec: ZoneSpec): string =>
   [
     `${report.zone} is recovered from ${report.backup} in ${recoveryTimeText(report)}`,
     ...recoveredContentLines(report),
-    `send it traffic with "zonewright zone promote ${report.zone}"`,
+    hasPublicDomain(spec)
+      ? `send it traffic with "zonewright zone promote ${report.zone}"`
+      : `point your clients at the address that "zonewright zone show ${report.zone}" prints`,
   ].join('\n');

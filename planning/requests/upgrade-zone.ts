@@ -235,7 +235,7 @@ function changesText(
     ...(stay.length === 0
       ? []
       : [
-          `DNS names that you must move yourself: ${stay.join(', ')}; point them at border.${domain} once it is serving; ${zone} is not destroyed until then`,
+          `DNS names that you must move yourself: ${stay.join(', ')}; point them at ${plan.userMovesClients ? plan.to : `border.${domain}`} once it is serving; ${zone} is not destroyed until then`,
         ]),
     ...abandonedVolumesLines(zone, inCluster),
     `Soak: ${formatDuration(soakMs)}; an abort rolls back until the destruction of ${zone} starts`,
@@ -251,10 +251,12 @@ function abandonedVolumesLines(zone: string, inCluster: ClusterResources | undef
 }
 
 function namesText(
-  { zone, to, names }: UpgradePlan,
+  { zone, to, names, userMovesClients }: UpgradePlan,
   environment: string,
   dnsRecords: LiveDnsRecords,
 ): string {
+  if (userMovesClients)
+    return `no traffic is moved without a public domain. ${to} gets new addresses: point your clients at them during the soak or after it, and only then approve the destruction of ${zone}`;
   if (names.length > 0) return `${names.join(', ')} will point at ${to} instead of ${zone}`;
   return `no record is moved: ${uncheckedDnsRecordsWarning(zone, dnsRecords) ?? `*.${environment} does not point at border.${zone}.${environment}`}`;
 }

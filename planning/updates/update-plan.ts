@@ -20,6 +20,7 @@ import { UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { kubernetesUpgradeLines, type RemovedApiReport } from './kubernetes-upgrade.ts';
 import { outsideAccessUpdateLines } from '../../domain/plans/zone/outside-access.ts';
 import { poolSettingPhrases } from '../../domain/resources/instance-pool-settings.ts';
+import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
 
 /** Effects of an update that are shown with the plan but are not part of its hash. */
 export interface UpdateImpact {
@@ -65,7 +66,7 @@ export function updatePlanText(
       : [
           formatTable(
             ['', 'machine', 'becomes', 'was'],
-            moves.map((move) => [...moveRow(move), describeOldMachine(manifest, move)]),
+            moves.map((move) => [...moveRow(move, manifest), describeOldMachine(manifest, move)]),
           ),
           `monthly cost: ${approximateCost(costs.before)} now, ${approximateCost(costs.after)} after the update`,
         ]),
@@ -89,7 +90,7 @@ function waveLines({ waves }: UpdatePlan): string[] {
     : [];
 }
 
-function moveRow({ join, remove, inSlot }: PlannedMachineChange): string[] {
+function moveRow({ join, remove, inSlot }: PlannedMachineChange, { spec }: ZoneManifest): string[] {
   if (join === undefined) return ['−', remove?.machine ?? '', 'is removed'];
   const { name, instanceType, availabilityZone } = join.machine;
   const image = join.imageId === UNBAKED_IMAGE_ID ? 'to be baked first' : join.imageId;
@@ -98,7 +99,7 @@ function moveRow({ join, remove, inSlot }: PlannedMachineChange): string[] {
     ...poolSettingPhrases(join.machine),
   ].join(', ');
   if (remove && inSlot)
-    return ['±', name, `a new machine, ${how}, ${sameAddressReplacementText(remove, inSlot)}`];
+    return ['±', name, `a new machine, ${how}, ${sameAddressReplacementText(remove, inSlot, spec)}`];
   return remove === undefined ? ['+', name, how] : ['±', remove.machine, `is replaced by ${name}: ${how}`];
 }
 
@@ -166,6 +167,7 @@ export function machineChangesInUpdate(
 export function sameAddressReplacementText(
   { role }: ReplacePlan['remove'],
   { directors, borders }: NonNullable<ReplacePlan['inSlot']>,
+  spec: ZoneManifest['spec'],
 ): string {
   if (role === 'worker')
     return 'keeping its address and data; the zone has one worker node fewer during the replacement';
@@ -173,7 +175,11 @@ export function sameAddressReplacementText(
     const meanwhile =
       borders === 1
         ? 'the zone is unreachable until the new border is ready, because it is the only border'
-        : 'DNS points at the other borders during the replacement';
+        : hasPublicDomain(spec)
+          ? 'DNS points at the other borders during the replacement'
+          : spec.border.loadBalancer
+            ? 'the load balancer uses the other borders during the replacement'
+            : 'its address does not answer during the replacement, and no DNS record moves its clients to the other borders';
     return `keeping its addresses but losing its stored metrics and logs; ${meanwhile}`;
   }
   return directors === 1

@@ -3,6 +3,7 @@ import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-reso
 import { machineNames, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { queryClusterResources } from './inspect.ts';
 import type { RequestDependencies } from '../sources.ts';
+import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
 
 /** Lists the load balancers and volumes that a zone's cluster created, or returns undefined if it does not respond. */
 export const tryListClusterResources = (
@@ -19,7 +20,7 @@ export const describeZoneDestructionImpact = (
   inCluster: ClusterResources | undefined,
 ): string[] => [
   `stops services: ${services.join(', ') || 'none'}`,
-  `closes TCP ${spec.border.publicPorts.join(', ')} of border.${domain}`,
+  `closes TCP ${spec.border.publicPorts.join(', ')} of ${hasPublicDomain(spec) ? `border.${domain}` : 'its borders'}`,
   'deletes all Kubernetes objects that are in no backup, and the data in emptyDir and hostPath volumes',
   ...clusterLines(inCluster),
   ...machineNames({ made: made.filter(({ kind }) => kind === 'host') }).map(

@@ -56,6 +56,8 @@ export const refOf = ({ kind, name }: Pick<PlannedStep, 'kind' | 'name'>, id: st
     availabilityZone: 'us-east-1a',
     networkInterfaceId: `eni-${id}`,
     nameServers: ['ns-1.example.net', 'ns-2.example.net'],
+    dnsName: 'balancer.elb.us-east-1.amazonaws.com',
+    hostedZoneId: 'Z26RNL4JYFTOTI',
     fingerprint: 'ab:cd',
     serials: ['01'],
   });

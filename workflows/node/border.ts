@@ -75,6 +75,7 @@ export async function removeBorderFromTraffic(
   const { machine } = border;
   const names = await redirectTraffic(operation, manifest, border, 'away from');
   if (names === undefined || !isAlive) return;
+  if (names === 'only the balancer') return closeKeepAliveConnections(operation, border);
   const ms = 1_000 * Math.max(...names.records.map(({ ttlSeconds }) => ttlSeconds));
   const what = `cached DNS records of ${machine} to expire`;
   const until = new Date(Date.now() + ms).toISOString();
@@ -106,13 +107,16 @@ async function closeKeepAliveConnections(
   await sleep(KEEP_ALIVE_MS, { summary });
 }
 
-/** Adds or removes a border in the load balancer and public DNS. Returns the new records, or `undefined` if unchanged. */
+/**
+ * Adds or removes a border in the load balancer and public DNS. Returns the new records, or `undefined` if unchanged. A
+ * zone without a public domain has no records, so only its load balancer can change.
+ */
 async function redirectTraffic(
   operation: Operation,
   manifest: StepRecorder,
   border: BorderIdentity,
   direction: 'to' | 'away from',
-): Promise<PlanOf<'dns-records'> | undefined> {
+): Promise<PlanOf<'dns-records'> | 'only the balancer' | undefined> {
   const { machine, domain } = border;
   const summary = `directing the zone's traffic ${direction} ${machine}`;
   const change = direction === 'to' ? withBorderDnsRecords : withoutBorderDnsRecords;
@@ -123,6 +127,7 @@ async function redirectTraffic(
     ...(selectorForMachineResources(machine).steps ?? []),
   ];
   const parts = await readManifestEntries(operation, border, steps, "reading the zone's DNS records");
+  const part = parts.find(({ step }) => step === PUBLIC_DNS_STEP);
   const balancer = parts.find(({ kind }) => kind === 'load-balancer');
   const privateIp = parts.find(({ kind }) => kind === 'instance')?.ref?.['privateIp'];
   if (balancer !== undefined && typeof privateIp === 'string') {
@@ -131,8 +136,8 @@ async function redirectTraffic(
       withBalancerTarget(balancer.plan as PlanOf<'load-balancer'>, privateIp, direction === 'to'),
     );
     if (balanced !== undefined) await updateResource(operation, manifest, balanced, summary);
+    if (balanced !== undefined && part === undefined) return 'only the balancer';
   }
-  const part = parts.find(({ step }) => step === PUBLIC_DNS_STEP);
   const publicIp = parts.find(({ kind }) => kind === 'elastic-ip')?.ref?.['publicIp'];
   // An Elastic IP whose allocation never finished has no known address.
   if (part === undefined || typeof publicIp !== 'string') return undefined;

@@ -6,6 +6,7 @@
  *    restore its objects into the new one (RestoreObjects). Check the new zone's health.
  * 3. Copy the old zone's schedules, retention rules and zone watch. Destroying the new zone ends them.
  * 4. Point the environment's DNS records at it (PromoteZone). Undo, if the old zone is healthy: point them back.
+ *    Without a public domain the user moves the clients, so from here a rollback asks before it destroys the new zone.
  * 5. Check that it stays healthy for the soak time.
  * 6. Ask the user, then commit point: destroy the old zone (DestroyZone).
  */
@@ -105,6 +106,11 @@ async function soakAndDestroyOldZone(
   { plan, soakUntil }: Checkpoint,
 ): Promise<UpgradeZoneResult> {
   const { zone, to, names } = plan;
+  if (plan.userMovesClients)
+    operation.guardRollbackOfChildren(
+      async () =>
+        (await whyUnhealthy(zone)) ?? `clients may already use ${to}; point them back at ${zone} first`,
+    );
   const next = { zone: to, facts: input.facts };
   const soak = patched(STRICT_SOAK) ? { services: plan.services, soakMs: plan.soakMs } : {};
   await checkHealthUntil(operation, { ...next, ...soak }, soakUntil, (until) =>
@@ -215,10 +221,14 @@ async function confirmDestruction(
     patched(CHECKS_NAMES)
       ? operation.read['names.led']({ bucket, zone, names }, `checking which DNS names point at ${zone}`)
       : { names: [] };
+  const next =
+    plan.userMovesClients &&
+    (await operation.read['names.led']({ bucket, zone: to, names }, `reading the addresses of ${to}`));
+  const target = next?.ingress ?? `border.${plan.domain}`;
   for (let round = 1, led = await checkNames(); ; round++) {
     const choice = await operation.ask({
       id: `destroy-${hashPlanAndRunForQuestionId(hash)}${round === 1 ? '' : `-${round}`}`,
-      text: questionText(plan, led, lost),
+      text: questionText(plan, target, led, lost),
       choices: ['approve', 'keep', 'roll-back'],
       default: 'keep',
     });
@@ -230,15 +240,18 @@ async function confirmDestruction(
 }
 
 function questionText(
-  { zone, to, domain }: UpgradePlan,
+  { zone, to, userMovesClients }: UpgradePlan,
+  target: string,
   led: LiveDnsRecords,
   lost: string | undefined,
 ): string {
   const unseen = uncheckedDnsRecordsWarning(zone, led);
   return [
     led.names.length === 0
-      ? `${to} ${unseen === undefined ? 'serves and ' : ''}is healthy.`
-      : `${to} is healthy, but DNS names still point at ${zone}: ${led.names.join(', ')}. Point them at border.${domain} first.`,
+      ? userMovesClients
+        ? `${to} is healthy, but no traffic was moved. Point your clients at ${target} first.`
+        : `${to} ${unseen === undefined ? 'serves and ' : ''}is healthy.`
+      : `${to} is healthy, but DNS names still point at ${zone}: ${led.names.join(', ')}. Point them at ${target} first.`,
     `Destroy ${zone}?`,
     ...(unseen === undefined ? [] : [`The ${unseen}.`]),
     ...(lost === undefined ? [] : [`Volumes that are not marked as recreatable: ${lost}`]),

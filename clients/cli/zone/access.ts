@@ -74,8 +74,8 @@ async function kubeconfig(output: Output, zone: string, { merge }: { merge?: tru
   const entry = await requestZoneCredentials(manifest.zone);
   const port = config.apiTunnelPort(manifest);
   const { api } = manifest.spec;
-  const server = api === undefined ? `https://127.0.0.1:${port}` : `https://director.${domain}:6443`;
-  config.writeKubeconfig(file, config.addZoneToKubeconfig(existing, domain, server, entry));
+  const apiServer = config.apiServerOf(manifest);
+  config.writeKubeconfig(file, config.addZoneToKubeconfig(existing, domain, apiServer, entry));
   const { person, may, expiresAt } = entry;
   output.result(
     {
@@ -87,7 +87,7 @@ async function kubeconfig(output: Output, zone: string, { merge }: { merge?: tru
       may,
       expiresAt,
       port,
-      server,
+      server: apiServer.server,
     },
     [
       `${file}: ${person}, ${may}, until ${expiresAt.slice(11, 16)} UTC`,

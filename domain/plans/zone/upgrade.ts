@@ -14,6 +14,7 @@ import { minorVersionOf } from '../../zone/spec/versions.ts';
 import { dataVolumeStep } from '../../zone/steps/slot-steps.ts';
 import { applicationOf } from '../../services/spec/deployment.ts';
 import type { ClientRelease } from '../../compat/older-clients.ts';
+import { hasPublicDomain, NO_PUBLIC_DOMAIN } from '../../zone/dns/public-domain.ts';
 
 export interface UpgradeRequest {
   /** The spec of the new zone. */
@@ -44,6 +45,8 @@ export interface UpgradePlan {
   readonly objectsFirst?: true;
   /** Set if a service is a Deployment, whose live count the new zone takes over. */
   readonly hasDeployments?: true;
+  /** Set if one of the zones has no public domain, so that the user must move the clients. */
+  readonly userMovesClients?: true;
   /** Identifies the plan for approval. */
   readonly hash: string;
 }
@@ -93,7 +96,13 @@ export function planUpgrade(
       ? { objectsFirst: carryObjects }
       : {}),
     ...(Object.values(services).some(applicationOf) && { hasDeployments: true as const }),
+    ...(![manifest.spec, spec].every(hasPublicDomain) && { userMovesClients: true as const }),
   };
+  if (plan.names.length > 0 && plan.userMovesClients)
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot upgrade zone "${zone}": ${plan.names.join(', ')} point at it, and the new zone has ${NO_PUBLIC_DOMAIN}; remove that key, or first run "zonewright zone promote ${zone} --withdraw"`,
+    );
   return { ...plan, hash: hashPlan({ upgrade: plan }, client) };
 }
 
@@ -127,7 +136,7 @@ function namesToMove(
   names: readonly string[],
   sets: readonly Route53RecordSet[],
 ): string[] {
-  if (manifest.facts?.environmentHostedZoneId === undefined) return [];
+  if (manifest.facts?.environmentHostedZoneId === undefined || !hasPublicDomain(manifest.spec)) return [];
   const { from, records, before } = planPromotion(manifest, { names, withdraw: false }, sets);
   if (before.some(({ weighted }) => weighted?.identifier === manifest.zone))
     throw new ZonewrightError(

@@ -10,6 +10,8 @@ import { committedVersionOf } from './committed.ts';
 import type { ServiceSpec } from '../spec/service.ts';
 import type { ServicesSpec } from '../spec/spec.ts';
 import { isDedicatedNode } from '../../machines/taints.ts';
+import { hasPublicDomain } from '../../zone/dns/public-domain.ts';
+import { zoneEndpoints } from '../../zone/layout/endpoints.ts';
 
 /** The state of a zone that service plans are computed from. */
 export interface ZoneState {
@@ -18,6 +20,8 @@ export interface ZoneState {
   readonly domain: string;
   /** The DNS domain of the services' public host names; set only if the zone has HTTPS. */
   readonly publicDomain?: string | undefined;
+  /** Where clients reach the borders; set only if the zone has no public domain. */
+  readonly borderAddress?: string;
   /** True if the zone has an OpenID provider for sign-in. */
   readonly hasSignIn?: boolean;
   readonly zoneCreatedAt: string;
@@ -48,6 +52,7 @@ export function zoneStateOf(manifest: ZoneManifest, record: ServicesRecord | und
     environment,
     domain,
     publicDomain: spec.https && (spec.https.domain ?? domain),
+    ...(!hasPublicDomain(spec) && { borderAddress: zoneEndpoints(manifest).name }),
     hasSignIn: spec.signIn !== undefined,
     zoneCreatedAt: createdAt,
     workers: made.flatMap(workerOf),

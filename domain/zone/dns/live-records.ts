@@ -5,6 +5,8 @@ export interface LiveDnsRecords {
   readonly names: readonly string[];
   /** Whether DNS lookups were answered. Set only if the hosted zone is in another account and cannot be listed. */
   readonly elsewhere?: 'answered' | 'silent';
+  /** Where clients reach a zone without a public domain, as text. */
+  readonly ingress?: string;
 }
 
 /** Why the zone cannot be destroyed, or `undefined` if no known record points at it. */
@@ -12,7 +14,12 @@ export const whyDnsRecordsBlockDestroy = ({ names }: LiveDnsRecords): string | u
   names.length === 0 ? undefined : `DNS records of its environment point at it: ${names.join(', ')}`;
 
 /** Returns a warning that some DNS records could not be checked, or `undefined` if all records were read. */
-export function uncheckedDnsRecordsWarning(zone: string, { elsewhere }: LiveDnsRecords): string | undefined {
+export function uncheckedDnsRecordsWarning(
+  zone: string,
+  { elsewhere, ingress }: LiveDnsRecords,
+): string | undefined {
+  if (ingress !== undefined)
+    return `clients of ${zone} may still use ${ingress}, which zonewright cannot see without a public domain`;
   if (elsewhere === undefined) return undefined;
   const why =
     elsewhere === 'silent'

@@ -21,6 +21,12 @@ export interface ZoneEndpoints {
   readonly network: string;
 }
 
+/** For example `border.zone03.example.com (192.0.2.1)`, or only the addresses if they have no name. */
+export function ingressText({ name, publicIps }: Pick<ZoneEndpoints, 'name' | 'publicIps'>): string {
+  const addresses = publicIps.join(', ') || 'none';
+  return name === '' || publicIps.includes(name) ? addresses : `${name} (${addresses})`;
+}
+
 /** The name that AWS gave to a role's load balancer, if the zone has one. */
 export function balancerDnsName(
   { made }: Pick<ZoneManifest, 'made'>,
