@@ -213,6 +213,13 @@ suite('a drill', () => {
     );
   });
 
+  test('of a zone without a public domain has none either', async () => {
+    const zone = { dns: { public: false } };
+    const manifest = plannedManifest(planOf(zone), zoneSpec(zone), zoneFacts());
+    const { outline } = await drill(backupDocuments({ ...manifest, createdAt: CREATED }, {}));
+    assert.equal(outline.spec.dns.public, false);
+  });
+
   test('of a zone with a genesis host gets an EC2 director', async () => {
     const [zone, facts] = [{ hosts: HOSTS }, { genesis: GENESIS }];
     const manifest = plannedManifest(planOf(zone, facts), zoneSpec(zone), zoneFacts(facts));

@@ -186,6 +186,7 @@ export const GATE_FILES = {
     'test/system/game-day.test.ts': 25,
     'test/system/aws-guide.test.ts': 14,
     'test/system/control-plane.test.ts': 15.7,
+    'test/system/no-domain.test.ts': 8,
     'test/system/own-machine.test.ts': 4.3,
     'test/system/tutorial.test.ts': 4.5,
     'test/system/real-kernel.test.ts': 20.1,
