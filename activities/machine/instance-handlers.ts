@@ -34,7 +34,8 @@ import { attachVolume, ebsSettingsOf, blockDeviceMappingsForLaunch } from '../cl
 import { tagLookupMethods } from '../runtime/by-tags.ts';
 import { retryWithinAttempt } from '../runtime/polling.ts';
 import type { ResourceHandler, HandlerContext } from '../runtime/handler-types.ts';
-import { launchSpotOrFallback } from './spot-launch.ts';
+import { instanceTypesOf } from '../../domain/resources/instance-pool-settings.ts';
+import { launchFirstAvailable } from './launch-choices.ts';
 import { securityGroupIdsOf } from './named-security-groups.ts';
 
 type Plan = PlanOf<'instance'>;
@@ -77,7 +78,7 @@ export function instanceHandler({
       };
       const launch = (one: RunInstancesRequest) =>
         ec2.send(new RunInstancesCommand(one), { abortSignal: context.signal });
-      const run = () => (plan.spot ? launchSpotOrFallback(request, plan.spot, launch) : launch(request));
+      const run = () => launchFirstAvailable(request, plan, launch);
       const { Instances = [] } = await retryWithinAttempt(run, LAUNCH_RETRIES);
       return refOf(requireAwsResponseField(Instances[0], 'Instances'));
     },
@@ -177,7 +178,7 @@ const comparedTo = (plan: Plan, instance: Instance) =>
     image: [instance.ImageId, plan.imageId],
     type: [
       instance.InstanceType,
-      plan.spot?.instanceTypes.find((type) => type === instance.InstanceType) ?? plan.instanceType,
+      instanceTypesOf(plan).find((type) => type === instance.InstanceType) ?? plan.instanceType,
     ],
     tenancy: [plan.tenancy && instance.Placement?.Tenancy, plan.tenancy],
     subnet: [instance.SubnetId, plan.subnetId],

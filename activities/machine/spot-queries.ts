@@ -8,6 +8,7 @@ import {
   paginateDescribeInstances,
   paginateDescribeSpotInstanceRequests,
   type EC2Client,
+  type Instance,
 } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
 import { collectPages } from '../../connections/pagination.ts';
@@ -122,10 +123,16 @@ async function interruptedAmong(
   notices: Notices,
   signal: AbortSignal,
 ): Promise<InterruptedNode[]> {
-  const reclaimed = await reclaimedAmong(ec2, nodes, signal);
+  const instances = await describeInstances(ec2, nodes, signal);
   return nodes.flatMap((node) => {
-    const at = reclaimed.includes(node.instanceId) ? temporalNow() : notices.get(node.instanceId);
-    return at === undefined ? [] : [{ ...node, terminatesAt: new Date(at).toISOString() }];
+    const instance = instances.get(node.instanceId);
+    const at = isReclaimed(instance) ? temporalNow() : notices.get(node.instanceId);
+    if (at === undefined) return [];
+    const hasNoVolumes = instance?.State?.Name === 'running' && instance.BlockDeviceMappings?.length === 1;
+    const terminatesAt = new Date(at).toISOString();
+    return [
+      { ...node, terminatesAt, instanceType: instance?.InstanceType, ...(hasNoVolumes && { hasNoVolumes }) },
+    ];
   });
 }
 
@@ -135,16 +142,24 @@ export async function reclaimedAmong(
   nodes: readonly SpotNode[],
   abortSignal: AbortSignal,
 ): Promise<string[]> {
+  const instances = await describeInstances(client, nodes, abortSignal);
+  return idsOf(nodes).filter((id) => isReclaimed(instances.get(id)));
+}
+
+const isReclaimed = (instance: Instance | undefined): boolean =>
+  instance === undefined || instance.StateReason?.Code === 'Server.SpotInstanceTermination';
+
+async function describeInstances(
+  client: EC2Client,
+  nodes: readonly SpotNode[],
+  abortSignal: AbortSignal,
+): Promise<ReadonlyMap<string | undefined, Instance>> {
   const answers = chunksOf(idsOf(nodes), MAX_FILTER_VALUES).map((Values) =>
     collectPages(
       paginateDescribeInstances({ client }, { Filters: [{ Name: 'instance-id', Values }] }, { abortSignal }),
       (page) => page.Reservations,
     ),
   );
-  const others = (await Promise.all(answers))
-    .flat()
-    .flatMap(({ Instances = [] }) => Instances)
-    .filter(({ StateReason }) => StateReason?.Code !== 'Server.SpotInstanceTermination')
-    .map(({ InstanceId }) => InstanceId);
-  return idsOf(nodes).filter((id) => !others.includes(id));
+  const instances = (await Promise.all(answers)).flat().flatMap(({ Instances = [] }) => Instances);
+  return new Map(instances.map((instance) => [instance.InstanceId, instance]));
 }

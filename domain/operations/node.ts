@@ -5,7 +5,7 @@ import { labelChangesSchema } from '../zone/spec/label-changes.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
 import { externalHostSchema } from '../hosts.ts';
-import { SPOT_BATCH_SIZE } from '../zone/automation/spot.ts';
+import { nodeToReplaceSchema, SPOT_BATCH_SIZE } from '../zone/automation/spot.ts';
 import { INSTANCE_ID } from '../aws/identifiers.ts';
 
 /** How long a drain may take before the user is asked what to do. */
@@ -62,11 +62,7 @@ export const nodeOperations = {
       /** Set for a host that is not an EC2 instance. */
       host: externalHostSchema.optional(),
       /** Joins a replacement for each of these spot nodes, instead of `machine`. */
-      interrupted: z
-        .array(z.strictObject({ machine: z.string(), instanceId: z.string() }))
-        .min(1)
-        .max(SPOT_BATCH_SIZE)
-        .optional(),
+      interrupted: z.array(nodeToReplaceSchema).min(1).max(SPOT_BATCH_SIZE).optional(),
       /** Joins up to `count` nodes to `pool`, within its maximum, instead of `machine`. */
       scaleUp: z
         .strictObject({
@@ -160,6 +156,10 @@ export interface NodeJoinResult {
   readonly privateIp: string;
   /** Every node that joined. Set only for `scaleUp` and `interrupted`, where the other fields describe the first node. */
   readonly machines?: readonly string[];
+  /** Why some of the planned nodes did not launch. */
+  readonly shortfall?: string;
+  /** With `shortfall`: the instance ids in `interrupted` that got no replacement. */
+  readonly notReplaced?: readonly string[];
   /** The response of the test pod on the new node. Only workers have one. */
   readonly answered?: { readonly pod: string; readonly node: string; readonly address: string };
 }

@@ -42,7 +42,8 @@ import { planRotation } from './pki/rotate-keys.ts';
 import { planEtcdMaintenance } from './etcd/maintain-etcd.ts';
 import type { StoredUpdatePlan } from './zone/replan-update.ts';
 import { waveSections } from './zone/replacement-waves.ts';
-import { planReplacementJoins, type JoinsPlan } from './node/spot-nodes.ts';
+import { planScaleUp, type JoinsPlan } from './node/join-batch.ts';
+import { planReplacementJoins } from './node/spot-nodes.ts';
 import { isReleased, planServiceRelease } from './application/plan.ts';
 import { planForApproval, controlPlaneSeenBy } from '../compat/older-clients.ts';
 import { planProbeBeforeBake, planProbeBeforeZone, type RenderProbeUserData } from './zone/proxy-probe.ts';
@@ -95,7 +96,7 @@ type RollInput = DesiredService &
   Pick<InputOf<'RollingServiceUpdate'>, 'zone' | 'approvedPlan'> & {
     readonly running: RunningService | undefined;
   };
-type JoinInput = JoinRequest & Pick<InputOf<'NodeJoin'>, 'zone' | 'interrupted' | 'approvedPlan'>;
+type JoinInput = JoinRequest & Pick<InputOf<'NodeJoin'>, 'zone' | 'interrupted' | 'scaleUp' | 'approvedPlan'>;
 type ApplyInput = Pick<
   InputOf<'ApplyServices'>,
   'zone' | 'services' | 'options' | 'prune' | 'only' | 'inheritedCounts' | 'approvedPlan'
@@ -188,6 +189,7 @@ export const planners = {
     { userData, sources }: PlannerDependencies,
   ): Promise<JoinsPlan> => {
     const manifest = await sources.manifest(zone);
+    if (request.scaleUp) return planScaleUp(manifest, request, request.scaleUp, userData.node);
     if (request.interrupted) return planReplacementJoins(manifest, request.interrupted, userData.node);
     return planForApproval(request, (client) => planJoin(manifest, request, userData.node, client));
   },

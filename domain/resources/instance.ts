@@ -17,6 +17,8 @@ export const instance = defineResourceKind({
     instanceType: z.string(),
     ...instanceOptionFields,
     ...poolSettingFields,
+    /** The spot type to try last, because EC2 has just reclaimed an instance of it. */
+    reclaimedType: z.string().optional(),
     /** In a zone with a pool that scales: the index of a worker node's pool, or -1 once that is removed. EC2 does not get this field. */
     pool: z.number().int().optional(),
     subnetId: z.string(),

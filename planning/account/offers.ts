@@ -21,7 +21,7 @@ interface Offer {
 }
 
 /** A machine that a plan wants to launch. `path` is where the user's file specifies its instance type. */
-export interface RequestedMachine extends Pick<PoolSettings, 'spot'> {
+export interface RequestedMachine extends Pick<PoolSettings, 'spot' | 'otherTypes'> {
   readonly path: string;
   readonly instanceType: string;
   /** The required availability zone. Default: any that offers the instance type. */
@@ -87,7 +87,7 @@ export async function chooseAvailabilityZones(
   machines: readonly RequestedMachine[],
   usable?: readonly string[],
 ): Promise<string[]> {
-  const all = [...machines, ...machines.flatMap(spotAlternatives)];
+  const all = [...machines, ...machines.flatMap(alternativesOf)];
   const types = all.map(({ instanceType }) => instanceType);
   const offers = await offersOf(aws, types, usable ?? (await listAvailabilityZones(aws)));
   const issues = new Map<string, InputIssue>();
@@ -103,10 +103,10 @@ export async function chooseAvailabilityZones(
   return places.slice(0, machines.length);
 }
 
-/** The other types of a spot pool. A launch skips a type that its availability zone does not offer. */
-const spotAlternatives = ({ path, spot, ephemeral }: RequestedMachine): RequestedMachine[] =>
-  (spot?.instanceTypes.slice(1) ?? []).map((instanceType) => ({
-    path: path.replace(/instanceType$/, 'spot.instanceTypes'),
+/** The other types of a pool. A launch skips a type that its availability zone does not offer. */
+const alternativesOf = ({ path, spot, otherTypes = [], ephemeral }: RequestedMachine): RequestedMachine[] =>
+  (spot?.instanceTypes.slice(1) ?? otherTypes).map((instanceType) => ({
+    path: path.replace(/instanceType$/, spot ? 'spot.instanceTypes' : 'instanceTypes'),
     instanceType,
     ...(ephemeral && { ephemeral }),
   }));

@@ -7,6 +7,7 @@ import { quotaIssues, quotaNeedsOf } from '../../planning/account/quotas.ts';
 import { UNLIMITED_QUOTA } from '../../sandbox/aws/proxy/profiles.ts';
 import { startCloud } from './emulator.ts';
 import { createWithRetries, handlerRunner, uniqueOwner } from './run-handler.ts';
+import { isCapacityError } from '../../domain/failures/capacity.ts';
 
 let cloud, instances, common;
 let address = 20;
@@ -71,6 +72,28 @@ test('tries each type on the spot market, and then on demand', async () => {
   await cloud.front.exhaust([{ market: 'spot' }]);
   assert.equal(await launch(), 't3.small on-demand');
   await assert.rejects(launch(step(false)), /InsufficientInstanceCapacity.*no Spot capacity/);
+});
+
+test('tries a reclaimed type last on the spot market', async () => {
+  const replacement = ({ owner, plan } = step()) => ({ owner, plan: { ...plan, reclaimedType: 't3.small' } });
+  assert.equal(await launch(replacement()), 't3.medium spot');
+  await cloud.front.exhaust([{ instanceType: 't3.medium' }]);
+  assert.equal(await launch(replacement()), 't3.small spot');
+});
+
+test('an on-demand pool tries its other types', async () => {
+  const onDemand = ({ owner, plan } = step()) => ({
+    owner,
+    plan: { ...plan, spot: undefined, otherTypes: ['t3.medium'] },
+  });
+  assert.equal(await launch(onDemand()), 't3.small on-demand');
+  await cloud.front.exhaust([{ instanceType: 't3.small' }]);
+  assert.equal(await launch(onDemand()), 't3.medium on-demand');
+  await cloud.front.exhaust([{ availabilityZone: cloud.zoneB }]);
+  await assert.rejects(
+    launch(onDemand()),
+    ({ type, message }) => type === 'CloudRefused' && isCapacityError(message),
+  );
 });
 
 test('a retry launches nothing more if capacity has returned and EC2 does not list the instance yet', async () => {

@@ -1,5 +1,5 @@
 /**
- * NodeJoin: adds one machine to an active zone.
+ * NodeJoin: adds one machine to an active zone. For a pool that grows and for spot replacements, see `join-batch.ts`.
  *
  * 1. Check the API server and, for a director, that etcd can accept a member.
  * 2. Create the machine and its resources: instance, certificates, routes, memberships. Undo: delete them in reverse.
@@ -7,6 +7,7 @@
  * 4. For a border, commit point: add it to the DNS records and the load balancer.
  * 5. For a worker, label the node and make it schedulable. Undo: taint it again.
  */
+import { patched } from '@temporalio/workflow';
 import { operations } from '../../domain/operations.ts';
 import { requireOutput } from '../../domain/plan.ts';
 import type { JoinPlan } from '../../domain/plans/node/join.ts';
@@ -23,6 +24,8 @@ import {
   makeNodesSchedulable,
 } from '../shared/joins.ts';
 import type { NodeJoinResult } from '../../domain/operations/node.ts';
+import { joinTogether } from '../compat/join-together.ts';
+import { forgetStepsOfEarlierRuns, joinBatch, resumeBatch, type BatchProgress } from './join-batch.ts';
 
 export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
   runOperation(operations.NodeJoin, raw, {
@@ -31,10 +34,14 @@ export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
       const names = [plan, ...(plan.others ?? [])].map(({ machine }) => machine.name).join(', ');
       return { plan, hash: plan.hash, action: `join ${names} to ${plan.domain}` };
     },
-    apply: (operation, input, plan) =>
-      plan.others?.length
+    apply(operation: Operation<BatchProgress>, input, plan) {
+      if (plan.alternatives && patched('join-with-alternatives')) return joinBatch(operation, input, plan);
+      return plan.others?.length
         ? joinTogether(operation, input, [plan, ...plan.others])
-        : joinMachine(operation, input, plan),
+        : joinMachine(operation, input, plan);
+    },
+    resume: resumeBatch,
+    afterFailure: forgetStepsOfEarlierRuns,
   });
 
 /** Joins one machine to the zone according to an approved plan. Used by NodeJoin and for replacement machines. */
@@ -61,23 +68,4 @@ export async function joinMachine(
   }
   await makeNodesSchedulable(operation, plan.steps, launched);
   return { zone: place.zone, machine, instanceId, privateIp, ...(answered && { answered }) };
-}
-
-/** Joins several worker nodes. If any join fails, all are rolled back. The result describes the first node. */
-async function joinTogether(
-  operation: Operation,
-  place: { readonly zone: string; readonly bucket: string },
-  joins: readonly JoinPlan[],
-): Promise<NodeJoinResult> {
-  const steps = joins.flatMap((join) => join.steps);
-  const refs = new Map(joins.flatMap(({ uses }) => Object.entries(uses)));
-  await waitForApiServer(operation, place.zone);
-  const launched = await launchMachines(operation, place, steps, refs);
-  await operation.runConcurrently(
-    ...joins.map((join) => () => checkWorkerNodeHealth(operation, join, launched.refs)),
-  );
-  await makeNodesSchedulable(operation, steps, launched);
-  const { name: machine, privateIp } = joins[0]!.machine;
-  const instanceId = requireOutput(launched.refs, instanceStep(machine));
-  return { zone: place.zone, machine, privateIp, instanceId };
 }

@@ -53,6 +53,10 @@ export interface ApplyPlanOptions {
   readonly temporary?: boolean;
   /** Attempt number in the resources' identity. Increment it to create new resources instead of reusing earlier ones. */
   readonly incarnation?: number;
+  /** Failures that are left to the caller, instead of the operation's failure policy. */
+  readonly rethrown?: readonly FailureType[];
+  /** If true, a step with `undoneLast` is also undone after the steps of the operation's earlier plans. */
+  readonly continuesPlan?: boolean;
   /** Where to record the steps, for resources that outlive the operation. */
   readonly ledger?: StepRecorder;
   /**
@@ -90,6 +94,7 @@ async function applySteps(
   let begun = 0;
   const running = new Map<string, Promise<void>>();
   const lowest = operation.undos.nextLayer;
+  const last = options.continuesPlan ? 0 : lowest;
   const known = new Set(refs.keys());
   const local = steps.map((step) => ({
     step,
@@ -105,7 +110,7 @@ async function applySteps(
         begun += 1;
         refs.set(
           step.step,
-          await applyStep(operation, step, step.undoneLast ? lowest : lowest + 1 + depth, refs, options),
+          await applyStep(operation, step, step.undoneLast ? last : lowest + 1 + depth, refs, options),
         );
       });
       task.catch(() => undefined); // handled by allSettled below
@@ -155,7 +160,7 @@ async function applyStep(
     return entry;
   };
   let undo = register();
-  const ref = await operation.askOnFailure(step, async () => {
+  const attempt = async (): Promise<Ref> => {
     operation.status.step(step, { state: 'running', summary });
     await options.ledger?.begin({ step, kind, owner: inputOf().owner, plan });
     try {
@@ -174,7 +179,8 @@ async function applyStep(
       undo = register();
       throw error;
     }
-  });
+  };
+  const ref = await operation.askOnFailure(step, attempt, ...(options.rethrown ?? []));
   if (planned.shared) operation.undos.exclude(ref.id);
   operation.status.step(step, { state: 'done', made: ref.id });
   options.ledger?.note({ step, kind, owner: inputOf().owner, plan, ref });

@@ -27,6 +27,7 @@ import { STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { activityFailureReason } from './watch-checks.ts';
 import { parseWatchInput } from './watch-state.ts';
 import { drainInterruptedNodes, type SpotZone } from './spot-drain.ts';
+import type { NodeResults } from '../../domain/operations/node.ts';
 
 const inputSchema = z.strictObject({
   zone: z.string().min(1),
@@ -78,26 +79,35 @@ async function joinReplacements(
 ): Promise<void> {
   const lacking = nodes.filter((node) => !node.hasDataVolume && !replaced.includes(node.instanceId));
   if (lacking.length === 0) return;
-  // After a failure the replacements join separately, so that a node without capacity does not roll back the others.
+  // After a failure the replacements join separately, so that an unhealthy node does not roll back the others.
   for (const batch of round === 0 ? [lacking] : lacking.map((node) => [node])) {
-    const interrupted = batch.map(({ machine, instanceId }) => ({ machine, instanceId }));
+    const interrupted = batch.map(({ machine, instanceId, instanceType, hasNoVolumes }) => ({
+      machine,
+      instanceId,
+      instanceType,
+      hasNoVolumes,
+    }));
     const input = {
       ...commonInput(place, batch),
       role: 'worker',
       interrupted,
       onFailure: 'roll-back',
     } as const;
-    if (await succeeds('NodeJoin', input)) replaced.push(...batch.map(({ instanceId }) => instanceId));
+    const result = await runChild('NodeJoin', input);
+    if (result)
+      replaced.push(
+        ...batch.map(({ instanceId }) => instanceId).filter((id) => !result.notReplaced?.includes(id)),
+      );
   }
 }
 
-function remove(place: SpotZone, node: InterruptedNode): Promise<boolean> {
+function remove(place: SpotZone, node: InterruptedNode): Promise<unknown> {
   const { instanceId, terminatesAt, hasDataVolume } = node;
   const input = { ...commonInput(place, [node]), instanceId, terminatesAt, force: true };
   // A rollback would make the node schedulable again.
   return hasDataVolume
-    ? succeeds('NodeReplace', input)
-    : succeeds('NodeRemove', { ...input, onFailure: 'keep' });
+    ? runChild('NodeReplace', input)
+    : runChild('NodeRemove', { ...input, onFailure: 'keep' });
 }
 
 const commonInput = (place: SpotZone, nodes: readonly InterruptedNode[]) => ({
@@ -111,12 +121,13 @@ const commonInput = (place: SpotZone, nodes: readonly InterruptedNode[]) => ({
 
 const ID_PREFIXES = { NodeJoin: 'spot-join', NodeRemove: 'spot-remove', NodeReplace: 'spot-replace' };
 
-/** Runs an operation, which records and notifies its own failure. */
-async function succeeds<T extends keyof typeof ID_PREFIXES>(
+/** Runs an operation, which records and notifies its own failure. Returns `undefined` if it fails. */
+async function runChild<T extends keyof typeof ID_PREFIXES>(
   type: T,
   input: StartInput<T> & ReturnType<typeof commonInput>,
-): Promise<boolean> {
+): Promise<Partial<NodeResults[T]> | undefined> {
   const workflowId = `${ID_PREFIXES[type]}-${input.zone}-${input.machine}`;
   const options = { workflowId, args: [input], parentClosePolicy: ParentClosePolicy.ABANDON };
-  return (await executeChild(type, options).then(() => undefined, activityFailureReason)) === undefined;
+  const result: NodeResults[T] | string = await executeChild(type, options).catch(activityFailureReason);
+  return typeof result === 'string' ? undefined : { ...result };
 }

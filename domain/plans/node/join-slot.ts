@@ -58,15 +58,18 @@ export const unusedWorkerNodeNames = (spec: ZoneSpec, machines: readonly string[
  * in the same availability zone, because pods cannot take their EBS volumes to another availability zone.
  */
 export function chooseReplacementName(
-  { resources }: ZoneSpec,
+  spec: ZoneSpec,
   old: string,
   free: readonly string[],
 ): string | undefined {
-  const hasVolumes = resources?.some(({ role }) => role === 'ebs-csi') === true;
+  const hasVolumes = mayHaveEbsVolumes(spec);
   return (
     free.find((name) => hasVolumes && availabilityZoneIndex(name) === availabilityZoneIndex(old)) ?? free[0]
   );
 }
+
+export const mayHaveEbsVolumes = ({ resources = [] }: ZoneSpec): boolean =>
+  resources.some(({ role }) => role === 'ebs-csi');
 
 const slotOf = (machine: string): number => parseMachineName(machine)?.slot ?? 0;
 

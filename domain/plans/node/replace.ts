@@ -119,7 +119,7 @@ function assertDataVolumeReusable(manifest: ZoneManifest, machine: string, joini
 }
 
 /** A node whose pool has been removed gets the most similar pool, because a repair cannot wait for a user. */
-function poolOf(manifest: ZoneManifest, machine: string): number | undefined {
+export function poolOf(manifest: ZoneManifest, machine: string): number | undefined {
   const pool = poolsByMachine(manifest).get(machine);
   return pool === NO_POOL ? closestPools(manifest, machine)[0] : pool;
 }

@@ -1,13 +1,14 @@
 /** Finds a zone's spot nodes in the zone manifest, and plans the joins of their replacements. */
-import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { machineNames, type ManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import { instanceStep, nodeAdmissionStepId, type RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { dataVolumeStep } from '../../zone/steps/slot-steps.ts';
 import type { JoinPlan } from './join.ts';
-import { planMachineReplacement } from './replace.ts';
-import type { SpotNode } from '../../zone/automation/spot.ts';
+import { planMachineReplacement, poolOf } from './replace.ts';
+import type { NodeToReplace, SpotNode } from '../../zone/automation/spot.ts';
 import { placeholderEntry } from '../zone/migrate.ts';
+import { availabilityZonesOfPool, planJoinBatch, type BatchNode, type JoinsPlan } from './join-batch.ts';
+import { mayHaveEbsVolumes } from './join-slot.ts';
 
 /** True for an instance of a spot pool, even if it fell back to on-demand. */
 export const isSpotPoolInstance = ({ kind, plan }: ManifestEntry): boolean =>
@@ -24,24 +25,31 @@ export function spotNodesOf(manifest: ZoneManifest): SpotNode[] {
   });
 }
 
-/** A join, and the others that run at the same time. */
-export type JoinsPlan = JoinPlan & { readonly others?: readonly JoinPlan[] };
-
 /** @throws {ZonewrightError} `Conflict` if another operation has removed one of the nodes */
 export function planReplacementJoins(
   manifest: ZoneManifest,
-  interrupted: readonly Pick<SpotNode, 'machine' | 'instanceId'>[],
+  interrupted: readonly NodeToReplace[],
   userDataOf: RenderUserData,
 ): JoinsPlan {
   let { made } = manifest;
-  const joins = interrupted.map((node) => {
-    const { join } = planMachineReplacement({ ...manifest, made }, { ...node, force: true }, userDataOf);
+  const nodes = interrupted.map(({ machine, instanceId, instanceType, hasNoVolumes }): BatchNode => {
+    const before = { ...manifest, made };
+    const planAs = (joining?: string): JoinPlan => {
+      const request = { machine, instanceId, joining, force: true };
+      return withReclaimedType(planMachineReplacement(before, request, userDataOf).join, instanceType);
+    };
+    const join = planAs();
     made = [...made, ...join.steps.map((step) => placeholderEntry(manifest, step))];
-    return join;
+    const isPinned = mayHaveEbsVolumes(manifest.spec) && !hasNoVolumes;
+    const pool = poolOf(before, machine) ?? 0;
+    return { join, planAs, availabilityZones: isPinned ? [] : availabilityZonesOfPool(manifest, pool) };
   });
-  return {
-    ...joins[0]!,
-    others: joins.slice(1),
-    hash: sha256Hex(canonicalJson(joins.map(({ hash }) => hash))),
-  };
+  return planJoinBatch(manifest, nodes);
 }
+
+const withReclaimedType = (join: JoinPlan, reclaimedType: string | undefined): JoinPlan => ({
+  ...join,
+  steps: join.steps.map((step) =>
+    step.kind === 'instance' && reclaimedType ? { ...step, plan: { ...step.plan, reclaimedType } } : step,
+  ),
+});

@@ -1,4 +1,5 @@
 /** What the SpotWatch and SpotInterruption workflows share with their activities and clients. */
+import { z } from 'zod';
 import { MINUTE } from '../../durations.ts';
 import { TASK_QUEUES } from '../../queues.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
@@ -17,7 +18,17 @@ export interface SpotNode {
   readonly hasDataVolume: boolean;
 }
 
-export interface InterruptedNode extends SpotNode {
+export const nodeToReplaceSchema = z.strictObject({
+  machine: z.string(),
+  instanceId: z.string(),
+  /** The type that EC2 reclaims, unless it no longer lists the instance. */
+  instanceType: z.string().optional(),
+  /** Set if the instance was seen running with only its root volume, so that its pods can change availability zone. */
+  hasNoVolumes: z.literal(true).optional(),
+});
+export type NodeToReplace = Readonly<z.output<typeof nodeToReplaceSchema>>;
+
+export interface InterruptedNode extends SpotNode, NodeToReplace {
   /** When EC2 terminates the instance, or when it was found terminated, ISO 8601. */
   readonly terminatesAt: string;
 }

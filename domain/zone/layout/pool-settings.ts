@@ -7,10 +7,10 @@ import { zoneDomain, type ZoneSpec } from '../spec/spec.ts';
 export function poolSettingsOf(spec: ZoneSpec, pool: WorkerPool): PoolSettings {
   const { instanceType, spot, taints = [], securityGroups = [] } = pool;
   const { instanceTypes = [], onDemandFallback = true } = typeof spot === 'object' ? spot : {};
+  const types = [...new Set([instanceType, ...instanceTypes, ...(pool.instanceTypes ?? [])])];
   return {
-    ...(spot && {
-      spot: { instanceTypes: [...new Set([instanceType, ...instanceTypes])], onDemandFallback },
-    }),
+    ...(spot && { spot: { instanceTypes: types, onDemandFallback } }),
+    ...(!spot && types.length > 1 && { otherTypes: types.slice(1) }),
     ...(taints.length > 0 && {
       taints: taints
         .map(({ key, value, effect }) => ({ key, ...(value && { value }), effect }))

@@ -16,6 +16,7 @@ import {
   noSpotSchema,
   spotSchema,
   poolAvailabilityZonesSchema,
+  poolInstanceTypesSchema,
   poolSecurityGroupsSchema,
   taintsSchema,
 } from './pool-fields.ts';
@@ -100,6 +101,7 @@ export const apiAccessSchema = z
 
 const poolFields = z.strictObject({
   ...hardware,
+  instanceTypes: poolInstanceTypesSchema,
   spot: spotSchema,
   dataVolume: dataVolume.optional(),
   // The type says that the key has a default, which `pool` below takes from `min`.

@@ -4,17 +4,23 @@ import { instanceType, labelKey, labelValue, patternSchema } from './fields.ts';
 import { trafficRulesSchema } from './outside-networks.ts';
 import { alsoWrittenAs } from '../../input/written-forms.ts';
 
-const MAX_SPOT_TYPES = 10;
+const MAX_OTHER_TYPES = 10;
+
+const otherTypes = z
+  .array(instanceType, { error: 'a list of instance types, e.g. [m6a.large, m5.large]' })
+  .min(1, { error: 'at least one instance type' })
+  .max(MAX_OTHER_TYPES, { error: `at most ${MAX_OTHER_TYPES} instance types` })
+  .optional();
+
+export const poolInstanceTypesSchema = otherTypes.meta({
+  description:
+    'Types to try, in order, if EC2 has no capacity for "instanceType". Changing them replaces the nodes. Default: none.',
+});
 
 const spotOptions = z.strictObject({
-  instanceTypes: z
-    .array(instanceType, { error: 'a list of instance types, e.g. [m6a.large, m5.large]' })
-    .min(1, { error: 'at least one instance type' })
-    .max(MAX_SPOT_TYPES, { error: `at most ${MAX_SPOT_TYPES} instance types` })
-    .optional()
-    .meta({
-      description: `Types to try, in order, if EC2 has no spot capacity for the pool's "instanceType". Default: none.`,
-    }),
+  instanceTypes: otherTypes.meta({
+    description: `Types to try, in order, if EC2 has no spot capacity for the pool's "instanceType". Default: none.`,
+  }),
   onDemandFallback: z.boolean({ error: 'true or false' }).optional().meta({
     description: 'Launch an on-demand instance if no type has spot capacity. Default: true.',
   }),

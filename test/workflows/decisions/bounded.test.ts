@@ -14,6 +14,7 @@ import { World } from './world.ts';
 import { activeZone, withWorkers } from './zones.ts';
 import { assertSmallHistories, runsOf, type Event, type Runs } from './histories.ts';
 import { untilValue } from '../../waiting.ts';
+import { assertManifestMatches, stepsOf } from './invariants.ts';
 
 const ZONE = 'zone03';
 /** How many of the services in the file change. Each one takes a full roll. */
@@ -31,13 +32,19 @@ suite('histories and payloads stay small in a large zone', () => {
   });
   after(() => server.close());
 
-  async function run(type: OperationType, world: World, input: object, answers: Script = {}) {
+  async function run(
+    type: OperationType,
+    world: World,
+    input: object,
+    answers: Script = {},
+    outcome = 'done',
+  ) {
     const place = type === 'CreateZone' ? { zone: ZONE } : { zone: ZONE, bucket: 'store' };
     const operation = { type, world, answers, choices: { approve: 'approve' } };
     const one = await server.start({ ...operation, input: { ...place, ...input } });
     const recorded = world.records.length;
     const end = await one.end();
-    assert.equal(end.type, 'done', end.message);
+    assert.equal(end.type, outcome, end.message);
     const runs = await runsOf(server, one.handle.workflowId);
     assertSmallHistories(runs);
     assert.equal(world.records.length, recorded + 1);
@@ -126,6 +133,28 @@ suite('histories and payloads stay small in a large zone', () => {
     await run('NodeReplace', world, named('worker-2'));
     await run('NodeRemove', world, named('worker-3'));
   });
+
+  for (const failing of [undefined, 'route.create', 'node.create', 'pod.remove'])
+    test(`adding 20 nodes to a pool with capacity in one availability zone, while ${failing ?? 'nothing'} fails`, async () => {
+      const world = activeZone({ workers: [{ instanceType: 't3.medium', count: 1, min: 1, max: 30 }] });
+      const answers = Object.fromEntries(
+        [...Array(90).keys()]
+          .filter((slot) => slot % 3 !== 2)
+          .map((slot) => [
+            `instance.create machines/worker-${slot}/instance`,
+            fails('CloudRefused', 'InsufficientInstanceCapacity: none'),
+          ]),
+      );
+      if (failing)
+        answers[failing] = inSequence(...Array(19).fill(DEFAULT_REPLY), fails('GateFailed'), DEFAULT_REPLY);
+      const input = { role: 'worker', machine: 'pool-0', scaleUp: { count: 20 } };
+      await run('NodeJoin', world, input, answers, failing && 'GateFailed');
+      assert.equal(
+        stepsOf(world).filter((step) => /worker-\d+\/instance/.test(step)).length,
+        failing ? 1 : 21,
+      );
+      assertManifestMatches(world, true);
+    });
 
   test('removing a node with 110 pods, each blocked by a disruption budget', async () => {
     const world = activeZone({ workers });

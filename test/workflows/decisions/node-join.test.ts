@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { fails, inSequence, DEFAULT_REPLY, type Script } from './cloud.ts';
 import { decisionTable, type Case } from './decisions.ts';
 import { NO_ANSWER } from './run.ts';
@@ -123,6 +124,15 @@ decisionTable({ type: 'NodeJoin', world, input: { role: 'director', machine: 'di
   { when: 'it is aborted while the etcd member catches up', aborted: 'apiserver.ready', then: 'Aborted' },
 ]);
 
+const NO_CAPACITY = fails('CloudRefused', 'InsufficientInstanceCapacity: There is no capacity.');
+const refusing = (...slots) =>
+  Object.fromEntries(slots.map((slot) => [`instance.create machines/worker-${slot}/instance`, NO_CAPACITY]));
+/** Slots 0, 3, 6… are in the first availability zone, and 1, 4, 7… in the second. */
+const partsOf = (...slots) =>
+  slots.flatMap((slot) => PARTS.map((step) => step.replace('-1/', `-${slot}/`))).toSorted();
+const returns = (expected) => async (run) =>
+  assert.partialDeepStrictEqual((await run.end()).result, expected);
+
 const spot = activeZone({ workers: [{ instanceType: 't3.medium', count: 2, spot: true }] });
 const interrupted = ['worker-0', 'worker-1'].map((machine) => ({
   machine,
@@ -142,6 +152,13 @@ decisionTable(
       left: ['worker-2', 'worker-3'].flatMap((name) => PARTS.map((step) => step.replace('worker-1', name))),
     },
     {
+      when: 'one replacement finds capacity in another availability zone, and the other nowhere',
+      answers: refusing(2, 3, 5, 6, 7),
+      then: 'done',
+      left: partsOf(4),
+      check: returns({ machines: ['worker-4'], notReplaced: [interrupted[1].instanceId] }),
+    },
+    {
       when: 'another operation has replaced the spot node',
       input: { interrupted: [{ machine: 'worker-0', instanceId: 'i-0' }] },
       then: 'Conflict',
@@ -149,3 +166,95 @@ decisionTable(
     },
   ],
 );
+
+const scaling = activeZone({
+  workers: [
+    { instanceType: 't3.medium', count: 1 },
+    { instanceType: 't3.large', count: 0, min: 0, max: 3 },
+  ],
+});
+const [, second] = scaling.manifest.spec.availabilityZones;
+const inSecond = { scaleUp: { count: 2, availabilityZones: [second] } };
+const scaleUp = { role: 'worker', machine: 'pool-1', pool: 1, scaleUp: { count: 1 } };
+
+decisionTable({ type: 'NodeJoin', world: scaling, input: scaleUp }, [
+  {
+    when: 'a pool grows from zero, and has room for three of five nodes',
+    input: { scaleUp: { count: 5 } },
+    then: 'done',
+    left: partsOf(1, 2, 3),
+    check: returns({ machines: ['worker-3', 'worker-1', 'worker-2'] }),
+  },
+  { when: 'the nodes must be in one availability zone', input: inSecond, then: 'done', left: partsOf(1, 4) },
+  {
+    when: 'two availability zones have no capacity',
+    answers: refusing(3, 1),
+    then: 'done',
+    left: partsOf(2),
+  },
+  {
+    when: 'EC2 terminates the pending instance for lack of capacity',
+    answers: {
+      'instance.ready machines/worker-3/instance': fails(
+        'MachineFailed',
+        'Server.InsufficientInstanceCapacity: none',
+      ),
+    },
+    then: 'done',
+    left: partsOf(1),
+  },
+  {
+    when: 'only one of two nodes has capacity',
+    input: inSecond,
+    answers: refusing(1),
+    then: 'done',
+    left: partsOf(4),
+    check: async (run) =>
+      assert.match((await run.end()).result.shortfall, /^1 of 2 nodes .*InsufficientInstanceCapacity/),
+  },
+  {
+    when: 'no availability zone has capacity',
+    answers: refusing(1, 2, 3),
+    then: 'CloudRefused',
+    message: /InsufficientInstanceCapacity.*everything was undone/,
+  },
+  {
+    when: 'EC2 refuses for another reason',
+    answers: {
+      'instance.create machines/worker-3/instance': fails('CloudRefused', 'UnauthorizedOperation: no'),
+    },
+    then: 'CloudRefused',
+  },
+  {
+    when: 'a new node of the pool is unhealthy',
+    answers: { 'pod.answers': fails('GateFailed') },
+    then: 'GateFailed',
+    // A running kubelet would register its node again.
+    check: ({ cloud }) => assert.match(cloud.calls.join(), /instance\.delete.*,node\.delete/),
+  },
+  {
+    when: 'it is aborted in the second availability zone',
+    answers: refusing(3),
+    aborted: `instance.create ${WORKER}instance`,
+    then: 'Aborted',
+  },
+  {
+    when: 'the pool has a fixed size',
+    input: { pool: 0 },
+    then: 'Conflict',
+    message: /fixed "count"/,
+    changes: [],
+  },
+  {
+    when: 'the pool does not have the availability zone',
+    input: { scaleUp: { count: 1, availabilityZones: ['mars-1a'] } },
+    then: 'InvalidInput',
+    changes: [],
+  },
+]);
+
+const full = activeZone({ workers: [{ instanceType: 't3.medium', count: 2, min: 1, max: 2 }] });
+
+decisionTable({ type: 'NodeJoin', world: full, input: { ...scaleUp, pool: 0 } }, [
+  { when: 'the pool is at its maximum', then: 'Conflict', message: /"max" of 2/, changes: [] },
+]);

@@ -1,5 +1,5 @@
 /**
- * Launches a spot instance of the first type that has capacity, or else an on-demand instance.
+ * Launches an instance of its pool's first type that has capacity. A spot pool tries the spot market first.
  *
  * Each choice has its own client token, because EC2 refuses a token with other parameters. The instance's fixed private
  * address keeps a retry from launching a second choice: EC2 answers that the address is in use, and the activity is
@@ -7,12 +7,10 @@
  */
 import type { RunInstancesRequest } from '@aws-sdk/client-ec2';
 import { sha256Hex } from '../../domain/hash.ts';
-import type { PoolSettings } from '../../domain/resources/instance-pool-settings.ts';
+import type { PlanOf } from '../../domain/resources/index.ts';
+import { instanceTypesOf } from '../../domain/resources/instance-pool-settings.ts';
 import { cloudErrorCode } from '../cloud/aws/errors.ts';
-
-/** The errors after which another type or market can succeed. `Unsupported` means not in this availability zone. */
-const UNAVAILABLE =
-  /^((Server\.)?Insufficient(Instance)?Capacity|UnfulfillableCapacity|SpotMaxPriceTooLow|MaxSpotInstanceCountExceeded|VcpuLimitExceeded|Unsupported)$/;
+import { isCapacityError } from '../../domain/failures/capacity.ts';
 
 /** A one-time request ends with its instance, so EC2 never launches a replacement by itself. */
 const SPOT = {
@@ -24,14 +22,21 @@ const SPOT = {
 } as const;
 
 /** If every choice is unavailable, throws EC2's error for the pool's own type in the last market. */
-export async function launchSpotOrFallback<Result>(
+export async function launchFirstAvailable<Result>(
   request: RunInstancesRequest,
-  { instanceTypes, onDemandFallback }: NonNullable<PoolSettings['spot']>,
+  plan: PlanOf<'instance'>,
   launch: (request: RunInstancesRequest) => Promise<Result>,
 ): Promise<Result> {
+  const { spot, otherTypes, reclaimedType } = plan;
+  if (!spot && !otherTypes) return launch(request);
+  const all = instanceTypesOf(plan);
+  const typesByMarket = {
+    spot: spot ? all.toSorted((a, b) => Number(a === reclaimedType) - Number(b === reclaimedType)) : [],
+    'on-demand': spot?.onDemandFallback === false ? [] : all,
+  };
   let refusal: unknown;
-  for (const market of onDemandFallback ? ['spot', 'on-demand'] : ['spot']) {
-    for (const type of instanceTypes) {
+  for (const [market, types] of Object.entries(typesByMarket)) {
+    for (const type of types) {
       try {
         return await launch({
           ...request,
@@ -40,7 +45,7 @@ export async function launchSpotOrFallback<Result>(
           ClientToken: sha256Hex(`${request.ClientToken} ${market} ${type}`),
         });
       } catch (error) {
-        if (!UNAVAILABLE.test(cloudErrorCode(error))) throw error;
+        if (!isCapacityError(cloudErrorCode(error))) throw error;
         if (type === request.InstanceType) refusal = error;
       }
     }
