@@ -94,6 +94,7 @@ import { spotQueries } from './machine/spot-queries.ts';
 import { pingMutations } from './etcd/ping-mutations.ts';
 import { bundleQueries } from './pki/bundle-queries.ts';
 import { releaseScopeQueries } from './service/release-scope-queries.ts';
+import { poolQueries } from './autoscaling/pool-queries.ts';
 
 type PkiHandlers = Pick<ResourceHandlers, 'authority' | 'machine-certificates'>;
 type AwsHandlers = Omit<ResourceHandlers, keyof PkiHandlers | keyof ZoneHandlers>;
@@ -272,6 +273,7 @@ export const createAwsQueries = (
   ...instanceQueries(clients, settings),
   ...machineQueries(clients, settings),
   ...spotQueries(clients, settings),
+  ...poolQueries(clients, settings),
   ...manifestQueries(clients),
   ...objectSourceQueries(clients),
   ...recoveryQueries(clients),

@@ -63,6 +63,7 @@ import { drainUndoHandler, serialCordonHandler } from './node/drain-handlers.ts'
 import { applicationMutations } from './application/release-mutations.ts';
 import { applicationQueries } from './application/plan-queries.ts';
 import { applicationReleaseHandler } from './application/release-handler.ts';
+import { demandQueries } from './autoscaling/demand-queries.ts';
 
 /** Handlers that must run inside the zone. Kept out of `index.ts`, because their libraries cost a worker 40 MB. */
 export type ZoneHandlers = Pick<ResourceHandlers, (typeof KINDS_HANDLED_ON_BORDER)[number]>;
@@ -170,6 +171,7 @@ export function createZoneQueries({
     ...applicationQueries({ kubernetes, discovery, readDelivered }),
     ...clusterKeyQueries(kubernetes),
     ...clusterResourceQueries(kubernetes),
+    ...demandQueries(kubernetes),
     ...healthQueries(kubernetes, healthChecks),
     ...kubernetesObjectQueries(kubernetes),
     ...manifestDryRunQueries({ kubernetes, readDelivered }),

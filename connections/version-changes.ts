@@ -10,6 +10,7 @@ import {
   type WorkerVersions,
 } from './deployments.ts';
 import { SPOT_WATCH_WORKFLOW_TYPE } from '../domain/zone/automation/spot.ts';
+import { POOL_WATCH_WORKFLOW_TYPE } from '../domain/autoscaling/watch.ts';
 
 /** Enum values of Temporal's API. */
 const WORKFLOW_TASK_COMPLETED = 7;
@@ -45,7 +46,7 @@ export async function promoteWorkerVersion(
  * operations repeat their lock request, and a node replacement that ZoneWatch has started continues on its own.
  */
 async function restartKeepersAndWatches(client: Client): Promise<void> {
-  const query = `WorkflowType IN ('${LOCK_MANAGER_WORKFLOW_TYPE}', '${ZONE_WATCH_WORKFLOW_TYPE}', '${SPOT_WATCH_WORKFLOW_TYPE}') AND ExecutionStatus = 'Running'`;
+  const query = `WorkflowType IN ('${LOCK_MANAGER_WORKFLOW_TYPE}', '${ZONE_WATCH_WORKFLOW_TYPE}', '${SPOT_WATCH_WORKFLOW_TYPE}', '${POOL_WATCH_WORKFLOW_TYPE}') AND ExecutionStatus = 'Running'`;
   for await (const { workflowId } of client.workflow.list({ query })) {
     try {
       await restartRun(client, workflowId);

@@ -51,6 +51,7 @@ export { wipeZone as WipeZone } from './zone/wipe-zone.ts';
 export { zoneKeeper as ZoneKeeper } from './lock/zone-keeper.ts';
 export { zoneWatch as ZoneWatch } from './zone/zone-watch.ts';
 export { spotWatch as SpotWatch } from './zone/spot-watch.ts';
+export { poolWatch as PoolWatch } from './zone/pool-watch.ts';
 export { spotInterruption as SpotInterruption } from './zone/spot-interruption.ts';
 export {
   launchControlPlane as LaunchControlPlane,

@@ -26,8 +26,9 @@ import { advanceEvictions } from './evictions.ts';
 import { leaveLoadBalancers } from './load-balancers.ts';
 import { advanceSurgePods, type SurgePodOptions } from './surge-pods.ts';
 import type { EvictionStatus } from '../service/pod-draining.ts';
+import { assertNewPodsFindNodes, assertNodeMayGo, type ScaleDownOptions } from './scale-down-guard.ts';
 
-export interface DrainInput extends PlannedNodeIdentity, SurgePodOptions {
+export interface DrainInput extends PlannedNodeIdentity, SurgePodOptions, ScaleDownOptions {
   /** UID of the Node object when the operation first read it. */
   readonly uid: string;
   /** When the node was cordoned, ISO 8601. */
@@ -111,6 +112,11 @@ async function advanceDrain(
     const view = summarizePod(pod);
     return needsEviction(view) && !wasPodCreatedAfterCordon(view, drain.cordonedAt);
   });
+  if (drain.scaleDownSince)
+    await Promise.all([
+      assertNodeMayGo(cluster, node, all),
+      assertNewPodsFindNodes(cluster, drain.scaleDownSince),
+    ]);
   const balancers = await leaveLoadBalancers(cluster, node);
   const { free, waits } = await advanceSurgePods({ ...drain, cluster, access }, pods);
   if (pods.length + waits.length === 0 && balancers === undefined) {

@@ -2,7 +2,6 @@
 import type {
   V1DaemonSet,
   V1Deployment,
-  V1ListMeta,
   V1ObjectMeta,
   V1Pod,
   V1ReplicaSet,
@@ -12,11 +11,12 @@ import { Context } from '@temporalio/activity';
 import pMap from 'p-map';
 import { NotYet } from '../../domain/errors.ts';
 import { sha256Hex } from '../../domain/hash.ts';
-import { allPages } from '../../connections/pagination.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { httpStatusOfKubernetesError, undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { listAs } from '../cloud/kubernetes/pods.ts';
+import { assertNewPodsFindNodes, type ScaleDownOptions } from './scale-down-guard.ts';
 
 /** Lists only the unhealthy workloads, because a list of all workloads could exceed Temporal's payload limit. */
 export interface WorkloadBaseline {
@@ -40,7 +40,6 @@ type Cluster = ReturnType<typeof connectKubernetes>;
 
 const MAX_EXEMPT = 1_200;
 const MAX_NAMED = 5;
-const PAGE_SIZE = 250;
 const POLL_MS = 2_000;
 
 export const workloadQueries = (access: KubernetesAccess) => ({
@@ -60,7 +59,12 @@ export const workloadQueries = (access: KubernetesAccess) => ({
   /** Waits until every workload is as healthy as it was, or has been deleted. */
   'workloads.healthy': asActivity(
     'check the workloads',
-    async ({ newestMs, unhealthy }: WorkloadBaseline) => {
+    async ({ newestMs, unhealthy, scaleDownSince }: WorkloadBaseline & ScaleDownOptions) => {
+      if (scaleDownSince)
+        await assertNewPodsFindNodes(
+          connectKubernetes(access, Context.current().cancellationSignal),
+          scaleDownSince,
+        );
       const broken = (await readWorkloads(access)).filter(
         (one) => isUnhealthy(one) && one.createdMs <= newestMs && isWorse(one, unhealthy[keyOf(one)]),
       );
@@ -128,16 +132,6 @@ const ownerOf = ({ metadata: { namespace, ownerReferences = [] } = {} }: V1Pod):
       ? `Deployment/${namespace}/${name.replace(/-[^-]+$/, '')}`
       : `${kind}/${namespace}/${name}`,
   );
-
-/** Summarizes each page before it reads the next, because a border has little memory. */
-const listAs = <T, R>(
-  list: (page: { limit: number; _continue?: string }) => Promise<{ items: T[]; metadata?: V1ListMeta }>,
-  summarize: (item: T) => R[],
-): Promise<R[]> =>
-  allPages(async (marker) => {
-    const { items, metadata } = await list({ limit: PAGE_SIZE, ...(marker && { _continue: marker }) });
-    return { items: items.flatMap(summarize), next: metadata?.['_continue'] || undefined };
-  });
 
 const replicated =
   (kind: string) =>

@@ -23,6 +23,8 @@ import {
   SPOT_WATCH_WORKFLOW_TYPE,
   spotWatchStartOptions,
 } from '../../domain/zone/automation/spot.ts';
+import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
+import { POOL_WATCH_WORKFLOW_TYPE, poolWatchStartOptions } from '../../domain/autoscaling/watch.ts';
 
 export interface RestoredZoneAutomation {
   /** True if the zone's ZoneWatch workflow was restarted. */
@@ -76,6 +78,10 @@ export const adoptionMutations = (
     startSpotWatch(temporal, zone),
   ),
 
+  'zone.poolsWatched': asActivity('start the pool watch', ({ zone }: { readonly zone: string }) =>
+    startPoolWatch(temporal, zone),
+  ),
+
   /**
    * Recreates the zone's ZoneWatch workflow and schedules from the zone store. Existing schedules are kept. A running
    * ZoneWatch is replaced, because it might come from a restored Temporal database and have outdated settings.
@@ -98,6 +104,7 @@ export const adoptionMutations = (
         await temporal.workflow.start(ZONE_WATCH_WORKFLOW_TYPE, zoneWatchStartOptions(watch));
       }
       if (hasSpotPool(manifest.spec)) await startSpotWatch(temporal, zone);
+      if (hasScalingPool(manifest.spec)) await startPoolWatch(temporal, zone);
       const schedules: string[] = [];
       const warn = ({ message }: Error): void => Context.current().log.warn(message);
       for (const stored of await readSchedules(s3, bucket, [zone, environment], signal, warn)) {
@@ -117,4 +124,9 @@ export const adoptionMutations = (
 async function startSpotWatch(temporal: Client, zone: string): Promise<void> {
   await assertMayMutate('StartWorkflowExecution');
   await temporal.workflow.start(SPOT_WATCH_WORKFLOW_TYPE, spotWatchStartOptions(zone));
+}
+
+async function startPoolWatch(temporal: Client, zone: string): Promise<void> {
+  await assertMayMutate('StartWorkflowExecution');
+  await temporal.workflow.start(POOL_WATCH_WORKFLOW_TYPE, poolWatchStartOptions(zone));
 }

@@ -1,3 +1,4 @@
+import { cpus, totalmem } from 'node:os';
 import { parse, stringify } from 'yaml';
 import { type MachineConfig, hasAgentSettings } from '../../domain/machine-config.ts';
 import { POD_BRIDGE } from '../../domain/network-policy/ruleset.ts';
@@ -10,7 +11,7 @@ import { providerId } from './environment.ts';
 import { POD_RESOLV_CONF } from './resolvers.ts';
 import { NETWORK_POLICY_SETTINGS } from '../../domain/machines/network-policy.ts';
 import { IPAM_PLUGIN, ipamPluginScript, POD_ADDRESS_PATHS } from '../network-policy/pod-addresses.ts';
-import { readHardware, reservedResources } from './reserved-resources.ts';
+import { reservedResources } from '../../domain/machines/reserved-resources.ts';
 
 /** A node registers with this taint. The join operation removes it once the node may run pods. */
 const JOINING_TAINT = { key: 'zonewright.dev/joining', effect: 'NoSchedule' };
@@ -44,7 +45,10 @@ export function kubeletConfig(
     clusterDomain: 'cluster.local',
     containerRuntimeEndpoint: 'unix:///run/containerd/containerd.sock',
     ...imagePullVerification(config),
-    kubeReserved: reservedResources(readHardware(), extra['maxPods']),
+    kubeReserved: reservedResources(
+      { memoryMib: totalmem() / 2 ** 20, cores: cpus().length },
+      extra['maxPods'],
+    ),
     // Otherwise one threshold in the zone file would turn off all the others.
     ...('evictionHard' in extra && { mergeDefaultEvictionSettings: true }),
     providerID: providerId(facts),

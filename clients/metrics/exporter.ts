@@ -6,6 +6,7 @@ import { Gauge, Registry } from 'prom-client';
 import { ClientError } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { checkTaskQueues } from '../runs/queues.ts';
+import { AutoscalingMetrics } from './autoscaling.ts';
 import { BackupMetrics } from './backups.ts';
 import { CertificateMetrics } from './certificates.ts';
 import { OperationMetrics } from './operations.ts';
@@ -25,6 +26,7 @@ export class MetricsExporter {
     registers: [this.#registry],
   });
   readonly #operations: OperationMetrics;
+  readonly #autoscaling: AutoscalingMetrics;
   readonly #backups: BackupMetrics;
   readonly #certificates: CertificateMetrics;
   readonly #queues: QueueMetrics;
@@ -35,6 +37,7 @@ export class MetricsExporter {
     const { client, context } = session;
     this.#session = session;
     this.#operations = new OperationMetrics(client);
+    this.#autoscaling = new AutoscalingMetrics(client);
     this.#backups = new BackupMetrics(context);
     this.#certificates = new CertificateMetrics(context);
     this.#queues = new QueueMetrics(client);
@@ -46,6 +49,7 @@ export class MetricsExporter {
     const texts = [
       await this.#collect('backups', this.#backups, () => this.#backups.update()),
       ...(await Promise.all([
+        this.#collect('autoscaling', this.#autoscaling, () => this.#autoscaling.update()),
         this.#collect('certificates', this.#certificates, () => this.#certificates.update()),
         this.#collect('operations', this.#operations, () => this.#operations.update()),
         this.#collect('queues', this.#queues, () => this.#queues.update(this.#backups.zones)),

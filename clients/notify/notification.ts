@@ -11,7 +11,7 @@ export interface Notification {
   /** Identifies the notification. The id stays the same when the notification is redelivered. */
   readonly id: string;
   /**
-   * `blocked`: an operation has waited too long; `question`: it needs a decision; `failed`, `done`: it has ended;
+   * `blocked`: an operation has waited too long, or pods get no node; `question`: an operation needs a decision; `failed`, `done`: it has ended;
    * `no-worker`: no Temporal worker polls a task queue; `test`: a test notification.
    */
   readonly event: NotificationEvent | 'test';

@@ -34,6 +34,9 @@ import { isTemporalUnavailable } from '../../connections/temporal-unavailable.ts
 import { readRetention } from '../../connections/backups/catalogue.ts';
 import { backupStoreOf } from '../../planning/etcd/backups.ts';
 import { contentLossText, lossPinsOf } from '../../domain/etcd/content-loss.ts';
+import { unplacedPodsText, type AutoscalingStatus } from '../../domain/autoscaling/watch.ts';
+import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
+import { listAutoscalingStatuses } from '../../planning/zones/autoscaling.ts';
 
 const POLL_MS = 5_000;
 /** A shorter failure of the zone store or Temporal is not reported. */
@@ -56,6 +59,7 @@ export class Notifier {
   readonly #warnedAt = new Map<string, number>();
   #queuesAt = -Infinity;
   #backups: readonly DetectedEvent[] = [];
+  #pools: readonly DetectedEvent[] = [];
   #failingSince: number | undefined;
   readonly #monitor: BackupMonitor;
 
@@ -140,11 +144,13 @@ export class Notifier {
         this.#options.log(`cannot check the backups: ${reasonOf(error)}`);
         return this.#backups;
       });
+      this.#pools = (await listAutoscalingStatuses(this.#options.session.client)).flatMap(autoscalingEvents);
     }
     return [
       ...operations.flatMap((one) => operationEvent(one, began) ?? []),
       ...this.#queues,
       ...this.#backups,
+      ...this.#pools,
     ];
   }
 
@@ -274,10 +280,12 @@ function operationEvent(
   });
   if (endedAt !== undefined) {
     if (endedAt < began) return undefined;
-    if (state === 'done') return detected('ended', 'done', 'is done');
+    const why =
+      isStartedByZoneWatch(operation.actor ?? '') && operation.reason ? ` (${operation.reason})` : '';
+    if (state === 'done') return detected('ended', 'done', `is done${why}`);
     const wasPreempted = reported?.decisions.some(({ reason }) => reason === PREEMPTION_REASON);
     return FAILED.includes(state) || wasPreempted
-      ? detected('ended', 'failed', `has ended: ${state}`)
+      ? detected('ended', 'failed', `has ended: ${state}${why}`)
       : undefined;
   }
   const { question } = reported ?? {};
@@ -288,6 +296,20 @@ function operationEvent(
   if (reported?.state !== 'blocked') return undefined;
   return detected('blocked', 'blocked', `is stuck: ${reported.headline}`);
 }
+
+/** Pods that get no node, and a watch that cannot see its zone. A failed join is reported as an operation. */
+const autoscalingEvents = ({ zone, unplaced, error }: AutoscalingStatus): DetectedEvent[] =>
+  [
+    ...unplaced
+      .filter(({ cause }) => cause !== 'join-failed')
+      .map((one) => [one.workload, unplacedPodsText(one)]),
+    ...(error === undefined ? [] : [['error', error]]),
+  ].map(([key, text]) => ({
+    key: `autoscaling ${zone} ${key}`,
+    event: 'blocked',
+    zone,
+    text: `Autoscaling of ${zone}: ${text}`,
+  }));
 
 function queueEvent({ polled, zone, ...queue }: QueueStatus): DetectedEvent | undefined {
   if (polled) return undefined;

@@ -6,6 +6,8 @@ import type { Automation } from '../../domain/zone/spec/settings-request.ts';
 import { zoneWatchWorkflowId } from '../../domain/zone/automation/watch.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { hasSpotPool, spotWatchWorkflowId } from '../../domain/zone/automation/spot.ts';
+import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
+import { poolWatchWorkflowId } from '../../domain/autoscaling/watch.ts';
 
 /** The part of Temporal's client that is used here. */
 interface Client {
@@ -34,6 +36,8 @@ export async function findMissingAutomation(
     if (selfReplace && !(await isRunning(await temporal(), zoneWatchWorkflowId(zone)))) missing.push('watch');
     if (hasSpotPool({ workers }) && !(await isRunning(await temporal(), spotWatchWorkflowId(zone))))
       missing.push('spot watch');
+    if (hasScalingPool({ workers }) && !(await isRunning(await temporal(), poolWatchWorkflowId(zone))))
+      missing.push('pool watch');
   } catch (error) {
     return {
       missing: [],

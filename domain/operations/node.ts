@@ -89,7 +89,11 @@ export const nodeOperations = {
       drainDeadline: short.drainDeadline,
     }),
 
-    input: removalInput.extend({ last: z.boolean().default(false) }),
+    input: removalInput.extend({
+      last: z.boolean().default(false),
+      /** Keeps the node if it holds data, its pods find no other place, or its pool is at the minimum. Asks no question. */
+      scaleDown: z.literal(true).optional(),
+    }),
   },
   NodeReplace: {
     summary: 'Replace a node: join a new machine, move the workload to it, then remove the old one',

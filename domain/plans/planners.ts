@@ -29,7 +29,7 @@ import { planMigration } from './zone/migrate.ts';
 import { planZone } from './zone/create.ts';
 import type { Route53RecordSet } from '../zone/dns/environment-records.ts';
 import { requireEnvironmentHostedZoneId, planPromotion } from './zone/promote.ts';
-import { planMachineRemoval } from './node/remove.ts';
+import { assertPoolMayShrink, planMachineRemoval } from './node/remove.ts';
 import { planNodeReplace } from './node/regain-quorum.ts';
 import { onlyDirector, planRestore } from './etcd/restore.ts';
 import { assertDirectorLost } from './etcd/restore-checks.ts';
@@ -200,6 +200,7 @@ export const planners = {
   ) => {
     const manifest = await sources.manifest(zone);
     const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
+    if (request.scaleDown) assertPoolMayShrink(manifest, machine);
     return planMachineRemoval(zoneOverview(manifest), parts, { machine, ...request });
   },
 

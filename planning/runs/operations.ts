@@ -17,6 +17,8 @@ export interface OperationSummary {
   readonly type: string;
   readonly zone?: string;
   readonly actor?: string;
+  /** Why the operation was started. Absent if no reason was given. */
+  readonly reason?: string;
   /** Whether the operation verified the identity of `actor`, who started it. */
   readonly verified?: boolean;
   /** Who approved the plan. Absent until then, and if the operation needs no approval. */
@@ -112,6 +114,7 @@ function summaryOf(info: WorkflowSummaryInfo): OperationSummary {
     type: info.type,
     ...(zone === undefined ? {} : { zone }),
     ...(by === undefined ? {} : { actor: by }),
+    ...(reported?.reason ? { reason: reported.reason } : {}),
     verified,
     ...(reported?.approvedBy === undefined ? {} : { approvedBy: reported.approvedBy }),
     state: open ? (state ?? 'running') : closedState(info.status.name, state),

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse } from 'yaml';
 import { apiServerFlags } from '../../agents/configs/api-server.ts';
-import { reservedResources } from '../../agents/configs/reserved-resources.ts';
+import { reservedResources } from '../../domain/machines/reserved-resources.ts';
 import { kubeletConfig } from '../../agents/configs/worker.ts';
 import { recipeHardeningProblem } from '../../domain/image/hardening-support.ts';
 import { parseMachineConfig } from '../../domain/machine-config.ts';

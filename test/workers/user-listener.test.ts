@@ -223,7 +223,7 @@ test('a start can have only what a client sets, and records the verified user', 
   };
   for (const [field, value] of Object.entries(fields))
     await refused(send({ [field]: value }), new RegExp(`cannot set "${field}"`));
-  for (const name of ['ZoneKeeper', 'SpotWatch', 'SpotInterruption', 'constructor'])
+  for (const name of ['ZoneKeeper', 'PoolWatch', 'SpotWatch', 'SpotInterruption', 'constructor'])
     await refused(send({ workflowType: { name } }), /cannot start a workflow of type/);
   for (const workflowId of [
     'keeper-zone09',
@@ -383,7 +383,15 @@ test('every workflow is an operation, a listed query, or known to be internal', 
   const others = types.filter((type) => !(type in operations) && !(type in QUERY_WORKFLOWS));
   assert.deepEqual(
     others.toSorted((a, b) => a.localeCompare(b)),
-    ['LaunchControlPlane', 'RemoveControlPlane', 'SpotInterruption', 'SpotWatch', 'ZoneKeeper', 'ZoneWatch'],
+    [
+      'LaunchControlPlane',
+      'PoolWatch',
+      'RemoveControlPlane',
+      'SpotInterruption',
+      'SpotWatch',
+      'ZoneKeeper',
+      'ZoneWatch',
+    ],
   );
 });
 

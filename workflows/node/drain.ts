@@ -14,7 +14,7 @@ import { isMachineRunning } from './machine.ts';
 import { askWhetherToTerminate } from './terminate-fallback.ts';
 
 type Known = Pick<DrainResult, 'ready' | 'blocked'>;
-type DrainedNode = RemovePlan & Known & Pick<DrainInput, 'uid' | 'withoutSurge'>;
+type DrainedNode = RemovePlan & Known & Pick<DrainInput, 'uid' | 'withoutSurge' | 'scaleDownSince'>;
 type DrainRequest = Omit<DrainInput, 'known'>;
 
 /**
@@ -64,12 +64,13 @@ export async function drainNode(
 
 const drainRequest = (
   operation: Operation,
-  { node = '', instanceId, uid, withoutSurge }: DrainedNode,
+  { node = '', instanceId, uid, withoutSurge, scaleDownSince }: DrainedNode,
 ): DrainRequest => ({
   node,
   instanceId,
   uid,
   withoutSurge,
+  scaleDownSince,
   operation: operation.id,
   skipBudgets: false,
   cordonedAt: new Date().toISOString(),

@@ -26,6 +26,7 @@ import { createManifestEditor } from '../shared/zone-manifest.ts';
 import { deleteMachineFilesFromStore } from '../shared/resources.ts';
 import { removeBorderFromTraffic } from './border.ts';
 import { deleteMachineResources } from './delete-machine.ts';
+import { emptyUnderusedMachine } from './scale-down.ts';
 
 export const nodeRemove = (raw: unknown): Promise<NodeRemoveResult> =>
   runOperation(operations.NodeRemove, raw, {
@@ -50,7 +51,8 @@ export async function removeMachine(
   const { parts, alive, seen } = state;
   const manifest = createManifestEditor(operation, input);
   await manifest.hold();
-  const missingCapacity = await emptyMachine(operation, input, plan, state);
+  const empty = input.scaleDown ? emptyUnderusedMachine : emptyMachine;
+  const missingCapacity = await empty(operation, input, plan, state);
   const isMember = await checkQuorumAfterRemoval(operation, plan);
   const notBack = await operation.passCommitPoint(IRREVERSIBLE_REMOVAL_REASON, async () => {
     if (plan.role === 'border')

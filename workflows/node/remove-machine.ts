@@ -1,5 +1,6 @@
 /** Describes a machine that is to be removed, and moves its pods elsewhere. Shared by NodeRemove, NodeReplace and UpdateZone. */
 import { patched, TemporalFailure } from '@temporalio/workflow';
+import type { DrainInput } from '../../activities/node/drain-mutations.ts';
 import type { NodeDescription } from '../../activities/node/node-queries.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { InputOf } from '../../domain/operations.ts';
@@ -23,13 +24,13 @@ import { withPlannedSurgePods } from '../../domain/services/kubernetes/surge-pod
 
 export interface RemoveMachineInput extends Pick<
   InputOf<'NodeRemove'>,
-  'zone' | 'bucket' | 'drainDeadlineMs'
+  'zone' | 'bucket' | 'drainDeadlineMs' | 'scaleDown'
 > {
   /** When AWS terminates the machine, ISO 8601. The drain then asks no question, and ends before that time. */
   readonly terminatesAt?: string | undefined;
 }
 
-type DescribedNode = NodeDescription & { readonly withoutSurge?: readonly string[] };
+type DescribedNode = NodeDescription & Pick<DrainInput, 'withoutSurge' | 'scaleDownSince'>;
 
 /** The current state of a machine that is to be removed. */
 export interface StateOfMachineToRemove {
@@ -220,7 +221,7 @@ interface Place {
 }
 
 /** Counts the registered instances of each service, before those on the machine are deregistered. */
-async function countInstances(
+export async function countInstances(
   operation: Operation,
   { zone, machine }: Place,
   services: readonly string[],

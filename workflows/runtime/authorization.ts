@@ -50,6 +50,7 @@ import type { ReleaseInput } from '../../activities/service/release-scope-querie
 import { isEqualJson } from '../../domain/hash.ts';
 import { checksBundles, findReleaseScope } from './release-scope.ts';
 import { samePersonRefusal } from './second-person.ts';
+import { isForAutoscaling } from '../../domain/autoscaling/watch.ts';
 
 /** The memo field in which a parent tells its child who started and approved it. */
 export const PARENT_ACTORS_MEMO = 'parentActors';
@@ -132,7 +133,10 @@ export class Authorization {
     if (!policy) return;
     const { parent, cronSchedule, retryPolicy } = workflowInfo();
     const { actor } = this.#input;
-    if (isForSpotInterruption(this.#input)) return this.#verifySpotInterruption();
+    if (isForSpotInterruption(this.#input))
+      return this.#requireParent('only the spot watch may set "interrupted" or "terminatesAt"');
+    if (isForAutoscaling(this.#input))
+      return this.#requireParent('only the pool watch may set "scaleUp" or "scaleDown"');
     if (parent !== undefined) return isStartedByZoneWatch(actor) ? this.#verifyZoneWatch() : undefined;
     // Temporal would start such a workflow again with its input, which after continue-as-new counts as approved.
     if (cronSchedule || retryPolicy)
@@ -245,10 +249,9 @@ export class Authorization {
     this.#status.setActors({ verified: true });
   }
 
-  /** SpotInterruption is the only workflow that gives a child such an input, and it has checked the notice with EC2. */
-  #verifySpotInterruption(): void {
-    if (workflowInfo().parent === undefined)
-      throw refuseStart('only the spot watch may set "interrupted" or "terminatesAt"');
+  /** Only one workflow gives a child such an input, and it has checked the need with EC2 or Kubernetes. */
+  #requireParent(refusal: string): void {
+    if (workflowInfo().parent === undefined) throw refuseStart(refusal);
     this.#status.setActors({ verified: true });
   }
 

@@ -20,6 +20,7 @@ import { markdownSummary } from '../../domain/text/markdown.ts';
 import type { OperationStatus } from './status.ts';
 import type { StopPoints } from './stop-points.ts';
 import { failureType, markFailureAsNoRollback } from './failure-types.ts';
+import { isForAutoscaling } from '../../domain/autoscaling/watch.ts';
 
 /** The parts of an operation that asking a question needs. */
 export interface QuestionContext {
@@ -44,8 +45,8 @@ const LONGEST_QUESTION = 1_500;
 export type QuestionSpec = Pick<OperationQuestion, 'id' | 'text' | 'choices' | 'default'>;
 
 /**
- * Asks the user a question and returns the choice. The default applies at once if a schedule started the operation, or
- * if an abort is waiting for it.
+ * Asks the user a question and returns the choice. The default applies at once if a schedule or the pool watch started
+ * the operation, or if an abort is waiting for it.
  *
  * @param deadlineMs time until the default answer applies (default: the operation's `questionDeadlineMs`)
  */
@@ -55,7 +56,8 @@ export async function askUser(
   deadlineMs = operation.input.questionDeadlineMs,
 ): Promise<string> {
   const { status, input } = operation;
-  if (isStartedBySchedule(input.actor) || operation.stops.isAbortDeferred) return question.default;
+  if (isStartedBySchedule(input.actor) || isForAutoscaling(input) || operation.stops.isAbortDeferred)
+    return question.default;
   // Only one question is open at a time. The others wait here.
   while (status.question) await condition(() => status.question === undefined);
   if (operation.ending) throw operation.ending;

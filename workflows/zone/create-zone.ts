@@ -36,6 +36,7 @@ import { applyBackupsChange } from '../shared/backup-settings.ts';
 import { hasSpotPool } from '../../domain/zone/automation/spot.ts';
 import type { CreateZoneResult } from '../../domain/operations/zone.ts';
 import { probeZoneProxy } from '../shared/proxy-probe.ts';
+import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
 
 type Input = InputOf<'CreateZone'>;
 type Plan = ZonePlan & { readonly later?: RemainingWorkerNodeBatches };
@@ -123,6 +124,10 @@ async function startWatchesAndBackups(operation: Operation, input: Input, plan: 
   if (hasSpotPool(input.spec))
     await operation.passCommitPoint(`${zone} is active`, () =>
       operation.mutateNonCancellable['zone.spotWatched']({ zone }, 'starting the spot watch'),
+    );
+  if (hasScalingPool(input.spec))
+    await operation.passCommitPoint(`${zone} is active`, () =>
+      operation.mutateNonCancellable['zone.poolsWatched']({ zone }, 'starting the pool watch'),
     );
   if (backups !== undefined && input.deferBackups === undefined)
     await operation.passCommitPoint(`${zone} is active`, () =>

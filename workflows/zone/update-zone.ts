@@ -55,6 +55,7 @@ import { beginInWindow, resumeInWindow } from './update-window.ts';
 import { hasSpotPool } from '../../domain/zone/automation/spot.ts';
 import { removeMachine } from '../node/node-remove.ts';
 import type { UpdateZoneResult } from '../../domain/operations/zone.ts';
+import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
 
 type Input = InputOf<'UpdateZone'>;
 
@@ -290,6 +291,8 @@ async function changeInPlace(
   await manifest.specify(withEncryptSecrets(input.spec, outline.encryptSecrets), input.imageId);
   if (hasSpotPool(input.spec))
     await operation.mutate['zone.spotWatched']({ zone }, 'starting the spot watch');
+  if (hasScalingPool(input.spec))
+    await operation.mutate['zone.poolsWatched']({ zone }, 'starting the pool watch');
   for (let at = 0; at < (outline.rules ?? 0); at++) {
     const rules = await readPlanItem(operation, 'UpdateZone', 'rules', at);
     const what =

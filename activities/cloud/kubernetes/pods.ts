@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type {
   CoreV1Api,
   CoreV1Event,
+  V1ListMeta,
   V1Pod,
   V1PodDisruptionBudget,
   V1PodList,
@@ -58,6 +59,16 @@ async function withoutCopiedAnnotations(core: CoreV1Api, { items }: V1PodList): 
 
 /** Page size for listing pods. The zone's Temporal worker has too little memory for all full pod objects at once. */
 const PAGE_SIZE = 250;
+
+/** Summarizes each page before it reads the next, because a border has little memory. */
+export const listAs = <T, R>(
+  list: (page: { limit: number; _continue?: string }) => Promise<{ items: T[]; metadata?: V1ListMeta }>,
+  summarize: (item: T) => R[],
+): Promise<R[]> =>
+  allPages(async (marker) => {
+    const { items, metadata } = await list({ limit: PAGE_SIZE, ...(marker && { _continue: marker }) });
+    return { items: items.flatMap(summarize), next: metadata?.['_continue'] || undefined };
+  });
 
 /** Lists all pods of the zone, grouped by node name. */
 export async function podsByNode(

@@ -90,6 +90,7 @@ const HEAD = [
   'started (UTC)',
   'took',
   'status',
+  'reason',
 ];
 
 const rowOf = (one: OperationSummary): string[] => [
@@ -103,6 +104,7 @@ const rowOf = (one: OperationSummary): string[] => [
   one.startedAt.slice(0, 19),
   operationDurationText(one),
   cutToColumns(toSingleLineCell(one.headline ?? ''), 70),
+  cutToColumns(toSingleLineCell(one.reason ?? ''), 70),
 ];
 
 /** A column of its own, because an unverified actor can have any name, including one that imitates a mark. */

@@ -11,8 +11,12 @@ import {
   assertZoneActive,
   resourceRefsByStep,
   type ManifestEntry,
+  type ZoneManifest,
   type ZoneOverview,
 } from '../../zone/state/zone-manifest.ts';
+import { poolMembers } from '../../zone/layout/pools.ts';
+import { poolBounds, poolScales } from '../../zone/spec/pool-size.ts';
+import { dataVolumeStep } from '../../zone/steps/slot-steps.ts';
 
 export interface RemoveRequest {
   /** The machine's name, e.g. `worker-2`. */
@@ -97,6 +101,22 @@ export function planMachineRemoval(
     parts: going.map(({ step, kind, ref }) => ({ step, kind, id: ref?.id ?? 'begun' })),
   };
   return { ...plan, hash: sha256Hex(canonicalJson({ remove: plan })) };
+}
+
+/** @throws {ZonewrightError} `Conflict` unless the approved zone file allows the automatic removal of this node */
+export function assertPoolMayShrink(manifest: ZoneManifest, machine: string): void {
+  const refuse = (why: string) =>
+    new ZonewrightError(
+      'Conflict',
+      `Cannot remove ${machine} from zone "${manifest.zone}" automatically: ${why}`,
+    );
+  const members = poolMembers(manifest);
+  const index = members.findIndex((machines) => machines.includes(machine));
+  const pool = manifest.spec.workers[index];
+  if (!pool || !poolScales(pool)) throw refuse('it is in no pool with "min" and "max"');
+  if (members[index]!.length <= poolBounds(pool).min) throw refuse(`pool ${index} is at its minimum`);
+  if (manifest.made.some(({ step }) => step === dataVolumeStep(machine)))
+    throw refuse('it has a data volume');
 }
 
 /** The steps that take a node out of service before it is terminated. They are undone if the removal is aborted. */

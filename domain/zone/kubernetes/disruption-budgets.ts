@@ -88,6 +88,10 @@ export function selectorMatches(selector: LabelSelector, labels: Readonly<Record
           return value !== undefined;
         case 'DoesNotExist':
           return value === undefined;
+        case 'Gt':
+          return Number(value) > Number(values[0]);
+        case 'Lt':
+          return Number(value) < Number(values[0]);
         default:
           return false;
       }

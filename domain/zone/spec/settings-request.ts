@@ -3,7 +3,7 @@ import { renderedResourcesSchema } from '../kubernetes/initial-resources.ts';
 import { pendingResourcesSchema } from '../kubernetes/resource-changes.ts';
 import { zoneFactsSchema } from '../layout/facts.ts';
 
-const automationSchema = z.enum(['backup schedule', 'drill schedule', 'watch', 'spot watch']);
+const automationSchema = z.enum(['backup schedule', 'drill schedule', 'watch', 'spot watch', 'pool watch']);
 export type Automation = z.output<typeof automationSchema>;
 
 /** The parts of UpdateZone's input that do not come from the zone file. Each is absent if it does not change. */

@@ -84,6 +84,7 @@ const CHANGES: readonly Change[] = [
       ...activityNamesForResourceKinds('application-release'),
       ...names(`application.goBack application.handOver application.hooks application.plan application.ready
         application.settle application.shift application.start application.watch`),
+      'demand.watch',
     ],
   },
 ];

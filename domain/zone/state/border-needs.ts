@@ -106,7 +106,12 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   },
   EtcdBackupRestore: { optional: ['etcd.usage'] },
   NodeJoin: { fenced: true },
-  NodeRemove: { fenced: true, activities: REMOVING, optional: ['router.reconnect'] },
+  // `workloads.*` are called only for the pool watch, which needs a newer border.
+  NodeRemove: {
+    fenced: true,
+    activities: REMOVING,
+    optional: ['router.reconnect', 'workloads.healthy', 'workloads.look'],
+  },
   NodeReplace: { fenced: true, activities: [...REMOVING, 'cluster.watch'] },
   LabelNode: { fenced: true, activities: [...activityNamesForResourceKinds('node-labels'), 'node.labels'] },
   RollingServiceUpdate: { fenced: true, activities: ROLLING, optional: [...SHIFTING, ...APPLYING_MANIFESTS] },

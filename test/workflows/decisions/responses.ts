@@ -167,6 +167,7 @@ export const defaultResponses: Responses = {
   'retention.set': nothing,
   'zone.carryOver': nothing,
   'zone.spotWatched': () => undefined,
+  'zone.poolsWatched': () => undefined,
   'instance.terminate': ({ instanceId }, world) => {
     world.terminated = [...world.terminated, instanceId];
   },

@@ -1,14 +1,11 @@
 /** The memory and CPU that a worker node keeps from its pods, for the kubelet, containerd, the agents and the system. */
-import { cpus, totalmem } from 'node:os';
 
 export interface Hardware {
   readonly memoryMib: number;
   readonly cores: number;
 }
 
-export const readHardware = (): Hardware => ({ memoryMib: totalmem() / 2 ** 20, cores: cpus().length });
-
-const DEFAULT_MAX_PODS = 110;
+export const DEFAULT_MAX_PODS = 110;
 /** The kernel reports slightly different memory at each boot, and a changed configuration restarts the units. */
 const MEMORY_STEP_MIB = 32;
 

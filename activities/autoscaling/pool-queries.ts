@@ -1,0 +1,70 @@
+import { DescribeInstanceTypesCommand, type _InstanceType, type EC2Client } from '@aws-sdk/client-ec2';
+import { Context } from '@temporalio/activity';
+import type { ScalingPool } from '../../domain/autoscaling/cluster.ts';
+import { scalingPoolsOf, type InstanceTypeFacts } from '../../domain/autoscaling/pools.ts';
+import { isLockHeld } from '../../domain/lock/leases.ts';
+import { scopesConflict, WORKER_JOIN_SCOPE } from '../../domain/lock/scope.ts';
+import { hasScalingPool, poolScales } from '../../domain/zone/spec/pool-size.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
+import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import { createFencingTokenReader } from '../cloud/fences.ts';
+import { readManifest } from '../cloud/store/zone-manifests.ts';
+import { asActivity } from '../runtime/failures.ts';
+import type { ActivitySettings } from '../settings.ts';
+
+export interface ZonePools {
+  readonly environment: string;
+  readonly bucket: string;
+  readonly pools: readonly ScalingPool[];
+  /** The workflow id of an operation that holds the zone lock, and so keeps nodes from being removed. */
+  readonly blocksRemovals?: string | undefined;
+  /** The same for joins, which can run beside rolls. */
+  readonly blocksJoins?: string | undefined;
+}
+
+export const poolQueries = (
+  { s3, ec2 }: Pick<WorkerAwsClients, 's3' | 'ec2'>,
+  { bucket }: Pick<ActivitySettings, 'bucket'>,
+) => {
+  const types = new Map<string, InstanceTypeFacts>();
+  return {
+    /** Returns null unless the zone is active and has a pool that scales. */
+    'pools.look': asActivity(
+      'read the pools that scale',
+      async ({ zone }: { readonly zone: string }): Promise<ZonePools | null> => {
+        const signal = Context.current().cancellationSignal;
+        // The lock is read first: if it is free, the zone manifest has all changes of the last holder.
+        const lock = await createFencingTokenReader(s3, bucket)(zone, signal);
+        const { manifest } = (await readManifest(s3, { bucket, key: manifestKey(zone) }, signal)) ?? {};
+        if (manifest?.state !== 'active' || !hasScalingPool(manifest.spec)) return null;
+        for (const { instanceType } of manifest.spec.workers.filter(poolScales))
+          if (!types.has(instanceType))
+            types.set(instanceType, await describeType(ec2, instanceType, signal));
+        const holders = lock && isLockHeld(lock) ? (lock.holders ?? []) : [];
+        return {
+          environment: manifest.environment,
+          bucket,
+          pools: scalingPoolsOf(manifest, (type) => types.get(type)!),
+          blocksRemovals: holders[0]?.workflowId,
+          blocksJoins: holders.find((holder) => scopesConflict(holder, WORKER_JOIN_SCOPE))?.workflowId,
+        };
+      },
+    ),
+  };
+};
+
+async function describeType(
+  ec2: EC2Client,
+  type: string,
+  abortSignal: AbortSignal,
+): Promise<InstanceTypeFacts> {
+  const command = new DescribeInstanceTypesCommand({ InstanceTypes: [type as _InstanceType] });
+  const { InstanceTypes = [] } = await ec2.send(command, { abortSignal });
+  const { VCpuInfo, MemoryInfo, ProcessorInfo, GpuInfo } = InstanceTypes[0] ?? {};
+  return {
+    cores: VCpuInfo?.DefaultVCpus ?? 0,
+    memoryMib: MemoryInfo?.SizeInMiB ?? 0,
+    architecture: ProcessorInfo?.SupportedArchitectures?.includes('arm64') ? 'arm64' : 'amd64',
+    nvidiaGpus: GpuInfo?.Gpus?.find(({ Manufacturer }) => Manufacturer === 'NVIDIA')?.Count ?? 0,
+  };
+}

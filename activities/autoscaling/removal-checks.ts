@@ -1,0 +1,42 @@
+/** The reasons to keep an underused node. They are checked before its removal is decided, and throughout its drain. */
+import type { V1Node, V1PersistentVolume, V1Pod } from '@kubernetes/client-node';
+import { needsEviction } from '../../domain/zone/kubernetes/pods.ts';
+import { dataStoredOnNode } from '../cloud/kubernetes/persistent-volumes.ts';
+import { summarizePod } from '../cloud/kubernetes/pods.ts';
+import { servicePlacementLabelKey } from '../../domain/zone/spec/node-labels.ts';
+
+/** Charts already set these annotations for Kubernetes' Cluster Autoscaler. */
+const SAFE_TO_EVICT = 'cluster-autoscaler.kubernetes.io/safe-to-evict';
+const SCALE_DOWN_DISABLED = 'cluster-autoscaler.kubernetes.io/scale-down-disabled';
+
+const isPinned = ({ spec }: V1Pod, service: string): boolean =>
+  (
+    spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? []
+  ).some(({ matchExpressions = [] }) =>
+    matchExpressions.some(({ key }) => key === servicePlacementLabelKey(service)),
+  );
+
+export function whyPodKeepsNode(pod: V1Pod): string | undefined {
+  const view = summarizePod(pod);
+  const safeToEvict = pod.metadata?.annotations?.[SAFE_TO_EVICT];
+  if (!needsEviction(view)) return undefined;
+  if (view.controller === undefined) return `no controller would recreate ${view.pod}`;
+  if (view.service && isPinned(pod, view.service)) return `service ${view.service} is placed on it`;
+  if (safeToEvict === 'true') return undefined;
+  if (safeToEvict === 'false') return `${view.pod} is annotated as not safe to evict`;
+  if (view.controller === 'Job') return `the Job of ${view.pod} has not finished`;
+  if (pod.spec?.volumes?.some(({ emptyDir }) => emptyDir && emptyDir.medium !== 'Memory'))
+    return `it holds an emptyDir volume of ${view.pod}`;
+  const [path] = dataStoredOnNode('', [pod], []);
+  return path && `it holds the ${path}`;
+}
+
+export function whyNodeItselfStays(
+  { metadata }: V1Node,
+  volumes: readonly V1PersistentVolume[],
+): string | undefined {
+  if (metadata?.annotations?.[SCALE_DOWN_DISABLED] === 'true')
+    return 'its scale-down is disabled by an annotation';
+  const [volume] = dataStoredOnNode(metadata?.name ?? '', [], volumes);
+  return volume && `it holds ${volume}`;
+}

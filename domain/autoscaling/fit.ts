@@ -1,0 +1,80 @@
+/**
+ * Estimates whether a pod fits a node, by requests, selectors and taints. It only proposes a change of a pool's size:
+ * the Kubernetes scheduler places the pods, and has the last word.
+ */
+import { repelsPods, type Taint } from '../machines/taints.ts';
+import { selectorMatches, type LabelSelector } from '../zone/kubernetes/disruption-budgets.ts';
+
+/** Amounts by Kubernetes' resource name, in cores, bytes or units. */
+export type Resources = Readonly<Record<string, number>>;
+
+interface Toleration {
+  readonly key?: string;
+  readonly operator?: string;
+  readonly value?: string;
+  readonly effect?: string;
+}
+
+export interface PodNeeds {
+  readonly requests: Resources;
+  /** From the node selector, the node affinity and the volumes. A node must match one selector of each list. */
+  readonly selectors: readonly (readonly LabelSelector[])[];
+  readonly tolerations: readonly Toleration[];
+  /** What only one pod on a node can have, such as a host port. */
+  readonly exclusive: readonly string[];
+}
+
+export interface NodeShape {
+  readonly labels: Readonly<Record<string, string>>;
+  readonly taints: readonly Taint[];
+  readonly allocatable: Resources;
+}
+
+/** What is left of a node. */
+export interface Room {
+  readonly free: Resources;
+  readonly exclusive: readonly string[];
+}
+
+export const AVAILABILITY_ZONE_LABEL = 'topology.kubernetes.io/zone';
+
+/** Sums of fractional cores are not exact. */
+const ROUNDING = 1e-6;
+
+export function combineResources(
+  one: Resources,
+  other: Resources,
+  combine: (a: number, b: number) => number,
+): Resources {
+  const names = Object.keys({ ...one, ...other });
+  return Object.fromEntries(names.map((name) => [name, combine(one[name] ?? 0, other[name] ?? 0)]));
+}
+
+const tolerates = ({ key, operator, value = '', effect }: Toleration, taint: Taint): boolean =>
+  (!effect || effect === taint.effect) &&
+  (!key || key === taint.key) &&
+  (operator === 'Exists' || value === (taint.value ?? ''));
+
+/** Whether the pod may run on the node, if there is room. */
+export const acceptsPod = ({ labels, taints }: NodeShape, { selectors, tolerations }: PodNeeds): boolean =>
+  selectors.every((choices) => choices.some((selector) => selectorMatches(selector, labels))) &&
+  taints.filter(repelsPods).every((taint) => tolerations.some((one) => tolerates(one, taint)));
+
+export const hasRoomFor = ({ free, exclusive }: Room, pod: PodNeeds): boolean =>
+  Object.entries(pod.requests).every(([name, amount]) => !amount || amount <= (free[name] ?? 0) + ROUNDING) &&
+  !pod.exclusive.some((one) => exclusive.includes(one));
+
+export const withPod = ({ free, exclusive }: Room, pod: PodNeeds): Room => ({
+  free: combineResources(free, pod.requests, (left, taken) => left - taken),
+  exclusive: [...exclusive, ...pod.exclusive],
+});
+
+export const roomOf = ({ allocatable }: NodeShape, pods: readonly PodNeeds[]): Room =>
+  pods.reduce<Room>(withPod, { free: allocatable, exclusive: [] });
+
+/** Packing wastes the least if the large pods go first. */
+export const largestFirst = <Pod extends PodNeeds>(pods: readonly Pod[]): Pod[] =>
+  pods.toSorted(
+    ({ requests: a }, { requests: b }) =>
+      (b['cpu'] ?? 0) - (a['cpu'] ?? 0) || (b['memory'] ?? 0) - (a['memory'] ?? 0),
+  );
