@@ -71,7 +71,7 @@ export function monthlyCosts(
   };
 }
 
-const cents = (dollars: number): number => Math.round(dollars * 100) / 100;
+export const cents = (dollars: number): number => Math.round(dollars * 100) / 100;
 const sumOf = (parts: readonly CostLineItem[]): number =>
   cents(parts.reduce((sum, { monthly }) => sum + monthly, 0));
 

@@ -44,6 +44,7 @@ workers:
     count: 2
     labels:
       example.com/pool: general
+  # - { instanceType: c6i.xlarge, min: 0, max: 10, groups: [batch] } # scales with demand: docs/zones/pools.md
   # - { instanceType: r6i.large, count: 1, pods: false } # gets a DNS name and is monitored, but runs no pods
 
 backups: # scheduled etcd backups: docs/operate/backups.md

@@ -40,6 +40,7 @@ import { recoveryPlanSources } from '../recovery/plan-sources.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 import { probeUserData } from '../../machine/probe-user-data.ts';
+import { supersedesStoredPlan } from '../../domain/plans/zone/replan-update.ts';
 
 export interface PlanRequest<T extends PlannedOperation = PlannedOperation> {
   readonly operation: string;
@@ -95,11 +96,16 @@ export const planMutations = (
     await recheck?.(type, plannerInput, plan);
     const inputsHash = recorder.hash(plannerInput);
     const { text, texts } = serializePlanSplittingUserData(plan, { bucket: store.bucket, operation });
-    if (stored !== undefined) {
+    if (stored !== undefined && !supersedesStoredPlan(stored, plan, part)) {
       if (stored !== text) await requireSameInputs(store, operation, inputsHash, signal);
       return textPageAt(planJsonAtPath(stored, part), 0);
     }
     await pMap(texts, ([name, content]) => store.write(name, content, signal), BOUNDED_CONCURRENCY);
+    if (stored !== undefined) {
+      await store.overwrite(planSourcesKey(operation), inputsHash, signal);
+      await store.overwrite(planKey(operation), text, signal);
+      return textPageAt(planJsonAtPath(text, part), 0);
+    }
     await store.write(planSourcesKey(operation), inputsHash, signal);
     const isFirst = await store.write(planKey(operation), text, signal);
     return textPageAt(

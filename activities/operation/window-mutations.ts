@@ -3,11 +3,9 @@ import pMap from 'p-map';
 import type { InputOf } from '../../domain/operations.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { planners } from '../../domain/plans/planners.ts';
-import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import { planKey, serializePlanSplittingUserData } from '../../domain/store/plan.ts';
 import { replanUpdate } from '../../domain/plans/zone/replan-update.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { putObject } from '../cloud/store/objects.ts';
 import { planStore, readPlan } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
@@ -36,10 +34,7 @@ export const windowMutations = (
     const plan = replanUpdate(approved, fresh, done);
     const { text, texts } = serializePlanSplittingUserData(plan, { bucket, operation });
     await pMap(texts, ([key, userData]) => store.write(key, userData, signal), BOUNDED_CONCURRENCY);
-    await putObject(clients.s3, { bucket, key: planKey(operation) }, text, undefined, {
-      signal,
-      metadata: FORMAT_METADATA,
-    });
+    await store.overwrite(planKey(operation), text, signal);
     return approved.revisions?.length ?? 0;
   }),
 });

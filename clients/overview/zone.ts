@@ -30,6 +30,9 @@ import { summarizeServices, type ZoneService } from './services.ts';
 import { readZoneWatchStatus } from '../../planning/zones/watch.ts';
 import type { ZoneWatchStatus } from '../../domain/zone/automation/watch.ts';
 import { BestEffortReader, type UnavailableSource } from './partial-reader.ts';
+import { scalingPoolsOf, type ScalingPool } from '../../domain/plans/zone/scaling.ts';
+import { poolMembers } from '../../domain/zone/layout/pools.ts';
+import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
 
 type BackupMark = Pick<Backup, 'backup' | 'state' | 'startedAt'>;
 
@@ -50,6 +53,8 @@ export interface ZoneOverview extends MachinesOverview, Partial<ZoneDiagnosis> {
   /** When the zone's certificates expire; absent unless the zone is active. */
   readonly certificates?: ZoneCertificates;
   readonly addresses: ZoneEndpoints;
+  /** The size and bounds of each pool that scales; absent if no pool does. */
+  readonly scalingPools?: readonly ScalingPool[];
   /** Whether the environment's DNS records point at this zone; absent if the zone store does not respond. */
   readonly promoted?: boolean;
   readonly services: readonly ZoneService[];
@@ -111,6 +116,7 @@ export async function readZoneOverview(
     ...(releases === undefined ? {} : { releases }),
     ...(certificates === undefined ? {} : { certificates }),
     addresses: zoneEndpoints(manifest),
+    ...(hasScalingPool(spec) && { scalingPools: scalingPoolsOf(spec, poolMembers(manifest)) }),
     machines,
     services,
     ...names,

@@ -15,6 +15,7 @@ import { certificateLines } from './certificates.ts';
 import { machineReleaseTableLines } from './releases.ts';
 import { questionLines } from './screen.ts';
 import { ingressText } from '../../domain/zone/layout/endpoints.ts';
+import { scalingPoolText } from '../../domain/plans/zone/scaling.ts';
 
 export function formatZoneOverview(manifest: ZoneManifest, overview: ZoneOverview): string {
   const { domain, state } = manifest;
@@ -37,7 +38,7 @@ const fact = (name: string, value: string): string => `${name.padEnd(10)} ${prin
 
 function factLines(
   manifest: ZoneManifest,
-  { versions, addresses, backups, retention, watched }: ZoneOverview,
+  { versions, addresses, scalingPools = [], backups, retention, watched }: ZoneOverview,
 ): string[] {
   const { region, accountId, imageId, operation, createdAt, updatedAt } = manifest;
   const { publicPorts, leavesBy, network } = addresses;
@@ -52,6 +53,7 @@ function factLines(
       hasNatGateway(manifest) ? listed(Object.values(leavesBy)) : 'the public address of each machine',
     ),
     fact('network', `${network} in ${region}, account ${accountId}`),
+    ...scalingPools.map((pool) => fact('pool', scalingPoolText(pool))),
     fact('created', `${formatTime(createdAt)} UTC, changed ${formatTime(updatedAt)} UTC${by}`),
     ...rotationWarnings(manifest).map((line) => fact('keys', line)),
     ...(retention === undefined

@@ -39,6 +39,7 @@ import {
 import type { FileKind } from './file-kinds.ts';
 import { holdsKubernetesObjects } from '../../planning/applications/read.ts';
 import { MANIFEST_FILE_NAME } from '../../planning/kubernetes-manifests/files.ts';
+import type { ScalingRange } from '../../domain/plans/zone/scaling.ts';
 
 export interface FileError {
   /** The file that has the error: the checked file, or the recipe that it names. */
@@ -63,6 +64,8 @@ export interface ValidatedFile {
   machines?: readonly Pick<MachinePlan, 'name' | 'role' | 'instanceType' | 'availabilityZone'>[];
   /** For a valid zone file: the estimated monthly cost. */
   costs?: Costs;
+  /** For a valid zone file with pools that scale: their bounds, and the range of the cost. */
+  scaling?: ScalingRange;
 }
 
 interface Validation {
@@ -276,4 +279,7 @@ async function addMachinesAndCosts(spec: ZoneSpec, { prices, result }: Validatio
     availabilityZone,
   }));
   result.costs = monthlyCosts(steps, region, prices);
+  const { scalingRangeOf } = await import('../../domain/plans/zone/scaling.ts');
+  const scaling = scalingRangeOf(spec, result.costs, prices);
+  if (scaling) result.scaling = scaling;
 }

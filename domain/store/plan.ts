@@ -1,6 +1,6 @@
 /**
  * Plans in the zone store. A plan is written once, and read by the workflows and activities that execute it. Only an update
- * that has waited for its window rewrites its plan: see `domain/plans/zone/replan-update.ts`.
+ * that has waited for its window or approval rewrites its plan: see `domain/plans/zone/replan-update.ts`.
  */
 import { sha256Hex } from '../hash.ts';
 import { operationFolder } from './operation-text.ts';

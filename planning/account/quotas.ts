@@ -10,6 +10,7 @@ import { isRouteInFirstTable } from '../../domain/zone/steps/outside-steps.ts';
 
 type Aws = Pick<AwsClients, 'ec2' | 'sts'>;
 type Place = Pick<ZonewrightContext, 'aws'>;
+type VolumeType = 'gp3' | 'io2';
 
 export interface QuotaNeeds {
   readonly vpcs: number;
@@ -22,6 +23,10 @@ export interface QuotaNeeds {
   readonly fallsBack?: boolean;
   /** Existing and additional routes in a route table: one for each worker node and each entry of `network.routes`. */
   readonly routes?: { readonly there: number; readonly more: number };
+  /** The size of the new volumes of each type. Default: storage is not checked. */
+  readonly storageGib?: Readonly<Record<VolumeType, number>>;
+  /** The ids of instances that will be gone, and whose vCPUs and root volumes therefore do not count. */
+  readonly leaving?: readonly string[];
 }
 
 /** The quota that even the smallest zone needs, for checks that have no plan with exact numbers. */
@@ -50,6 +55,18 @@ const instanceTypesIn = (steps: readonly PlannedStep[], isSpot: boolean): string
     .filter(({ spot }) => (spot !== undefined) === isSpot)
     .map(({ instanceType }) => instanceType);
 
+export function storageNeedsOf(steps: readonly PlannedStep[]): Record<VolumeType, number> {
+  const needs = { gp3: 0, io2: 0 };
+  for (const { kind, plan } of steps) {
+    const volume =
+      kind === 'data-volume'
+        ? (plan as PlanOf<'data-volume'>).volume
+        : (plan as PlanOf<'instance'>).root?.volume;
+    needs[volume?.type ?? 'gp3'] += volume?.sizeGib ?? 0;
+  }
+  return needs;
+}
+
 /** Number of routes in each route table that every zone has: the default route and the S3 endpoint. */
 const OTHER_ROUTES = 2;
 
@@ -63,6 +80,8 @@ const QUOTAS = {
   vCpus: { ServiceCode: 'ec2', QuotaCode: 'L-1216C47A', what: 'vCPUs of standard on-demand instances' },
   spotVCpus: { ServiceCode: 'ec2', QuotaCode: 'L-34B43A08', what: 'vCPUs of standard spot instances' },
   routes: { ServiceCode: 'vpc', QuotaCode: 'L-93826ACB', what: 'routes in a route table' },
+  gp3: { ServiceCode: 'ebs', QuotaCode: 'L-7A658B76', what: 'TiB of gp3 volumes' },
+  io2: { ServiceCode: 'ebs', QuotaCode: 'L-09BD8365', what: 'TiB of io2 volumes' },
 } as const satisfies Record<string, QuotaName & { readonly what: string }>;
 
 /** The account's usage of one quota. */
@@ -105,11 +124,13 @@ async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<Quo
 async function readQuotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<QuotaUsage[]> {
   const { DescribeAddressesCommand, paginateDescribeVpcs } = loadEc2Sdk();
   const vpcs = collectPages(paginateDescribeVpcs({ client: aws.ec2 }, {}), ({ Vpcs }) => Vpcs);
-  const [{ length: vpcCount }, { Addresses = [] }, vCpus, spotVCpus] = await Promise.all([
+  const [{ length: vpcCount }, { Addresses = [] }, vCpus, spotVCpus, gp3, io2] = await Promise.all([
     vpcs,
     aws.ec2.send(new DescribeAddressesCommand({})),
-    countVCpus(aws, needs.instanceTypes),
-    countVCpus(aws, needs.spotTypes ?? [], 'spot'),
+    countVCpus(aws, needs.instanceTypes, needs),
+    countVCpus(aws, needs.spotTypes ?? [], needs, 'spot'),
+    countStorageTib(aws, 'gp3', needs),
+    countStorageTib(aws, 'io2', needs),
   ]);
   // Addresses that AWS manages, such as a load balancer's, do not count against the quota.
   const ownAddresses = Addresses.filter(({ ServiceManaged }) => ServiceManaged === undefined);
@@ -118,9 +139,11 @@ async function readQuotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise
     addresses: { used: ownAddresses.length, needed: needs.addresses },
     vCpus,
     spotVCpus,
+    gp3,
+    io2,
     routes: { used: OTHER_ROUTES + (needs.routes?.there ?? 0), needed: needs.routes?.more ?? 0 },
   };
-  const names = ['vpcs', 'addresses', 'vCpus', 'spotVCpus', 'routes'] as const;
+  const names = ['vpcs', 'addresses', 'vCpus', 'spotVCpus', 'routes', 'gp3', 'io2'] as const;
   const uses = names
     .filter((name) => counted[name].needed > 0)
     .map(async (name): Promise<QuotaUsage> => {
@@ -161,7 +184,12 @@ export async function assertWithinQuotas(
 export const formatQuotaUsage = (uses: readonly QuotaUsage[]): string =>
   uses.map(({ what, used, needed, most }) => `${what} ${used + needed} of ${most}`).join(', ');
 
-async function countVCpus({ ec2: client }: Aws, wanted: readonly string[], lifecycle?: 'spot') {
+async function countVCpus(
+  { ec2: client }: Aws,
+  wanted: readonly string[],
+  { leaving = [] }: QuotaNeeds,
+  lifecycle?: 'spot',
+) {
   const { paginateDescribeInstances, paginateDescribeInstanceTypes } = loadEc2Sdk();
   const needed = wanted.filter((type) => STANDARD.test(type));
   if (needed.length === 0) return { used: 0, needed: 0 };
@@ -170,8 +198,10 @@ async function countVCpus({ ec2: client }: Aws, wanted: readonly string[], lifec
   const instances = await collectPages(reservations, ({ Reservations }) =>
     Reservations?.flatMap(({ Instances = [] }) => Instances),
   );
-  const running = instances.flatMap(({ InstanceType = '', InstanceLifecycle }) =>
-    InstanceLifecycle === lifecycle && STANDARD.test(InstanceType) ? [InstanceType] : [],
+  const running = instances.flatMap(({ InstanceType = '', InstanceId = '', InstanceLifecycle }) =>
+    InstanceLifecycle === lifecycle && STANDARD.test(InstanceType) && !leaving.includes(InstanceId)
+      ? [InstanceType]
+      : [],
   );
   const types = [{ Name: 'instance-type', Values: [...new Set<string>([...running, ...needed])] }];
   const known = await collectPages(
@@ -183,4 +213,25 @@ async function countVCpus({ ec2: client }: Aws, wanted: readonly string[], lifec
   );
   const sum = (all: readonly string[]) => all.reduce((total, type) => total + (vCpus.get(type) ?? 0), 0);
   return { used: sum(running), needed: sum(needed) };
+}
+
+/** In whole TiB, like the quota. Only the total is rounded up. */
+async function countStorageTib(
+  { ec2: client }: Aws,
+  type: VolumeType,
+  { storageGib, leaving = [] }: QuotaNeeds,
+) {
+  if (!storageGib?.[type]) return { used: 0, needed: 0 };
+  const volumes = await collectPages(
+    loadEc2Sdk().paginateDescribeVolumes({ client }, {}),
+    ({ Volumes }) => Volumes,
+  );
+  const usedGib = volumes
+    .filter((volume) => volume.VolumeType === type)
+    .filter(
+      ({ Attachments: [to] = [] }) => !(to?.DeleteOnTermination && leaving.includes(to.InstanceId ?? '')),
+    )
+    .reduce((sum, { Size = 0 }) => sum + Size, 0);
+  const used = Math.floor(usedGib / 1024);
+  return { used, needed: Math.ceil((usedGib + storageGib[type]) / 1024) - used };
 }

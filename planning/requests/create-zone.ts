@@ -33,6 +33,8 @@ import type { ZonePlan } from '../../domain/plans/zone/create.ts';
 import { computePlan } from '../compute-plan.ts';
 import { checkProxyForNewZone, wasProxyJustReached } from '../account/proxy-reachability.ts';
 import { assertNetworksAllowed } from '../account/allowed-networks.ts';
+import { scalingRangeOf } from '../../domain/plans/zone/scaling.ts';
+import { withLiveSizes } from '../../domain/zone/layout/pool-changes.ts';
 
 /** Plans the creation of a zone from a zone file. @throws {InvalidInput} if the file is invalid */
 export async function prepare(
@@ -72,9 +74,9 @@ export async function prepareCreateZoneFromSpec(
   predecessor?: ZoneManifest,
 ): Promise<OperationRequest<'CreateZone'>> {
   const { spec, notes, inherited } = predecessor
-    ? inheritOutsideAccess(read.spec, predecessor, sources.context.store.bucket)
+    ? inheritOutsideAccess(withLiveSizes(read.spec, predecessor), predecessor, sources.context.store.bucket)
     : { spec: read.spec, notes: [], inherited: [] };
-  const prepared = await prepareNewZone(sources, { ...read, spec }, file);
+  const prepared = await prepareNewZone(sources, { ...read, spec }, file, predecessor);
   const facts = { ...prepared.facts, ...(inherited.length > 0 && { inherited }) };
   return createZoneRequest(sources, { ...prepared, facts, notes });
 }
@@ -84,6 +86,7 @@ export async function prepareNewZone(
   sources: RequestDependencies,
   read: LoadedZoneSpec,
   file: string,
+  predecessor?: ZoneManifest,
 ): Promise<PricedZone> {
   const { context, tool: resolveTool, progress: onProgress } = sources;
   const prices = await readPrices(context.prices);
@@ -99,7 +102,11 @@ export async function prepareNewZone(
     await assertNetworksAllowed(sources, aws, read.spec, file);
     return {
       ...(await checkProxyForNewZone(context, manifests)),
-      ...(await prepareZone(context, aws, read, file, { resolveTool, onProgress })),
+      ...(await prepareZone(context, aws, read, file, {
+        resolveTool,
+        onProgress,
+        leaving: predecessor?.made,
+      })),
       prices,
       isFirstFree: read.isFirstFree === true,
     };
@@ -126,7 +133,11 @@ function mustBeNew(existing: ZoneManifest | undefined): void {
   });
 }
 
-const surroundingsOf = ({ naming, quotas, spec, facts }: PricedZone): PlanPrintContext => ({
+const surroundingsOf = (
+  { naming, quotas, spec, facts, prices }: PricedZone,
+  costs: Costs,
+): PlanPrintContext => ({
+  scaling: scalingRangeOf(spec, costs, prices),
   outside: outsideAccessLines(spec, facts.bucket),
   version: spec.kubernetes.version,
   naming,
@@ -145,13 +156,14 @@ export async function createZoneRequest(
   const input = { environment: spec.environment.domain, zone, spec, facts: { ...facts, imageId } };
   const { outline: _outline, waves: _waves, ...plan } = await computePlan(context, 'CreateZone', input);
   const costs = monthlyCosts(plan.steps, plan.region, prepared.prices);
+  const surroundings = surroundingsOf(prepared, costs);
   const { domain, hash } = plan;
   const request: OperationRequest<'CreateZone'> = {
     type: 'CreateZone',
     id: `create-${zone}`,
     question: `Create zone ${domain}?`,
-    plan: `${formatZonePlan(plan, costs, surroundingsOf(prepared))}${notesOn(prepared)}`,
-    document: { plan, hash, costs, naming, quotas, bake: null },
+    plan: `${formatZonePlan(plan, costs, surroundings)}${notesOn(prepared)}`,
+    document: { plan, hash, costs, scaling: surroundings.scaling, naming, quotas, bake: null },
     drawing: { spec, machines: plan.machines.map((machine) => [machine, 'created']) },
     hash,
     input: { ...input, ...(prepared.isProxyUntried && { probeZoneProxy: true }) },
@@ -187,7 +199,8 @@ function requestBeforeBake(
   const { namespace: _namespace, ...zoneProxy } = prepared.facts.temporal;
   const input = { ...prepared.bake.input, ...(prepared.isProxyUntried && { zoneProxy }) };
   const bake = { ...buildBakeOperationRequest(sources, prepared.bake), input };
-  const text = formatZonePlan(plan, costs, surroundingsOf(prepared))
+  const surroundings = surroundingsOf(prepared, costs);
+  const text = formatZonePlan(plan, costs, surroundings)
     .replaceAll(UNBAKED_IMAGE_ID, `to be baked first (${bake.id})`)
     .replace(`, plan ${plan.hash.slice(0, 12)}`, '; the plan can be approved once the image is baked');
   return {
@@ -198,6 +211,7 @@ function requestBeforeBake(
       plan: { ...plan, imageId: null, hash: null },
       hash: null,
       costs,
+      scaling: surroundings.scaling,
       naming: prepared.naming,
       quotas: prepared.quotas,
       bake: bake.id,

@@ -43,7 +43,7 @@ import {
 } from '../updates/kubernetes-upgrade.ts';
 import { findMissingAutomation } from '../../connections/state/missing-automation.ts';
 import { assertOutsideAccessPossible } from '../zones/outside-access.ts';
-import { assertQuotaForUpdate } from '../updates/surge-quotas.ts';
+import { assertPoolsCanGrowAfterUpdate, assertQuotaForUpdate } from '../updates/surge-quotas.ts';
 import { nextOpening, parseWindow, assertWindowIsValid } from '../../domain/maintenance-window.ts';
 import { formatPlanTime } from '../../domain/text/time.ts';
 import { assertImageFitsUpdate } from '../../domain/plans/zone/upgrade-kubernetes.ts';
@@ -51,6 +51,9 @@ import type { StoredUpdatePlan } from '../../domain/plans/zone/replan-update.ts'
 import type { BakeResult } from '../../domain/image/bake.ts';
 import { computePlan } from '../compute-plan.ts';
 import { assertNetworksAllowed } from '../account/allowed-networks.ts';
+import { scalingLines, scalingRangeOf } from '../../domain/plans/zone/scaling.ts';
+import { withLiveSizes } from '../../domain/zone/layout/pool-changes.ts';
+import { withPoolSizes } from '../../domain/zone/spec/pool-size.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepare(
@@ -132,8 +135,17 @@ export async function prepare(
       joins,
       found,
     );
+    const sized = withLiveSizes(spec, manifest, 0);
+    if (!isEqualJson(atMinimum(manifest.spec).workers, atMinimum(spec).workers))
+      await assertPoolsCanGrowAfterUpdate(aws, context, manifest, update, {
+        file,
+        spec: sized,
+        image: found,
+      });
+    const costs = costsBeforeAndAfterUpdate(update, manifest, prices);
     const consequences = {
-      costs: costsBeforeAndAfterUpdate(update, manifest, prices),
+      costs,
+      scaling: scalingRangeOf(sized, costs.after, prices),
       quotas: await assertQuotaForUpdate(update, file, (added) =>
         assertQuotaForJoins(aws, sources, manifest, added, update.outside),
       ),
@@ -185,6 +197,9 @@ function withoutWorkflowSections(stored: StoredUpdatePlan): UpdatePlan {
   return plan;
 }
 
+/** For comparisons: the `count` of a pool that scales means nothing once the zone exists. */
+const atMinimum = (spec: ZoneSpec): ZoneSpec => withPoolSizes(spec, () => 0);
+
 /** A recipe yields another image for each Kubernetes version. */
 const namesSameImage = (one: ZoneSpec, other: ZoneSpec): boolean =>
   isEqualJson(one.image, other.image) && one.kubernetes.version === other.kubernetes.version;
@@ -223,6 +238,9 @@ function windowLines({ window }: UpdateRequest): string[] {
 const UNCHECKED_WAVE_NOTE =
   'note: an earlier update stopped during a wave; if a workload has not recovered from it, this update asks before it replaces a worker node';
 
+const SCALING_NOTE =
+  'note: if a pool scales before the update runs, the update replaces the nodes that are outdated by then, and adds or removes nodes until the pool has a size that the zone file allows';
+
 const NOT_ENCRYPTED_NOTE =
   'note: Secrets are not encrypted at rest; to encrypt them, set "kubernetes.encryptSecrets: true" in the zone file';
 
@@ -247,7 +265,10 @@ function requestOf(
         ...lines,
         ...settingsPlanLines(manifest, wanted, plan.settings),
       ]);
-  const isDone = hasNoResourceChanges && !wanted.missing?.length && isEqualJson(manifest.spec, wanted.spec);
+  const isDone =
+    hasNoResourceChanges &&
+    !wanted.missing?.length &&
+    isEqualJson(atMinimum(manifest.spec), atMinimum(wanted.spec));
   return {
     type: 'UpdateZone',
     id: `update-${zone}`,
@@ -255,7 +276,8 @@ function requestOf(
     plan: [
       machines,
       ...(consequences.lostData ?? []).map((data) => `deletes ${data}`),
-      ...(isDone ? [] : windowLines(wanted)),
+      ...(isDone ? [] : [...scalingLines(consequences.scaling), ...windowLines(wanted)]),
+      ...(plan.scaledNodes && !isDone ? [SCALING_NOTE] : []),
       ...(plan.uncheckedWave ? [UNCHECKED_WAVE_NOTE] : []),
       ...notes,
       ...(plan.encryptSecrets === undefined ? [NOT_ENCRYPTED_NOTE] : []),

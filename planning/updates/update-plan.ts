@@ -21,6 +21,7 @@ import { kubernetesUpgradeLines, type RemovedApiReport } from './kubernetes-upgr
 import { outsideAccessUpdateLines } from '../../domain/plans/zone/outside-access.ts';
 import { poolSettingPhrases } from '../../domain/resources/instance-pool-settings.ts';
 import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
+import type { ScalingRange } from '../../domain/plans/zone/scaling.ts';
 
 /** Effects of an update that are shown with the plan but are not part of its hash. */
 export interface UpdateImpact {
@@ -28,6 +29,8 @@ export interface UpdateImpact {
   readonly lostData?: readonly string[];
   /** The zone's monthly costs before and after the update. */
   readonly costs: { readonly before: Costs; readonly after: Costs };
+  /** The pools that scale after the update, and the range of the costs. */
+  readonly scaling?: ScalingRange | undefined;
   readonly quotas: readonly QuotaUsage[];
   /** Services that run on machines that will be drained. */
   readonly services: readonly string[];

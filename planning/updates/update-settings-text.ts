@@ -24,6 +24,7 @@ import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { differenceText, valueDifferences } from '../../domain/services/spec/difference.ts';
 import { rewordForDisplay } from '../../domain/compat/display-text.ts';
+import { poolScales } from '../../domain/zone/spec/pool-size.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -39,7 +40,9 @@ export const specChangeLines = (before: ZoneSpec, after: ZoneSpec): string[] =>
 const comparedKeys = ({ workers, kubernetes, ...spec }: ZoneSpec): Fields => ({
   ...spec,
   ...Object.fromEntries(SETTING_KEYS.map((key) => [key, undefined])),
-  ...Object.fromEntries(workers.map((pool, at) => [`workers[${at}]`, pool])),
+  ...Object.fromEntries(
+    workers.map((pool, at) => [`workers[${at}]`, poolScales(pool) ? { ...pool, count: undefined } : pool]),
+  ),
   kubernetes: { ...kubernetes, kubelet: kubernetes.kubelet ?? {}, apiServer: kubernetes.apiServer ?? {} },
 });
 

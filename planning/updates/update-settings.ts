@@ -19,6 +19,7 @@ import { prepareResourcesUpdate, type UpdatedZoneFile } from './update-resources
 import { settingChangeLines } from './update-settings-text.ts';
 import { oldBorderProblem } from '../../domain/compat/outdated-images.ts';
 import { readZoneStateForManifest } from '../zones/zone-state.ts';
+import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
 
 export interface SettingsOptions {
   /** Connect the borders to the context's zone proxy. */
@@ -146,7 +147,8 @@ async function needsNewImage(
   { keepsImage, appliesResources }: { readonly keepsImage: boolean; readonly appliesResources: boolean },
 ): Promise<boolean> {
   const turnedOn = changedSettingKeys(manifest.spec, spec).filter((key) => key !== 'resources' && spec[key]);
-  if (turnedOn.length === 0 && !appliesResources) return false;
+  const startsScaling = hasScalingPool(spec) && !hasScalingPool(manifest.spec);
+  if (turnedOn.length === 0 && !startsScaling && !appliesResources) return false;
   const { id, digest, recipe } = spec.image;
   const imageId = keepsImage
     ? manifest.imageId

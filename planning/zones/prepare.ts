@@ -40,6 +40,7 @@ import { assertPlacementAvailable } from './placement.ts';
 import { withDownloadedPrivateCharts } from './private-charts.ts';
 import { assertRecipeSuitsZone, readZoneSpec, type LoadedZoneSpec } from './read-spec.ts';
 import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
+import { assertPoolsCanGrow, type PlannedGrowth } from './pool-growth.ts';
 
 /** Placeholder AMI id in a plan whose image is not baked yet. */
 export const UNBAKED_IMAGE_ID = 'ami-00000000';
@@ -61,7 +62,7 @@ export interface PreparedZone {
   readonly imageOwner?: string;
 }
 
-export interface PrepareZoneOptions {
+export interface PrepareZoneOptions extends Pick<PlannedGrowth, 'leaving'> {
   readonly resolveTool: ToolResolver;
   readonly onProgress?: (what: string) => void;
   /** Bake the zone's recipe again, with the distribution's security updates. */
@@ -101,7 +102,7 @@ export async function prepareZone(
   });
   const planned = initialResourcesForPlan(resources, { imageId: image.imageId, release });
   const facts = { ...known, ...(planned.length === 0 ? {} : { resources: planned }) };
-  const quotas = await mustFitAccount(context, aws, file, { spec, facts }, architecture);
+  const quotas = await mustFitAccount(context, aws, file, { spec, facts }, architecture, options.leaving);
   return { spec: withoutSecretValues(spec, resources), facts, naming, quotas, resources, ...image };
 }
 
@@ -117,9 +118,13 @@ async function mustFitAccount(
   file: string,
   zone: Pick<PreparedZone, 'spec' | 'facts'>,
   architecture?: string,
+  leaving?: PlannedGrowth['leaving'],
 ): Promise<QuotaUsage[]> {
   await assertPlacementAvailable(aws, file, zone.spec, architecture);
-  return assertWithinQuotas(aws, context, file, quotaNeedsOf(planPreparedZone(zone, UNBAKED_IMAGE_ID).steps));
+  const { steps } = planPreparedZone(zone, UNBAKED_IMAGE_ID);
+  const quotas = await assertWithinQuotas(aws, context, file, quotaNeedsOf(steps));
+  await assertPoolsCanGrow(aws, context, { file, spec: zone.spec, architecture, steps, leaving });
+  return quotas;
 }
 
 /** Runs the checks of a zone file that need no image. @throws {InvalidInput} */

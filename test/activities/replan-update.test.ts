@@ -11,9 +11,11 @@ import { parse } from '../../domain/input/parse.ts';
 import { operations } from '../../domain/operations.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
-import { activeZone, withTwin, withWorkers } from '../workflows/decisions/zones.ts';
+import { activeZone, joinNodes, withTwin, withWorkers } from '../workflows/decisions/zones.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { startCloud } from './emulator.ts';
+import { manifestMutations } from '../../activities/zone/zone-manifest-mutations.ts';
+import { poolMembers } from '../../domain/zone/layout/pools.ts';
 
 const run = <T>(activity: () => Promise<T>): Promise<T> =>
   new MockActivityEnvironment().run(() => withMutationGuard(async () => undefined, activity));
@@ -53,4 +55,42 @@ test('rewrites the stored plan with its user data, and can be repeated', async (
   const launch = moves[0]?.join?.steps.find(({ kind }) => kind === 'instance') ?? assert.fail();
   const { userData } = launch.plan as PlanOf<'instance'>;
   assert.notEqual(await readTextReferencedByPlan(clients.s3, userData ?? assert.fail(), signal), '');
+});
+
+test('an approved update follows a pool that has scaled, and records the pools in their new order', async (t) => {
+  const cloud = await startCloud();
+  t.after(() => cloud.stop());
+  const [bucket, { clients }, imageId] = [await cloud.bucket('scaled'), cloud, cloud.front.sourceImageId];
+  const [store, operation, key] = [planStore(clients.s3, bucket), 'update-zone03.1', manifestKey('zone03')];
+  const [scaling, fixed] = [
+    { instanceType: 't3.medium', min: 1, max: 5 },
+    { instanceType: 'c5.large', count: 1 },
+  ];
+  const world = activeZone({ workers: [scaling, fixed] }, { imageId });
+  const spec = zoneSpec({ workers: [fixed, { ...scaling, instanceType: 'm6i.large' }] });
+  const input = { zone: 'zone03', spec, imageId };
+  const dependencies = createPlannerDependencies(clients, bucket);
+  const plan = async (more = {}, changes = {}) => {
+    await writeObjectText(clients, bucket, key, JSON.stringify({ ...world.manifest, operation, ...changes }));
+    const request = { operation, type: 'UpdateZone', input, part: ['outline'], ...more };
+    return JSON.parse((await run(() => planMutations(store, dependencies)['plan.make'](request))).text);
+  };
+  const approved = await plan();
+  joinNodes(world, 0);
+  await assert.rejects(plan({ again: true }, { imageId: 'ami-0b' }), /the zone has changed/);
+  await assert.rejects(plan({ again: true, part: ['outline', 'hash'] }), /the zone has changed/);
+  const fresh = await plan({ again: true });
+  assert.equal(fresh.hash, approved.hash);
+  assert.deepEqual(fresh.moves, [
+    { join: 'worker-3', remove: 'worker-0' },
+    { join: 'worker-4', remove: 'worker-2' },
+  ]);
+  assert.deepEqual(await plan(), fresh);
+
+  const change = { bucket, key, operation, at: world.manifest.updatedAt, spec, imageId };
+  for (const attempt of ['first', 'repeated']) {
+    await run(() => manifestMutations(clients, {})['manifest.specify'](change));
+    const stored = await run(() => dependencies.sources.manifest('zone03'));
+    assert.deepEqual(poolMembers(stored), [['worker-1'], ['worker-0', 'worker-2']], attempt);
+  }
 });

@@ -37,6 +37,7 @@ export function planActivities(
   const store: PlanStore = {
     bucket: 'store',
     read: async (key) => kept.get(key),
+    overwrite: async (key, text) => kept.set(key, text),
     write: async (key, text) => !kept.has(key) && kept.set(key, text).size > 0,
   };
   const write = async ({ text, ...name }: WriteTextPageInput) =>

@@ -85,7 +85,7 @@ async function replan(operation: Operation, input: Input, done?: number): Promis
   const left = outline.moves.length - (done ?? 0);
   operation.status.step('planned again', {
     state: 'done',
-    summary: `machines were replaced while the update waited; machine changes left: ${left}`,
+    summary: `the machines changed while the update waited; machine changes left: ${left}`,
   });
   return outline;
 }

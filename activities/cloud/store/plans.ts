@@ -17,11 +17,14 @@ export interface PlanStore {
   readonly read: (key: string, signal: AbortSignal) => Promise<string | undefined>;
   /** Writes the text unless the key exists. Returns false if it exists. */
   readonly write: (key: string, text: string, signal: AbortSignal) => Promise<boolean>;
+  readonly overwrite: (key: string, text: string, signal: AbortSignal) => Promise<unknown>;
 }
 
 export const planStore = (s3: S3Client, bucket: string): PlanStore => ({
   bucket,
   read: async (key, signal) => (await readObject(s3, { bucket, key }, signal, MAX_LARGE_OBJECT_BYTES))?.text,
+  overwrite: (key, text, signal) =>
+    putObject(s3, { bucket, key }, text, undefined, { signal, metadata: FORMAT_METADATA }),
   write: async (key, text, signal) => {
     try {
       await putObject(s3, { bucket, key }, text, { ifNew: true }, { signal, metadata: FORMAT_METADATA });

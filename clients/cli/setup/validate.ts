@@ -27,6 +27,7 @@ async function validate(
   options: { readonly kind?: FileKind; readonly prices?: string },
 ): Promise<ExitCode> {
   const { costsText } = await import('../../../domain/costs.ts');
+  const { scalingLines } = await import('../../../domain/plans/zone/scaling.ts');
   const { readPrices } = await import('../../../planning/account/prices.ts');
   const { validateFile } = await import('../../validate/validate.ts');
   const prices = await readPrices(options.prices);
@@ -36,6 +37,7 @@ async function validate(
   const lines = files.flatMap((one) => [
     ...linesOf(one),
     ...(one.costs ? [`  cost: ${costsText(one.costs)}`] : []),
+    ...scalingLines(one.scaling).map((line) => `  ${line}`),
   ]);
   output.result({ format: 'validation/1', valid, files }, lines.join('\n'));
   return valid ? EXIT.done : EXIT.usage;

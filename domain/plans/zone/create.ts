@@ -36,6 +36,7 @@ import { joinsAfterZoneIsActive, addNodeStepsForLateJoiners } from './waves.ts';
 import { outsideSteps } from '../../zone/steps/outside-steps.ts';
 import { withRulesKnownTo, type ClientRelease } from '../../compat/older-clients.ts';
 import { hasPublicDomain } from '../../zone/dns/public-domain.ts';
+import { hasScalingPool } from '../../zone/spec/pool-size.ts';
 
 /** All resources of a new zone, planned before any of them is created. Plain JSON. */
 export interface ZonePlan {
@@ -57,6 +58,8 @@ export interface ZonePlan {
   readonly resources?: readonly RenderedResources[];
   /** Rules for replacing unhealthy machines automatically. Absent if automatic replacement is disabled. */
   readonly selfReplace?: NonNullable<ZoneSpec['selfReplace']>;
+  /** The pools, if any of them scales. The approval covers the nodes that they add later. */
+  readonly pools?: ZoneSpec['workers'];
   /** The backup schedule and retention rules. Absent if the zone file has none. */
   readonly backups?: NonNullable<ZoneSpec['backups']>;
   /** SHA-256 of the plan, which the user approves. The same inputs always give the same hash. */
@@ -98,6 +101,7 @@ export function planZone(
     ]),
     gates: zoneGates(layout),
     ...(spec.selfReplace === undefined ? {} : { selfReplace: spec.selfReplace }),
+    ...(hasScalingPool(spec) && { pools: spec.workers }),
     ...(spec.backups === undefined ? {} : { backups: spec.backups }),
     ...(facts.resources === undefined ? {} : { resources: facts.resources }),
   };

@@ -7,6 +7,7 @@ import {
   type ManifestEntry,
   type ZoneManifest,
 } from '../../zone/state/zone-manifest.ts';
+import { scaledNodesOf } from '../../zone/layout/pools.ts';
 
 export interface DestroyStep extends ManifestEntry {
   /** Progress text, e.g. "deleting VPC vpc-0a1b2c". */
@@ -62,9 +63,17 @@ const withSummary = (entry: ManifestEntry): DestroyStep => ({
   summary: `deleting ${resources[entry.kind].noun} ${entry.ref?.id ?? `of step ${entry.step}, if there is one`}`,
 });
 
-/** The hash that a user approves to destroy a zone. It covers exactly the resources in the manifest. */
-export const hashOfDestroyPlan = ({ zone, made }: Pick<ZoneManifest, 'zone' | 'made'>): string =>
-  sha256Hex(canonicalJson({ destroy: zone, made: made.map(({ step, ref }) => [step, ref?.id ?? null]) }));
+/**
+ * The hash that a user approves to destroy a zone. It covers the resources in the manifest, but of the nodes of pools that
+ * scale only the data volumes: a zone that has lost its traffic shrinks while its destruction waits for the approval.
+ */
+export function hashOfDestroyPlan(manifest: ZoneManifest): string {
+  const scaled = new Set(scaledNodesOf(manifest));
+  const made = manifest.made
+    .filter(({ step, kind }) => kind === 'data-volume' || !scaled.has(step.split('/')[1] ?? ''))
+    .map(({ step, ref }) => [step, ref?.id ?? null]);
+  return sha256Hex(canonicalJson({ destroy: manifest.zone, made }));
+}
 
 /** The zone store prefixes that machines write to: one per IAM role, and the borders' shared HTTPS folder. */
 export const storePrefixesWrittenByMachines = (

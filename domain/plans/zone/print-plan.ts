@@ -13,6 +13,7 @@ import type { MachinePlan } from '../../zone/layout/layout.ts';
 import type { ZoneCreationCheck, ZonePlan } from './create.ts';
 import { COMPONENT_VERSIONS, EC2_CONTAINERD_VERSION } from '../../zone/spec/versions.ts';
 import { poolSettingPhrases } from '../../resources/instance-pool-settings.ts';
+import { scalingLines, type ScalingRange } from './scaling.ts';
 
 const GROUPS = {
   network: 'Network',
@@ -29,6 +30,7 @@ export interface PlanPrintContext {
   readonly version?: string;
   /** The account's quota usage including this zone, e.g. `VPCs 3 of 5`. */
   readonly quotas?: string;
+  readonly scaling?: ScalingRange | undefined;
   /** What pods can reach outside the zone. */
   readonly outside?: readonly string[];
 }
@@ -37,7 +39,7 @@ export interface PlanPrintContext {
 export function formatZonePlan(
   plan: ZonePlan,
   costs: Costs,
-  { naming, version, quotas = '', outside = [] }: PlanPrintContext = {},
+  { naming, version, scaling, quotas = '', outside = [] }: PlanPrintContext = {},
 ): string {
   const { zone, domain, region, accountId, bucket, imageId, addresses, machines, steps, gates, hash } = plan;
   const { resources: initial = [] } = plan;
@@ -55,6 +57,7 @@ export function formatZonePlan(
       `  VPC       ${addresses.vpcCidr}`,
       `  pods      ${addresses.podCidr}, services ${addresses.serviceCidr}`,
       `  costs     ${costsText(costs)}`,
+      ...scalingLines(scaling).map((line) => `  scaling   ${line}`),
       ...(quotas === '' ? [] : [`  quotas    with this zone ${quotas}`]),
       ...(plan.selfReplace === undefined
         ? []

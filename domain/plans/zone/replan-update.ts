@@ -1,11 +1,17 @@
-/** Plans the machine changes of an update again, after a repair has replaced machines while it waited for its window. */
+/** Plans the machine changes of an update again, after a repair or scaling has changed the machines while it waited. */
 import { ZonewrightError } from '../../errors.ts';
 import { isEqualJson } from '../../hash.ts';
 import type { RemovePlan } from '../node/remove.ts';
 import { waveSections } from './replacement-waves.ts';
 import { cannotContinueUpdate } from './update-assumptions.ts';
 import type { PlannedMachineChange } from './update-core.ts';
-import { summarizeUpdatePlan, type UpdatePlan, type ZoneUpdatePlanSummary } from './update.ts';
+import {
+  dependsOnScaling,
+  summarizeUpdatePlan,
+  type UpdatePlan,
+  type ZoneUpdatePlanSummary,
+} from './update.ts';
+import type { PlanPath } from '../../store/plan.ts';
 
 /** An update's plan as it is stored. */
 export interface StoredUpdatePlan extends UpdatePlan, ReturnType<typeof waveSections> {
@@ -27,10 +33,12 @@ const FIXED_SECTIONS = ['rules', 'outside', 'tags', 'settings', 'watch', 'backup
 export function replanUpdate(approved: StoredUpdatePlan, fresh: UpdatePlan, done?: number): StoredUpdatePlan {
   const from = done ?? 0;
   const changed = FIXED_SECTIONS.find((key) => !isEqualJson(approved[key] ?? null, fresh[key] ?? null));
+  const { scaledNodes } = fresh;
+  const fixed = fresh.moves.filter((move) => !scaledNodes || !dependsOnScaling(move, scaledNodes));
   const why =
     done === undefined && changed !== undefined
       ? `make other changes to "${changed}"`
-      : unapprovedChange(approved.moves.slice(from), fresh.moves);
+      : unapprovedChange(approved.moves.slice(from), fixed);
   if (why !== undefined)
     throw new ZonewrightError(
       'Declined',
@@ -46,6 +54,20 @@ export function replanUpdate(approved: StoredUpdatePlan, fresh: UpdatePlan, done
   const plan = { ...(done === undefined ? fresh : approved), hash: approved.hash, moves, waves };
   const revisions = [...(approved.revisions ?? []), summarizeUpdatePlan(plan)];
   return { ...plan, ...waveSections(moves, waves), outline: approved.outline, revisions };
+}
+
+/**
+ * True if a fresh plan takes the place of an update's stored plan, because pools have scaled while it waited for its approval.
+ *
+ * @param part what the workflow reads of the plan. Unless that is the whole summary, it would keep an outdated summary.
+ */
+export function supersedesStoredPlan(stored: string, fresh: object, part: PlanPath): boolean {
+  const { scaledNodes, hash } = fresh as Partial<UpdatePlan>;
+  return (
+    scaledNodes !== undefined &&
+    isEqualJson(part, ['outline']) &&
+    (JSON.parse(stored) as UpdatePlan).hash === hash
+  );
 }
 
 /** What a machine change does, whatever the names and addresses of its machines. */

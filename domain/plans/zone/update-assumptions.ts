@@ -1,13 +1,13 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { machineStepIdPrefix } from '../../zone/layout/machine-names.ts';
-import { workerNodeNames } from '../../zone/layout/pools.ts';
+import { scaledNodesOf, workerNodeNames } from '../../zone/layout/pools.ts';
 import { machineNames, selectManifestEntries, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import type { UpdatePlan } from './update.ts';
 
 const MACHINES = 'the machines that it has yet to add or remove';
 const USED_RESOURCES = 'the resources that it uses';
 
-/** A repair can change these. The update then plans its machine changes again, while any other change stops it. */
+/** A repair or scaling can change these. The update then plans its machine changes again, while any other change stops it. */
 export const REPLANNED_ASSUMPTIONS: readonly string[] = [MACHINES, USED_RESOURCES];
 
 /**
@@ -26,6 +26,7 @@ export function assumptionsOfUpdate(
   const machines = rest.flatMap(({ join, remove }) =>
     [join?.machine.name ?? [], remove?.machine ?? []].flat(),
   );
+  const scaled = scaledNodesOf(manifest) ?? [];
   const lastSteps = (settings?.last ?? []).map(({ step }) => step);
   const steps = [...rest.flatMap(({ join }) => Object.keys(join?.uses ?? {})), ...lastSteps];
   const assumptions = {
@@ -39,9 +40,11 @@ export function assumptionsOfUpdate(
       rotatedAt,
       settingsUpdate,
     },
-    'the number of machines': [machineNames(manifest).length, workerNodeNames(manifest).length],
+    'the number of machines': [machineNames(manifest), workerNodeNames(manifest)].map(
+      ({ length }) => length - scaled.length,
+    ),
     [MACHINES]: selectManifestEntries(manifest, {
-      prefixes: machines.map(machineStepIdPrefix),
+      prefixes: [...machines, ...scaled].map(machineStepIdPrefix),
     }),
     [USED_RESOURCES]: selectManifestEntries(manifest, { steps: [...new Set(steps)] }),
     'the resources that it has yet to change': selectManifestEntries(manifest, { steps: lastSteps }),

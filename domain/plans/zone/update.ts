@@ -20,6 +20,7 @@ import {
   nodeLabelsInManifest,
   NO_POOL,
   poolsByMachine,
+  scaledNodesOf,
 } from '../../zone/layout/pools.ts';
 import { formatAutoReplaceSettings } from '../../zone/spec/machine-fields.ts';
 import { withKubernetesDefaults } from '../../zone/spec/new-zone-defaults.ts';
@@ -321,6 +322,8 @@ export interface UpdatePlan {
   /** Set if the update changes `monitoring`, `https` or another setting of `update-settings.ts`, or finishes doing so. */
   readonly settings?: SettingsPlan | undefined;
   readonly moves: readonly PlannedMachineChange[];
+  /** The nodes of the pools that scale before the update. Absent if no pool does. The hash does not depend on them. */
+  readonly scaledNodes?: readonly string[] | undefined;
   /** The entries of `moves` that replace worker nodes. */
   readonly waves: readonly ReplacementWave[];
   /** The wave at which an earlier update stopped, if this update continues from it. */
@@ -422,13 +425,17 @@ export function planUpdate(
     ...planWorkerNodeChanges(borders.then, userDataOf, client),
   ];
   assertBordersReconnectFirst(next, moves, labels.length > 0);
-  const update = moves.map(({ join, remove }) => [join?.hash ?? '', remove?.hash ?? '']);
+  const scaledNodes = scaledNodesOf(manifest);
+  const approved = approvedMachineChanges(manifest, { moves, labels, scaledNodes });
   const isWatchUnchanged =
     !missing?.includes('watch') && isEqualJson(spec.selfReplace ?? null, manifest.spec.selfReplace ?? null);
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
   const backups = diffBackups(manifest.spec.backups, spec.backups, missing);
   const inPlace = { rules, outside, labels, tags, settings };
-  const hash = hashPlan({ update, ...inPlace, spec: given, imageId, encryption, missing, window }, client);
+  const hash = hashPlan(
+    { ...inPlace, ...approved, spec: given, imageId, encryption, missing, window },
+    client,
+  );
   const { encryptSecrets } = spec.kubernetes;
   const kubernetes = planKubernetesUpgrade(manifest, spec, moves);
   const waves = planReplacementWaves(zone, spec, moves);
@@ -437,6 +444,7 @@ export function planUpdate(
     domain,
     ...inPlace,
     moves,
+    scaledNodes,
     waves,
     uncheckedWave: waves.length > 0 ? waveToCheck(manifest, moves) : undefined,
     watch,
@@ -447,6 +455,33 @@ export function planUpdate(
     hash,
   };
 }
+
+const hashesOf = ({ join, remove }: PlannedMachineChange): string[] => [join?.hash ?? '', remove?.hash ?? ''];
+
+/**
+ * What the hash covers of the changes to machines. A pool can scale while the plan waits for its approval, which changes
+ * its nodes and the free names. The hash then covers the settings from which those changes follow.
+ */
+function approvedMachineChanges(
+  { spec, imageId, createdAt }: ZoneManifest,
+  { moves, labels, scaledNodes }: Pick<UpdatePlan, 'moves' | 'labels' | 'scaledNodes'>,
+): object {
+  if (scaledNodes === undefined) return { update: moves.map(hashesOf), labels };
+  const update = moves
+    .filter((move) => !dependsOnScaling(move, scaledNodes))
+    .map((move) =>
+      move.remove?.role === 'worker' ? [move.join !== undefined, move.remove.hash] : hashesOf(move),
+    );
+  return {
+    update,
+    labels: labels.filter(({ machine }) => !scaledNodes.includes(machine)),
+    before: { spec, imageId, createdAt },
+  };
+}
+
+/** True if a change only adds a worker node, or replaces or removes a node of a pool that scales. */
+export const dependsOnScaling = (move: PlannedMachineChange, scaledNodes: readonly string[]): boolean =>
+  onlyAdds(move) || scaledNodes.includes(move.remove?.machine ?? '');
 
 /** Skips the check if this update replaces a node that the stopped update added, because that may repair the workloads. */
 const waveToCheck = ({ uncheckedWave }: ZoneManifest, moves: readonly PlannedMachineChange[]) =>

@@ -2,10 +2,10 @@
 import { isEqualJson } from '../../hash.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import type { WorkerPool } from '../spec/machine-fields.ts';
-import { hasScalingPool } from '../spec/pool-size.ts';
+import { hasScalingPool, poolScales, withPoolSizes } from '../spec/pool-size.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 import type { ManifestEntry, ZoneManifest } from '../state/zone-manifest.ts';
-import { NO_POOL, poolsByMachine } from './pools.ts';
+import { NO_POOL, poolMembers, poolsByMachine } from './pools.ts';
 
 /** The keys by which pods select a pool say most about its identity, and its size says least. */
 const WEIGHTS: Readonly<Record<string, number>> = {
@@ -21,16 +21,27 @@ const WEIGHTS: Readonly<Record<string, number>> = {
   scaleDownAfterSeconds: 1,
 } satisfies Partial<Record<keyof WorkerPool, number>>;
 const HARDWARE_WEIGHT = 10;
+const POSITION_WEIGHT = 6;
+
+const valueOf = (pool: WorkerPool, key: keyof WorkerPool): unknown =>
+  key === 'count' && poolScales(pool) ? null : (pool[key] ?? null);
 
 const distance = (one: WorkerPool, other: WorkerPool): number =>
   (Object.keys({ ...one, ...other }) as (keyof WorkerPool)[])
-    .filter((key) => !isEqualJson(one[key] ?? null, other[key] ?? null))
+    .filter((key) => !isEqualJson(valueOf(one, key), valueOf(other, key)))
     .reduce((sum, key) => sum + (WEIGHTS[key] ?? HARDWARE_WEIGHT), 0);
 
 /** For each pool of `before`, its index in `after`, or `NO_POOL`. The most similar pools are paired first. */
 export function newPoolIndexes(before: ZoneSpec, after: ZoneSpec): number[] {
+  const isSameLength = before.workers.length === after.workers.length;
   const pairs = before.workers
     .flatMap((old, from) => after.workers.map((pool, to) => ({ from, to, apart: distance(old, pool) })))
+    // A pool is more often edited in place than edited and moved.
+    .map((pair) =>
+      isSameLength && pair.apart > 0 && pair.from !== pair.to
+        ? { ...pair, apart: pair.apart + POSITION_WEIGHT }
+        : pair,
+    )
     .toSorted((a, b) => a.apart - b.apart || Math.abs(a.from - a.to) - Math.abs(b.from - b.to));
   const indexes = before.workers.map(() => NO_POOL);
   for (const { from, to } of pairs)
@@ -59,4 +70,15 @@ export function entriesWithPools(manifest: ZoneManifest, spec: ZoneSpec): Manife
     const pool = indexes[pools.get(machine) ?? NO_POOL] ?? NO_POOL;
     return { ...entry, plan: hasScalingPool(spec) ? { ...plan, pool } : plan };
   });
+}
+
+/**
+ * Sets the `count` of each pool that scales to its size in a zone, within the bounds.
+ *
+ * @param ofNewPool the size of a pool that the zone lacks. Default: its `count`.
+ */
+export function withLiveSizes(spec: ZoneSpec, zone: ZoneManifest, ofNewPool?: number): ZoneSpec {
+  if (!hasScalingPool(spec)) return spec;
+  const [indexes, members] = [newPoolIndexes(zone.spec, spec), poolMembers(zone)];
+  return withPoolSizes(spec, (pool) => members[indexes.indexOf(pool)]?.length ?? ofNewPool);
 }

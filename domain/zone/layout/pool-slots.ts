@@ -1,6 +1,7 @@
 /** Gives the nodes of pools their slots. A slot fixes a node's availability zone, address and pod range. */
 import { runsAnyPod, type WorkerPool } from '../spec/machine-fields.ts';
 import { AVAILABILITY_ZONE_COUNT, maxMachinesOfRole, maxNodesInPodCidr } from './addresses.ts';
+import { poolBounds } from '../spec/pool-size.ts';
 
 /** The keys of the zone file that slots depend on. */
 interface Pools {
@@ -33,6 +34,21 @@ export function spreadingSlot(
   return free
     .filter((slot) => poolAllowsSlot(spec, pool, slot))
     .toSorted((a, b) => neighbours(a) - neighbours(b))[0];
+}
+
+/** True if every set of availability zones has slots for the maximums of the pools that are confined to it. */
+export function hasSlotsForMaximums(spec: Pools): boolean {
+  const { availabilityZones: all, workers } = spec;
+  const slotsIn = (name: string): number =>
+    Math.ceil((maxWorkerNodes(spec) - all.indexOf(name)) / AVAILABILITY_ZONE_COUNT);
+  const sets = [all, ...all.flatMap((name) => [[name], all.filter((other) => other !== name)])];
+  return sets.every((set) => {
+    const confined = workers.filter(({ availabilityZones = all }) =>
+      availabilityZones.every((name) => set.includes(name)),
+    );
+    const nodes = confined.reduce((sum, pool) => sum + poolBounds(pool).max, 0);
+    return nodes <= set.reduce((sum, name) => sum + slotsIn(name), 0);
+  });
 }
 
 interface PoolSlot {

@@ -19,7 +19,7 @@ import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';
 import { choosesAvailabilityZones, poolAllowsSlot } from './pool-slots.ts';
 import { poolSettingsOf } from './pool-settings.ts';
 import { dataVolumeStep } from '../steps/slot-steps.ts';
-import { hasScalingPool, sizeWithinBounds } from '../spec/pool-size.ts';
+import { hasScalingPool, poolScales, sizeWithinBounds } from '../spec/pool-size.ts';
 
 /** The recorded pool of a node whose pool has been removed from the zone file. */
 export const NO_POOL = -1;
@@ -33,6 +33,14 @@ export function poolMembers(manifest: ZoneManifest): string[][] {
   for (const [machine, pool] of poolsByMachine(manifest)) members[pool]?.push(machine);
   return members;
 }
+
+/** The nodes of all pools that scale, or `undefined` if the zone has no such pool. */
+export const scaledNodesOf = (manifest: ZoneManifest): string[] | undefined =>
+  hasScalingPool(manifest.spec)
+    ? poolMembers(manifest)
+        .filter((_, pool) => poolScales(manifest.spec.workers[pool]))
+        .flat()
+    : undefined;
 
 /**
  * The pool of each worker node in EC2, or `NO_POOL`. A zone with a pool that scales records it. In other zones a node

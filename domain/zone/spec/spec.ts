@@ -49,8 +49,9 @@ import {
   type OutsideRoute,
 } from './outside-networks.ts';
 import { securityGroupsSchema } from './pool-fields.ts';
-import { initialWorkerSlots, maxWorkerNodes } from '../layout/pool-slots.ts';
+import { hasSlotsForMaximums, initialWorkerSlots, maxWorkerNodes } from '../layout/pool-slots.ts';
 import { publicDomainProblems, type PublicDomainFields } from '../dns/public-domain.ts';
+import { hasScalingPool, poolBounds } from './pool-size.ts';
 
 /** The severities that the zone's Prometheus rules use. */
 const severity = z.enum(['page', 'ticket'], { error: '"page" or "ticket"' });
@@ -450,19 +451,22 @@ function alertsProblems({ monitoring, alerts = [] }: Fields): CrossFieldError[] 
   return [{ path: ['alerts'], message: '"monitoring: true" to be set too: alerts come from Prometheus' }];
 }
 
+const atMaximum = (workers: Fields['workers']): string =>
+  hasScalingPool({ workers }) ? ' (with every pool at its "max")' : '';
+
 function workerProblems({ workers, network, kubernetes: { podCidr } }: Fields): CrossFieldError[] {
-  const total = workers.reduce((sum, { count }) => sum + count, 0);
+  const total = workers.reduce((sum, pool) => sum + poolBounds(pool).max, 0);
   const most = maxMachinesOfRole('worker', network.cidr);
   const room = maxNodesInPodCidr(podCidr);
   if (total > most)
     return [
       {
         path: ['workers'],
-        message: `at most ${most} worker nodes in total, not ${total}; set "network.cidr" for more addresses`,
+        message: `at most ${most} worker nodes in total, not ${total}${atMaximum(workers)}; set "network.cidr" for more addresses`,
       },
     ];
   if (total <= room) return [];
-  const message = `a range with a /24 for each of ${total} worker nodes; this range has room for ${room}`;
+  const message = `a range with a /24 for each of ${total} worker nodes${atMaximum(workers)}; this range has room for ${room}`;
   return [{ path: ['kubernetes', 'podCidr'], message }];
 }
 
@@ -478,8 +482,12 @@ function poolProblems(spec: Fields): CrossFieldError[] {
     ...unknown('availabilityZones', 'availabilityZones', spec.availabilityZones),
     ...unknown('securityGroups', 'network.securityGroups', Object.keys(spec.network.securityGroups ?? {})),
   ];
-  if (problems.length + workerProblems(spec).length > 0 || initialWorkerSlots(spec)) return problems;
+  if (
+    problems.length + workerProblems(spec).length > 0 ||
+    (hasSlotsForMaximums(spec) && initialWorkerSlots(spec))
+  )
+    return problems;
   const most = Math.floor(maxWorkerNodes(spec) / AVAILABILITY_ZONE_COUNT);
-  const message = `at most ${most} worker nodes in each availability zone, which has a third of the addresses of "network.cidr" and "kubernetes.podCidr"`;
+  const message = `at most ${most} worker nodes${atMaximum(spec.workers)} in each availability zone, which has a third of the addresses of "network.cidr" and "kubernetes.podCidr"`;
   return [{ path: ['workers'], message }];
 }

@@ -14,6 +14,9 @@ const CODES: Readonly<Record<string, keyof Quotas>> = {
   'L-93826ACB': 'routes',
 };
 
+/** AWS's defaults for gp3 and io2 storage, in TiB. They are reported, but not enforced. */
+const STORAGE: Readonly<Record<string, number>> = { 'L-7A658B76': 50, 'L-09BD8365': 20 };
+
 export function serviceQuotasApiEmulation({ quotas }: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'service-quotas',
@@ -21,8 +24,9 @@ export function serviceQuotasApiEmulation({ quotas }: SimulatedAccount): AwsBeha
     async apply({ body }) {
       const { QuotaCode = '', ServiceCode } = JSON.parse(String(body)) as Record<string, string>;
       const name = CODES[QuotaCode];
-      if (name === undefined) throw new AwsError('NoSuchResourceException', `No quota "${QuotaCode}"`);
-      const Quota = { QuotaCode, ServiceCode, Value: Math.min(quotas[name], UNLIMITED_QUOTA) };
+      const Value = name ? Math.min(quotas[name], UNLIMITED_QUOTA) : STORAGE[QuotaCode];
+      if (Value === undefined) throw new AwsError('NoSuchResourceException', `No quota "${QuotaCode}"`);
+      const Quota = { QuotaCode, ServiceCode, Value };
       const headers = { 'content-type': 'application/x-amz-json-1.1' };
       return { status: 200, headers, body: Buffer.from(JSON.stringify({ Quota })) };
     },

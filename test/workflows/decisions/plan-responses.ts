@@ -8,7 +8,11 @@ import {
 } from '../../../domain/store/plan.ts';
 import { zoneStateOf } from '../../../domain/services/state/zone-state.ts';
 import { observeControlPlane } from '../../../connections/ec2-readers.ts';
-import { replanUpdate, type StoredUpdatePlan } from '../../../domain/plans/zone/replan-update.ts';
+import {
+  replanUpdate,
+  supersedesStoredPlan,
+  type StoredUpdatePlan,
+} from '../../../domain/plans/zone/replan-update.ts';
 import { bakeUserData } from '../../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../../machine/boot-test-user-data.ts';
 import { nodeUserData } from '../../../machine/node-user-data.ts';
@@ -58,7 +62,12 @@ export const planResponses: Pick<Responses, 'plan.make' | 'plan.page' | 'update.
     const given = 'pages' in input ? inputIn(world, request, input.pages) : input;
     const plan = await planners[type](given as never, dependenciesOf(world));
     const { text } = serializePlanSplittingUserData(plan, { bucket: 'store', operation });
-    if (world.plannedBy === operation && type === 'UpdateZone' && text !== world.plan)
+    if (
+      world.plannedBy === operation &&
+      type === 'UpdateZone' &&
+      text !== world.plan &&
+      !supersedesStoredPlan(world.plan, plan, part)
+    )
       throw new ZonewrightError(
         'Declined',
         'Cannot run the plan: the zone has changed since it was computed',

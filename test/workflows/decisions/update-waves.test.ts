@@ -3,16 +3,14 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { UNREGISTERED_ACTIVITY } from '../../../domain/failures/failure.ts';
 import { workerNodeNames } from '../../../domain/zone/layout/pools.ts';
-import { dependencyLayers, resolveOutputs } from '../../../domain/plan.ts';
 import { planMachineReplacement } from '../../../domain/plans/node/replace.ts';
-import { withManifestEntry, withoutManifestEntries } from '../../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../../domain/zone-fixtures.ts';
 import { DEFAULT_REPLY, fails, inSequence } from './cloud.ts';
 import { assertSmallHistories, runsOf } from './histories.ts';
 import { assertManifestMatches } from './invariants.ts';
 import { Server } from './server.ts';
-import { activeZone, withWorkers } from './zones.ts';
+import { activeZone, applyJoin, joinNodes, removeNode, withWorkers } from './zones.ts';
 
 let server;
 before(async () => {
@@ -28,11 +26,12 @@ async function update(
     answers = {},
     choices = {},
     window,
+    bounds,
     instanceType = 'm6i.large',
     world = activeZone(withWorkers(count)),
   } = {},
 ) {
-  const spec = zoneSpec({ ...withWorkers(count), workers: [{ instanceType, count, maxSurge }] });
+  const spec = zoneSpec({ ...withWorkers(count), workers: [{ instanceType, count, maxSurge, ...bounds }] });
   const tainted = [];
   const run = await server.start({
     type: 'UpdateZone',
@@ -142,38 +141,22 @@ const window = 'Sat 02:00-06:00';
 /** Does to the world what NodeReplace does: the new node takes the lowest free slot, with the zone's recorded settings. */
 function replaceNode(world, machine) {
   const request = { machine, instanceId: world.idOf(`machines/${machine}/instance`), force: false, pool: 0 };
-  const { join, remove } = planMachineReplacement(world.manifest, request, nodeUserData);
-  const [refs, at] = [new Map(Object.entries(join.uses)), world.manifest.updatedAt];
-  for (const { step, kind, name, plan: planned } of dependencyLayers(
-    join.steps,
-    new Set(refs.keys()),
-  ).flat()) {
-    const owner = {
-      environment: join.environment,
-      zone: 'zone03',
-      operation: 'repair',
-      step,
-      incarnation: 1,
-      name,
-    };
-    const plan = resolveOutputs(planned, refs);
-    refs.set(step, world.create(kind, { owner, plan }));
-    world.manifest = withManifestEntry(world.manifest, { step, kind, owner, plan, ref: refs.get(step) }, at);
-  }
-  const steps = remove.parts.map(({ step }) => step);
-  world.things = world.things.filter(({ owner }) => !owner.step.startsWith(`machines/${machine}/`));
-  world.manifest = withoutManifestEntries(world.manifest, steps, at);
+  applyJoin(world, planMachineReplacement(world.manifest, request, nodeUserData).join);
+  removeNode(world, machine);
 }
 
 /** An update whose window is closed at one check. `meanwhile` changes the world while it waits. */
-async function updateInWindows(closedAt, meanwhile = () => {}, count = 2, maxSurge = 1) {
-  const world = activeZone(withWorkers(count));
+async function updateInWindows(closedAt, meanwhile = () => {}, count = 2, maxSurge = 1, bounds = {}) {
+  const world = activeZone({
+    ...withWorkers(count),
+    workers: [{ instanceType: 't3.medium', count, ...bounds }],
+  });
   let checks = 0;
   const opens = ({ nowMs }) => {
     if (checks === closedAt) meanwhile(world);
     return ++checks === closedAt ? nowMs + 86_400_000 : nowMs;
   };
-  const end = await update(count, maxSurge, { window, world, answers: { 'window.opens': opens } });
+  const end = await update(count, maxSurge, { window, world, bounds, answers: { 'window.opens': opens } });
   const instances = world.things.filter(
     ({ kind, owner }) => kind === 'instance' && owner.step.includes('worker'),
   );
@@ -248,4 +231,16 @@ for (const closedAt of [1, 3])
     });
     assert.equal(type, 'Declined');
     assert.match(message, /the zone's settings or keys changed/);
+  });
+
+for (const [closedAt, what, meanwhile, size] of [
+  [1, 'grown', (world) => joinNodes(world, 0, 0), 5],
+  [3, 'grown', (world) => joinNodes(world, 0, 0), 5],
+  [1, 'shrunk', (world) => removeNode(world, 'worker-2'), 2],
+  [3, 'shrunk', (world) => removeNode(world, 'worker-2'), 2],
+])
+  test(`keeps the size of a pool that scales and has ${what} while it waited at check ${closedAt}`, async () => {
+    const end = await updateInWindows(closedAt, meanwhile, 3, 1, { min: 1, max: 9 });
+    assert.equal(end.type, 'done', end.message);
+    assert.deepEqual(end.instanceTypes, Array(size).fill('m6i.large'));
   });

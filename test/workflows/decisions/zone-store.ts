@@ -26,6 +26,7 @@ import { withSettings } from '../../../domain/zone/layout/former-settings.ts';
 import { withSettingsFinished, withSettingsRecord } from '../../../domain/plans/zone/update-settings.ts';
 import { workerNodeInstanceIds } from '../../../domain/zone/layout/pools.ts';
 import { withMovedServices } from '../../../domain/services/state/successors.ts';
+import { entriesWithPools } from '../../../domain/zone/layout/pool-changes.ts';
 
 export const manifestOf = ({ manifest }: World): ZoneManifest => {
   if (manifest) return manifest;
@@ -70,7 +71,11 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
     world.manifest = { ...withZoneState(manifestOf(world), state, at), operation };
   },
   'manifest.specify': ({ spec, imageId, operation }, world) =>
-    change(world, operation, (manifest) => ({ ...withSettings(manifest, { spec }), imageId })),
+    change(world, operation, (manifest) => ({
+      ...withSettings(manifest, { spec }),
+      made: entriesWithPools(manifest, spec),
+      imageId,
+    })),
   'manifest.settings': ({ record, operation }, world) =>
     change(world, operation, (manifest) =>
       record ? withSettingsRecord(manifest, record) : withSettingsFinished(manifest),

@@ -1,11 +1,17 @@
 import { dependencyLayers, resolveOutputs } from '../../../domain/plan.ts';
-import { newManifest, withManifestEntry, withZoneState } from '../../../domain/zone/state/zone-manifest.ts';
+import {
+  newManifest,
+  withManifestEntry,
+  withoutManifestEntries,
+  withZoneState,
+} from '../../../domain/zone/state/zone-manifest.ts';
 import { planZone } from '../../../domain/plans/zone/create.ts';
 import type { ZoneFacts } from '../../../domain/zone/layout/facts.ts';
 import type { ZoneSpecInput } from '../../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../../domain/zone-fixtures.ts';
 import { World, type HandlerArguments, type Ref } from './world.ts';
+import { planJoin, type JoinPlan } from '../../../domain/plans/node/join.ts';
 
 const AT = '2026-01-01T00:00:00.000Z';
 
@@ -55,4 +61,34 @@ export function withWorkers(count: number): Partial<ZoneSpecInput> {
     kubernetes: { ...kubernetes, podCidr: '10.64.0.0/14' },
     workers: [{ instanceType: 't3.medium', count }],
   };
+}
+
+/** Does to the world what a join does. */
+export function applyJoin(world: World, { environment, zone, steps, uses }: JoinPlan): void {
+  const refs = new Map<string, Ref>(Object.entries(uses));
+  for (const { step, kind, name, plan: planned } of dependencyLayers(steps, new Set(refs.keys())).flat()) {
+    const owner = { environment, zone, operation: 'join', step, incarnation: 1, name };
+    const plan = resolveOutputs(planned, refs) as HandlerArguments['plan'];
+    const ref = world.create(kind, { owner, plan });
+    refs.set(step, ref);
+    world.manifest = withManifestEntry(world.manifest!, { step, kind, owner, plan, ref }, AT);
+  }
+}
+
+/** Joins one worker node for each entry of `pools`, and returns the world. */
+export function joinNodes(world: World, ...pools: readonly number[]): World {
+  for (const pool of pools)
+    applyJoin(world, planJoin(world.manifest!, { role: 'worker', pool }, nodeUserData));
+  return world;
+}
+
+/** Does to the world what a removal does. */
+export function removeNode(world: World, machine: string): void {
+  const isOwn = (step: string): boolean => step.startsWith(`machines/${machine}/`);
+  world.things = world.things.filter(({ owner }) => !isOwn(owner.step));
+  world.manifest = withoutManifestEntries(
+    world.manifest!,
+    world.manifest!.made.map(({ step }) => step).filter(isOwn),
+    AT,
+  );
 }
