@@ -587,8 +587,14 @@ export interface ZoneFile {
         }
       | false
       | undefined;
-    /** Number of worker nodes in the pool. */
-    readonly count: number | `${number}`;
+    /** Number of worker nodes in the pool. With "min" and "max" it is optional, and only the size at which the zone is created. Default: "min". */
+    readonly count?: number | `${number}` | undefined;
+    /** Fewest nodes of a pool that scales with demand. Needs "max". Changing it replaces no machine. Default: the pool has a fixed "count". */
+    readonly min?: number | `${number}` | undefined;
+    /** Most nodes of a pool that scales with demand. Needs "min". Approving the plan approves scaling up to it. Changing it replaces no machine. Default: the pool has a fixed "count". */
+    readonly max?: number | `${number}` | undefined;
+    /** How long a node must be underused before it is removed, in seconds. Needs "min" and "max". Default: 1200. */
+    readonly scaleDownAfterSeconds?: number | `${number}` | undefined;
     /** The subset of the zone's "availabilityZones" that the pool uses. Default: all three. */
     readonly availabilityZones?: readonly (string | number | boolean)[] | undefined;
     /** Up to 4 more security groups for the nodes, from "network.securityGroups". Changing the list replaces the nodes. Default: none. */
@@ -706,6 +712,8 @@ export interface ZoneFile {
   /** DNS settings. */
   readonly dns?:
     | {
+        /** With false, the zone has no public hosted zone, and "environment.domain" only names it. Clients use the addresses of its borders. "https", "api.by: dns" and "zone promote" are refused. Default: true. */
+        readonly public?: boolean | ('true' | 'false') | undefined;
         /** TTL of the zone’s DNS records, in seconds. Default: 60. */
         readonly ttlSeconds?: number | `${number}` | undefined;
         /** "automatic" writes the zone’s NS records if the parent hosted zone is in the same account. "manual" waits for you to add them. Default: "automatic". */
@@ -910,6 +918,8 @@ export type ServicesFile = Readonly<
       /** The HAProxy routers' protocol, timeouts and limits for the service. Default: see each key. */
       readonly router?:
         | {
+            /** Also send the service every HTTP request that names no service, such as one for the address of a border. Only one service of a zone can have it. Default: false. */
+            readonly default?: boolean | ('true' | 'false') | undefined;
             /** Speak HTTP/2 to the service instances. Default: only with scheme "grpc". */
             readonly http2?: boolean | ('true' | 'false') | undefined;
             /** Seconds to wait for a connection to an instance before trying another. Default: 1. */
@@ -1163,6 +1173,8 @@ export interface OperationResults {
     readonly machine: string;
     readonly instanceId: string;
     readonly privateIp: string;
+    /** Every node that joined. Set only for `scaleUp` and `interrupted`, where the other fields describe the first node. */
+    readonly machines?: readonly string[];
     /** The response of the test pod on the new node. Only workers have one. */
     readonly answered?: {
       readonly pod: string;
@@ -1189,6 +1201,8 @@ export interface OperationResults {
       readonly machine: string;
       readonly instanceId: string;
       readonly privateIp: string;
+      /** Every node that joined. Set only for `scaleUp` and `interrupted`, where the other fields describe the first node. */
+      readonly machines?: readonly string[];
       /** The response of the test pod on the new node. Only workers have one. */
       readonly answered?: {
         readonly pod: string;
