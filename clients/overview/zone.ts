@@ -33,6 +33,9 @@ import { BestEffortReader, type UnavailableSource } from './partial-reader.ts';
 import { scalingPoolsOf, type ScalingPool } from '../../domain/plans/zone/scaling.ts';
 import { poolMembers } from '../../domain/zone/layout/pools.ts';
 import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
+import type { AutoscalingStatus } from '../../domain/autoscaling/watch.ts';
+import { listAutoscalingStatuses } from '../../planning/zones/autoscaling.ts';
+import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
 
 type BackupMark = Pick<Backup, 'backup' | 'state' | 'startedAt'>;
 
@@ -67,6 +70,8 @@ export interface ZoneOverview extends MachinesOverview, Partial<ZoneDiagnosis> {
    * if Temporal does not respond.
    */
   readonly watched?: ZoneWatchStatus | null;
+  /** Status of the PoolWatch workflow; absent unless it runs. */
+  readonly autoscaling?: AutoscalingStatus;
   /** The zone's open operations, each with its pending question. */
   readonly operations: readonly OpenOperation[];
 }
@@ -109,6 +114,10 @@ export async function readZoneOverview(
     ? undefined
     : await tryListMachineSoftwareVersions(context, manifest, reader);
   const services = zoneState === undefined ? [] : summarizeServices(zoneState, cluster?.nodes);
+  const statuses = hasScalingPool(spec)
+    ? await reader.query('autoscaling', () => withTemporal(({ client }) => listAutoscalingStatuses(client)))
+    : undefined;
+  const autoscaling = statuses?.find((one) => one.zone === zone);
   const [backups, retention] = stored ?? [];
   return {
     ...(state === 'active' ? diagnoseZone(settled, cluster, services, certificates) : {}),
@@ -126,6 +135,7 @@ export async function readZoneOverview(
     },
     ...(retention === undefined ? {} : { retention }),
     ...(watched === undefined ? {} : { watched }),
+    ...(autoscaling && { autoscaling }),
     operations: operations.map(toOpenOperation),
     unseen: reader.unseen,
   };

@@ -1,6 +1,7 @@
-/** The real spot watch. Each operation that it starts is one activity of the test. */
+/** The real spot watch and pool watch. Each operation that they start is one activity of the test. */
 import { proxyActivities } from '@temporalio/workflow';
 
+export { poolWatch as PoolWatch } from '../../workflows/zone/pool-watch.ts';
 export { spotInterruption as SpotInterruption } from '../../workflows/zone/spot-interruption.ts';
 export { spotWatch as SpotWatch } from '../../workflows/zone/spot-watch.ts';
 

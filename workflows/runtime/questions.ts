@@ -56,8 +56,9 @@ export async function askUser(
   deadlineMs = operation.input.questionDeadlineMs,
 ): Promise<string> {
   const { status, input } = operation;
-  if (isStartedBySchedule(input.actor) || isForAutoscaling(input) || operation.stops.isAbortDeferred)
-    return question.default;
+  const isUnattended =
+    isStartedBySchedule(input.actor) || (isForAutoscaling(input) && !question.choices.includes('approve'));
+  if (isUnattended || operation.stops.isAbortDeferred) return question.default;
   // Only one question is open at a time. The others wait here.
   while (status.question) await condition(() => status.question === undefined);
   if (operation.ending) throw operation.ending;

@@ -1,6 +1,7 @@
 /** The state of a game day: its zone, model and clients, and the round that is being played. */
 import assert from 'node:assert/strict';
 import { drawPoints } from '../../sampling.ts';
+import { dedicatedPool } from '../../zone/demand.ts';
 import { OwnZone } from '../../zone/own-zone.ts';
 import { assertServiceRuns, checkZone, secretValues } from './checker.ts';
 import { Clients } from './clients.ts';
@@ -17,6 +18,7 @@ export class Day {
     workers: [
       { instanceType: 't3.medium', count: 1 },
       { instanceType: 't3.large', count: 2, maxSurge: 2, spot: true },
+      dedicatedPool('batch', { instanceType: 't3.small', max: 2 }),
     ],
     backups: { every: '10m', keep: { last: 50 } },
   });

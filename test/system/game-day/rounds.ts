@@ -1,6 +1,7 @@
 /** Chooses the rounds of a day. */
 import assert from 'node:assert/strict';
 import { drawPoints, sampleAt, sampled, seed } from '../../sampling.ts';
+import { changingDemand } from './demand-rounds.ts';
 import { disaster, mishap } from './overlap-rounds.ts';
 import {
   badRelease,
@@ -19,6 +20,7 @@ const SMALL_ZONE = [
   { redGate, interruptedRoll },
   { onlyBorder },
   { nodeDiesInRoll, deadNode, onlyDirector },
+  { changingDemand },
 ];
 const GROWN_ZONE = [{ mishap }, { disaster }];
 

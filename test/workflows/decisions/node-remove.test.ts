@@ -310,3 +310,63 @@ decisionTable({ type: 'NodeRemove', world: directors, input: ofDirector }, [
     changes: ['manifest.hold'],
   },
 ]);
+
+const scaling = (pool) => {
+  const zone = activeZone({ workers: [{ instanceType: 't3.medium', count: 2, ...pool }] });
+  const instanceId = zone.idOf(`${WORKER}instance`);
+  return {
+    type: 'NodeRemove',
+    world: zone,
+    input: { ...input, instanceId, scaleDown: true, onFailure: 'roll-back' },
+  };
+};
+/** Fails only if the workflow has told the activity that the removal is automatic. */
+const findsNoPlace = ({ scaleDownSince }) =>
+  scaleDownSince ? fails('Conflict', 'finds no other place') : DEFAULT_REPLY;
+
+decisionTable(scaling({ min: 1, max: 3 }), [
+  { when: 'an underused node is drained', then: 'done', gone: PARTS },
+  {
+    when: "an underused node's pod is pending during the drain",
+    answers: { 'node.drain': findsNoPlace },
+    then: 'Conflict',
+    message: /no other place/,
+  },
+  {
+    when: "an underused node's pod is pending after the drain",
+    answers: { 'workloads.healthy': findsNoPlace },
+    then: 'Conflict',
+    message: /no other place/,
+  },
+  {
+    when: "an underused node's pod does not get ready elsewhere",
+    answers: { 'workloads.healthy': fails('NotYet') },
+    then: 'GaveUp',
+  },
+  {
+    when: 'a budget keeps an underused node',
+    answers: BLOCKED,
+    then: 'Declined',
+    message: /not drained in time/,
+  },
+  {
+    when: 'an underused node has a pod without a controller',
+    answers: LOST,
+    then: 'Declined',
+    changes: ['manifest.hold'],
+  },
+  {
+    when: 'an underused node has died',
+    answers: { 'node.look': { ready: false } },
+    then: 'Declined',
+    changes: ['manifest.hold'],
+  },
+]);
+
+for (const [pool, why] of [
+  [{ min: 2, max: 3 }, 'is at its minimum'],
+  [{}, 'is in no pool with "min" and "max"'],
+] as const)
+  decisionTable(scaling(pool), [
+    { when: `a scale-down's plan says "${why}"`, then: 'Conflict', message: new RegExp(why), changes: [] },
+  ]);

@@ -88,6 +88,7 @@ async function boot(instanceId: string): Promise<HollowNode> {
     instanceId,
     privateIp,
     podIp: (cluster.nodePodCidr ?? assert.fail()).replace(/0\/24$/, '2'),
+    taints: cluster.taints ?? [],
     tls: { ca: authorities.kubernetes, cert: certificates['kubelet-client'] ?? '', key },
   };
 }

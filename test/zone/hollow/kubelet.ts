@@ -14,6 +14,7 @@ export interface HollowNode {
   readonly privateIp: string;
   /** Shared by all pods of the node. */
   readonly podIp: string;
+  readonly taints: readonly object[];
   readonly tls: Readonly<Record<'ca' | 'cert' | 'key', string>>;
 }
 
@@ -53,12 +54,12 @@ export class HollowKubelet {
   }
 
   async #register(api: ClientHttp2Session): Promise<void> {
-    const { name, instanceId, privateIp: address } = this.#node;
+    const { name, instanceId, privateIp: address, taints } = this.#node;
     await send(api, 'POST', '/api/v1/nodes', {
       metadata: { name, labels: { 'kubernetes.io/hostname': name, 'kubernetes.io/os': 'linux' } },
       spec: {
         providerID: `aws:///hollow/${instanceId}`,
-        taints: [{ key: JOINING_TAINT, effect: 'NoSchedule' }],
+        taints: [{ key: JOINING_TAINT, effect: 'NoSchedule' }, ...taints],
       },
       status: { capacity: CAPACITY, allocatable: CAPACITY, addresses: [{ type: 'InternalIP', address }] },
     });
