@@ -1,4 +1,4 @@
-/** Records waves, a maintenance window, a spot interruption and a repair, in a sandbox zone that runs a service. */
+/** Records waves, a maintenance window, a spot interruption, a repair and autoscaling, in a sandbox zone that runs a service. */
 import type { Client } from '@temporalio/client';
 import { withTemporal } from '../../../connections/session.ts';
 import { DAY } from '../../../domain/durations.ts';
@@ -8,6 +8,7 @@ import { machinesOf, powerCut } from '../../system/machines.ts';
 import { startBeforeWindow } from '../../zone/node-operations/waves.ts';
 import { OwnZone } from '../../zone/own-zone.ts';
 import { recordHistory, recordLatest, runsOf } from './histories.ts';
+import { applyOn, dedicatedPool, deploymentFor } from '../../zone/demand.ts';
 
 export async function recordNodes(): Promise<void> {
   const zone = new OwnZone(9);
@@ -18,6 +19,7 @@ export async function recordNodes(): Promise<void> {
     await zone.update({ 'workers.0.spot': undefined });
     await recordLatest(client, 'UpdateZone-in-waves');
     await repairNode(client, zone);
+    await scalePool(client, zone);
     await startBeforeWindow(zone, DAY);
     const update = client.workflow.getHandle(`update-${zone.name}`);
     await good('op', 'abort', update.workflowId, '--yes', '--reason', 'recorded');
@@ -47,4 +49,21 @@ async function repairNode(client: Client, zone: OwnZone): Promise<void> {
   console.log(await recordHistory('NodeReplace-repaired', repair!));
   const { workflowId, runId } = (await repair!.describe()).parentExecution!;
   console.log(await recordHistory('ZoneWatch-replaced', client.workflow.getHandle(workflowId, runId)));
+}
+
+async function scalePool(client: Client, zone: OwnZone): Promise<void> {
+  await zone.update({ 'workers.1': dedicatedPool('batch', { instanceType: 't3.small', max: 1 }) });
+  for (const [replicas, prefix, name] of [
+    [1, 'scale-up', 'NodeJoin-scaled-up'],
+    [0, 'scale-down', 'NodeRemove-scaled-down'],
+  ] as const) {
+    await applyOn(await zone.machine('border-0'), deploymentFor('batch', 'report', { replicas }));
+    const query = `WorkflowId STARTS_WITH '${prefix}-' AND ExecutionStatus = 'Completed'`;
+    const run = await until(name, 300, async () => (await runsOf(client, query))[0], 2_000);
+    console.log(await recordHistory(name, run));
+  }
+  await zone.update({ 'workers.1': undefined });
+  const watch = client.workflow.getHandle(`pool-watch-${zone.name}`);
+  await watch.result();
+  console.log(await recordHistory('PoolWatch-scaled', watch));
 }
