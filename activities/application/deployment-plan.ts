@@ -43,6 +43,7 @@ interface Question {
   readonly wanted: WantedDeployments;
   readonly bundle: readonly BundledObject[];
   readonly scope: ReleaseRequest['scope'];
+  readonly poolsScale: ReleaseRequest['poolsScale'];
   readonly operation: string;
 }
 
@@ -140,7 +141,7 @@ function notesOn(
  */
 async function rolloutOf(
   cluster: ApplicationCluster,
-  { target, bundle }: Question,
+  { target, bundle, poolsScale }: Question,
   { content, live }: WantedDeployment,
   { elsewhere, isRunning }: { readonly elsewhere: number; readonly isRunning: boolean },
 ): Promise<Pick<DeploymentChange, 'method' | 'reason' | 'trialSize'>> {
@@ -150,7 +151,7 @@ async function rolloutOf(
   const reason = isRunning
     ? 'pods of this version are running already'
     : (whyNoTrial(content, await exclusiveClaimOf(cluster, content, target.namespace, bundle)) ??
-      (await whyNoRoom(cluster, content, live)));
+      (poolsScale ? undefined : await whyNoRoom(cluster, content, live)));
   if (reason !== undefined) return { method: 'kubernetes', reason, trialSize: 0 };
   // A canary needs room for its last step, so Kubernetes' default of 25% does not limit it.
   const isUnlimited = target.hasCanary && strategy?.rollingUpdate?.maxSurge === undefined;

@@ -87,7 +87,15 @@ class Comparison {
     const wanted = new WantedDeployments(cluster, bundle, request.restart ? 'now' : undefined);
     const planned = await pMap(
       request.deployments,
-      (target) => planDeployment(cluster, { target, wanted, bundle, operation, scope: request.scope }),
+      (target) =>
+        planDeployment(cluster, {
+          target,
+          wanted,
+          bundle,
+          operation,
+          scope: request.scope,
+          poolsScale: request.poolsScale,
+        }),
       CONCURRENT_REQUESTS,
     );
     for (const { target, refusal, notes } of planned) {

@@ -172,6 +172,7 @@ export class ReleaseReadiness {
     const [{ service, numbered }, { noRoomSince, shrunk }] = [deployment, this.#progress];
     const placed = pods.filter((pod) => !isUnschedulable(pod)).length;
     const isOverQuota = trial.status?.conditions?.some(({ message }) => message?.includes('exceeded quota'));
+    if (!isOverQuota && activityAgeMs() < (this.#running.release.waitForNodesMs ?? 0)) return;
     noRoomSince[service] =
       placed < pods.length || isOverQuota ? (noRoomSince[service] ?? temporalNow()) : undefined;
     if (temporalNow() - (noRoomSince[service] ?? Infinity) < NO_ROOM_MS) return;

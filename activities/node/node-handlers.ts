@@ -21,6 +21,7 @@ import {
 } from '../cloud/kubernetes/nodes.ts';
 import { labelReplacementNodes } from '../cloud/kubernetes/placements.ts';
 import { podNameOf, listPodsOnNode, setPodDeregistered } from '../cloud/kubernetes/pods.ts';
+import { toleratePoolForGroups } from '../cloud/kubernetes/tolerations.ts';
 import { syncHostPortIngressIps } from '../cloud/kubernetes/worker-ports.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
 import { returnToLoadBalancers } from './load-balancers.ts';
@@ -84,8 +85,10 @@ export function nodeAdmissionHandler(
 
     async complete(ref, plan, context) {
       const { signal } = context;
+      const node = await readNode(access, plan.node, signal);
+      if (node) await toleratePoolForGroups(connectKubernetes(access, signal), node);
       // A backup from the middle of a drain brings back a cordon whose operation has ended.
-      if ((await readNode(access, plan.node, signal))?.metadata?.annotations?.[CORDONED_BY_ANNOTATION])
+      if (node?.metadata?.annotations?.[CORDONED_BY_ANNOTATION])
         await nodeCordonHandler(access, { pollMs }).remove(ref, plan, context);
       await syncHostPortIngressIps(connectKubernetes(access, signal));
       return ref;

@@ -58,6 +58,8 @@ export interface ReleaseRequest {
   readonly restart: boolean;
   readonly isRollback: boolean;
   readonly rules: ZoneRules;
+  /** Set if a trial without room may get new nodes. A rollback does not wait for them. */
+  readonly poolsScale?: true;
 }
 
 export interface ObjectChange {
@@ -117,6 +119,8 @@ export interface LivePlan {
 export interface Release extends ReleaseRequest {
   readonly operation: string;
   readonly startedAt: string;
+  /** How long the unschedulable pods of a trial wait for new nodes. Absent if no pool can grow. */
+  readonly waitForNodesMs?: number;
   readonly live: Pick<LivePlan, 'changes' | 'deployments' | 'deletions' | 'isUnfinished'>;
 }
 

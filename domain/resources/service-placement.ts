@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { taintSchema } from '../machines/taints.ts';
 import { defineResourceKind } from './resource.ts';
 
 /** The worker nodes that a service is placed on. */
@@ -7,6 +8,11 @@ export const placementSchema = z.object({
   group: z.string(),
   /** The nodes' instance ids, keyed by machine name: `{ "worker-1": "i-0abc…" }`. */
   nodes: z.record(z.string(), z.string()),
+  /**
+   * Set if the instances can run on any node of the group, because a pool of it scales. `nodes` then serves only older
+   * instances, which a rollback or a restore can bring back.
+   */
+  anyNode: z.object({ tolerations: z.array(taintSchema) }).optional(),
 });
 export type Placement = z.output<typeof placementSchema>;
 

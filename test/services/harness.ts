@@ -60,6 +60,8 @@ const keeperActivities = (client: Client): Record<string, AnyActivity> => ({
 export class ServiceHarness<Z extends TestZone> {
   readonly zone: Z;
   readonly recorded: Record<string, RecordedService> = {};
+  /** Set for a zone with a pool that scales. */
+  pools: ZoneState['pools'];
   /** Uploaded services files, by digest. */
   readonly sent: Record<string, ServicesSpec> = {};
   /** The contents of manifests, by digest. They reach the border without KMS and S3. */
@@ -99,6 +101,7 @@ export class ServiceHarness<Z extends TestZone> {
       domain: `${ZONE}.example.com`,
       zoneCreatedAt: '2026-01-01T00:00:00Z',
       workers: this.zone.workers,
+      pools: this.pools,
       publicPorts: [80, 443],
       hasServicesAuthority: true,
       recorded: this.recorded,
@@ -228,6 +231,7 @@ export class ServiceHarness<Z extends TestZone> {
           else delete recorded[name];
         }
       },
+      'services.poolsCanGrow': async () => true,
       'manifest.hold': async () => undefined,
       'record.write': async () => ({ key: '' }),
       sweep: async () => ({ left: [], againAfterMs: 1 }),

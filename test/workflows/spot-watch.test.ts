@@ -72,7 +72,7 @@ const border = {
 const children = {
   async join(input) {
     calls.push(`join ${operations.NodeJoin.input.parse(input).interrupted.map(slotOf).join()}`);
-    await joining();
+    return joining(input);
   },
   async remove(input) {
     manifest.made = manifest.made.filter(({ step }) => !step.startsWith(`machines/${input.machine}/`));
@@ -147,10 +147,13 @@ test('nodes drain while their join waits, and are replaced separately after it f
   await interrupt([0, 1]);
   await called('drain 0', 'drain 1', 'join 0,1');
   assert.ok(calls.indexOf('cordon 1') < calls.indexOf('drain 0'));
-  joining = async () => {};
+  const inputs = [];
+  // The first of the separate joins finds no capacity.
+  joining = async ({ interrupted }) => ({ notReplaced: inputs.push(...interrupted) === 1 ? [idOf(0)] : [] });
   first.reject(new Error('no capacity'));
   await called('remove 0', 'remove 1');
-  assert.deepEqual(calls.slice(5, -2), ['join 0', 'join 1']);
+  assert.deepEqual(calls.slice(5), ['join 0', 'join 1', 'remove 1', 'join 0', 'remove 0']);
+  assert.partialDeepStrictEqual(inputs[0], { instanceType: 't3.micro', hasNoVolumes: true });
 });
 
 test('the instance metadata has the notice, and nothing before it', async () => {

@@ -142,6 +142,7 @@ function planRelease(
     restart,
     isRollback,
     rules: { images: ground.images, hostVolumes: ground.hostVolumes },
+    ...(ground.pools && !isRollback && { poolsScale: true }),
   };
   const superseded = others.filter(([, { spec }]) => scope === 'application' && spec.from?.bundle !== bundle);
   return {

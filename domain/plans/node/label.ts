@@ -95,6 +95,7 @@ function affectedServices(
     const { group, nodes } = placement;
     const [was, is] = [before.includes(group), after.includes(group)];
     if (was === is) return [];
+    if (placement.anyNode) return [[service, `${is ? 'may start' : 'starts no more'} instances here`]];
     if (is) return [[service, `may run here from its next change on, as group "${group}" does`]];
     return machine in nodes
       ? [[service, `runs here until its next change, which moves it within "${group}"`]]

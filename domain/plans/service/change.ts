@@ -138,6 +138,7 @@ export const buildChangeRequest = (
     zoneState.recorded[desired.service]?.committed !== undefined ||
     running?.hasDeregisteredInstances === true,
   workers: zoneState.workers,
+  pools: zoneState.pools,
   placedAt: zoneState.recorded[desired.service]?.placement,
 });
 
@@ -217,15 +218,12 @@ export function hasPendingEffects(
 }
 
 /** A placement that keeps the running instances on their nodes; `undefined` if one must move or none is recorded. */
-const placementFor = (
-  { service, spec, workers, placedAt }: ChangeRequest,
-  runs: Generation,
-): Placement | undefined =>
-  placedAt &&
+const placementFor = (request: ChangeRequest, runs: Generation): Placement | undefined =>
+  request.placedAt &&
   placementAfterScaling(
-    placedAt,
-    desiredPlacement(service, spec, workers),
-    desiredInstanceCount(spec, workers) - runs.count,
+    request.placedAt,
+    desiredPlacement(request),
+    desiredInstanceCount(request.spec, request.workers) - runs.count,
   );
 
 /** Like `planServiceChange`, but throws a `Conflict` error if the service already matches its specification. */

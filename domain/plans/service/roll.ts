@@ -14,6 +14,7 @@ import { formatServiceInstanceRange } from '../../services/state/instances.ts';
 import { formatSecretsForPlan } from '../../services/spec/oauth2.ts';
 import { statefulSet } from '../../services/kubernetes/objects.ts';
 import {
+  ALL_WORKERS_GROUP,
   workerNodesInGroup,
   placementNodesText,
   placeService,
@@ -41,6 +42,9 @@ import {
 } from '../../compat/stateful-set-manifests.ts';
 import type { DeploymentName } from '../../applications/release.ts';
 import type { RollOptions } from '../../services/spec/roll-options.ts';
+import { scalingGroupOf, whyServiceNeedsNamedNodes } from '../../services/spec/scaling-groups.ts';
+import type { WorkerPool } from '../../zone/spec/machine-fields.ts';
+import { poolScales } from '../../zone/spec/pool-size.ts';
 
 export interface RollRequest extends FormerlyIgnoredChoice, ZoneRules {
   readonly zone: string;
@@ -54,6 +58,8 @@ export interface RollRequest extends FormerlyIgnoredChoice, ZoneRules {
   readonly definedAs?: ServiceDefinition | undefined;
   /** Workers of the zone. */
   readonly workers: readonly WorkerNode[];
+  /** The zone's pools. Absent if none of them scales. */
+  readonly pools?: readonly WorkerPool[] | undefined;
   /** The current placement, if it is known. */
   readonly placedAt?: Placement | undefined;
   readonly options: RollOptions;
@@ -98,16 +104,18 @@ export const desiredInstanceCount = (
 ): number => (wanted === 'all' ? workerNodesInGroup(workers, group).length : wanted);
 
 /** Returns the worker nodes that a service's specification assigns it to. */
-export const desiredPlacement = (
-  service: string,
-  spec: ServiceSpec,
-  workers: readonly WorkerNode[],
-): Placement =>
-  placeService(service, workers, {
-    group: spec.scheduling_group,
-    // The scheduler places the pods of a user's template.
-    count: spec.from ? 0 : desiredInstanceCount(spec, workers),
-  });
+export function desiredPlacement({ service, spec, workers, pools, placedAt }: RollRequest): Placement {
+  const { scheduling_group: group = ALL_WORKERS_GROUP } = spec;
+  // The scheduler places the pods of a user's template.
+  const wanted = { group, count: spec.from ? 0 : desiredInstanceCount(spec, workers) };
+  const scaling = scalingGroupOf(pools, group);
+  if (spec.from || scaling === undefined) return placeService(service, workers, wanted);
+  const nodes = placedAt?.group === group ? placedAt.nodes : {};
+  return whyServiceNeedsNamedNodes(spec) === undefined
+    ? { group, nodes, anyNode: { tolerations: scaling.tolerations } }
+    : // A node that has joined on demand must not draw a service away from its data.
+      placeService(service, workers, wanted, nodes);
+}
 
 /**
  * Plans to replace all instances of a service. The new ones are numbered from the highest number in use.
@@ -119,7 +127,7 @@ export function planRoll(request: RollRequest): RollPlan {
   assertServiceCanRun(request);
   const shape = servicePodSettingsOf(specInEffect(request));
   const count = desiredInstanceCount(spec, workers);
-  const placement = desiredPlacement(service, spec, workers);
+  const placement = desiredPlacement(request);
   const version = serviceVersionOf(shape);
   const old = generationsOf(running)
     .filter((one) => one.count > 0)
@@ -143,7 +151,7 @@ export function planRoll(request: RollRequest): RollPlan {
     next,
     placement,
     ...(placedAt === undefined ? {} : { placedAt }),
-    object: statefulSet({ service, ...next, shape }),
+    object: statefulSet({ service, ...next, shape, placement }),
     budget: { during: old.length === 0 ? after : Math.min(after, oldCount), after },
     definition: routingDefinitionWithFqdns(service, specInEffect(request), request.domain),
     ...(definedAs === undefined ? {} : { definedAs }),
@@ -171,12 +179,12 @@ const inStopOrder = (old: readonly Generation[], { committedVersion }: RollReque
 
 /** Fits a roll to the instance counts that an autoscaler has set. An autoscaled new version starts with no fewer instances. */
 export function resizeRoll(plan: RollPlan, running: readonly Generation[]): RollPlan {
-  const { service, spec, shape, options } = plan;
+  const { service, spec, shape, placement, options } = plan;
   const old = generationsOf(running).filter(({ count }) => count > 0);
   const count = Math.max(plan.next.count, ...(autoscalerOf(spec.from) ? old.map((one) => one.count) : []));
   const next = { ...plan.next, first: highestInstanceNumber(running) + 1, count };
   const settings = rolloutSettingsOf({ service, strategy: spec.strategy, options, count, old });
-  return { ...plan, ...settings, old, next, object: statefulSet({ service, ...next, shape }) };
+  return { ...plan, ...settings, old, next, object: statefulSet({ service, ...next, shape, placement }) };
 }
 
 /** The highest instance number in use, or 0. */
@@ -200,13 +208,13 @@ export function routingDefinitionWithFqdns(
 
 /** @throws {InvalidInput} if the service has no node to run on, or uses something that the zone does not allow */
 export function assertServiceCanRun(request: RollRequest): void {
-  const { zone, service, spec, workers } = request;
+  const { zone, service, spec } = request;
   const { hasServicesAuthority = false, isMonitored = false } = request;
   assertZoneAllows(service, specInEffect(request), request);
   if (!hasServicesAuthority) assertNoServiceCredentials(zone, service, spec);
   assertSecretVersions(service, spec);
   if (!isMonitored) assertMetricGateHasPrometheus(service, spec.strategy);
-  assertEnoughWorkers(service, spec, workers, desiredInstanceCount(spec, workers));
+  assertEnoughWorkers(request);
 }
 
 /** Says how clients reach a service. */
@@ -260,13 +268,15 @@ export function formatRollPlan(plan: RollPlan): string {
 }
 
 /** @throws {InvalidInput} if the service has no eligible worker node, or too few for `one_per_node` */
-function assertEnoughWorkers(
-  service: string,
-  { scheduling_group: group, num_instances: value, one_per_node: isAlone }: ServiceSpec,
-  workers: readonly WorkerNode[],
-  count: number,
-): void {
-  const eligible = workerNodesInGroup(workers, group).length;
+function assertEnoughWorkers({ service, spec, workers, pools }: RollRequest): void {
+  const { scheduling_group: group, num_instances: value, one_per_node: isAlone } = spec;
+  const count = desiredInstanceCount(spec, workers);
+  const scaling = scalingGroupOf(pools, group);
+  const whyNamed = scaling && whyServiceNeedsNamedNodes(spec);
+  const eligible = Math.max(
+    workerNodesInGroup(workers, group).length,
+    scaling && !whyNamed ? scaling.maxNodes : 0,
+  );
   const path = `${service}.${eligible === 0 && group !== undefined ? 'scheduling_group' : 'num_instances'}`;
   const refuse = (given: unknown, expected: string): never => {
     throw new InvalidInput(`service "${service}"`, [{ path, value: given, expected }]);
@@ -274,8 +284,12 @@ function assertEnoughWorkers(
   if (eligible > 0 && isAlone && count > eligible)
     refuse(value, `at most ${eligible}, the number of eligible worker nodes, because one_per_node is set`);
   if (eligible > 0) return;
+  if (whyNamed)
+    refuse(group ?? value, `a pool with a "min" of at least 1: no pool grows for a service that ${whyNamed}`);
   if (group === undefined) refuse(value, 'a zone with workers');
-  const groups = [...new Set(workers.flatMap((worker) => worker.groups))].toSorted();
+  const groups = [
+    ...new Set([...workers, ...(pools ?? []).filter(poolScales)].flatMap((one) => one.groups)),
+  ].toSorted();
   const known = groups.length > 0 ? `one of ${groups.join(', ')}` : '"workers[].groups" of the zone file';
   refuse(group, `a group that has worker nodes: ${known}`);
 }

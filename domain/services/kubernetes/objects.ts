@@ -6,7 +6,8 @@ import {
   STATIC_ROUTING_LABEL,
   SERVING_PORT_ANNOTATION,
 } from '../../discovery/values.ts';
-import { servicePlacementLabelKey } from '../../zone/spec/node-labels.ts';
+import type { Placement } from '../../resources/service-placement.ts';
+import { podSchedulingFields } from './scheduling.ts';
 import { parseMountTarget, NOBODY_UID, RESERVED_VARIABLE_PREFIX } from '../spec/attributes.ts';
 import { escapeDollars } from '../spec/expansion.ts';
 import { commandProbe, dockerContainerFields, dockerPodFields, tmpfsVolumes } from './docker-settings.ts';
@@ -37,6 +38,7 @@ export interface GenerationObject {
   readonly version: string;
   readonly first: number;
   readonly shape: ServicePodSettings;
+  readonly placement?: Placement;
 }
 
 /** How long a container is given to exit after SIGTERM. Its connections have been drained before the signal. */
@@ -46,7 +48,7 @@ const GRACE_SECONDS = 30;
  * The StatefulSet of a generation, with zero replicas. Its pods are never updated in place, and start and stop in
  * parallel. A readiness gate keeps each pod unready until its node's agent has registered it.
  */
-export function statefulSet({ service, generation, version, first, shape }: GenerationObject) {
+export function statefulSet({ service, generation, version, first, shape, placement }: GenerationObject) {
   const selected = generationLabels(service, { generation });
   const fromNode = credentialAndSecretMounts(service, shape);
   const unit = shape.unit ? { [UNIT_LABEL]: 'true' } : {};
@@ -72,7 +74,10 @@ export function statefulSet({ service, generation, version, first, shape }: Gene
               ...fromNode.metadata,
               ...(annotations && { annotations: { ...annotations, ...fromNode.metadata.annotations } }),
             },
-            spec: podSpec(service, selected, shape, fromNode),
+            spec: {
+              ...podSpec(service, shape, fromNode),
+              ...podSchedulingFields(service, selected, shape, placement),
+            },
           },
     },
   } as const;
@@ -94,7 +99,7 @@ const withRouting = ({ metadata, spec }: PodTemplate, labels: Labels, port: numb
   },
 });
 
-function podSpec(service: string, selected: Labels, shape: ServicePodSettings, fromNode: NodeMounts) {
+function podSpec(service: string, shape: ServicePodSettings, fromNode: NodeMounts) {
   const { containers, docker } = shape;
   const { volumes, mountsOf, initContainers } = volumesOf(containers);
   const inMemory = containers.map((one, index) => tmpfsVolumes(index, one.docker));
@@ -103,17 +108,6 @@ function podSpec(service: string, selected: Labels, shape: ServicePodSettings, f
     enableServiceLinks: false,
     terminationGracePeriodSeconds: docker?.stopSeconds ?? GRACE_SECONDS,
     readinessGates: [{ conditionType: SERVING_READINESS_GATE }],
-    affinity: affinityOf(service, selected, shape),
-    topologySpreadConstraints: [
-      {
-        maxSkew: 1,
-        topologyKey: HOST,
-        whenUnsatisfiable: 'DoNotSchedule',
-        // Ignore cordoned and unreachable nodes, so that the other nodes can take their share.
-        nodeTaintsPolicy: 'Honor',
-        labelSelector: { matchLabels: selected },
-      },
-    ],
     securityContext: podSecurityContext(shape),
     ...dockerPodFields(docker),
     ...(initContainers.length === 0 ? {} : { initContainers }),
@@ -243,37 +237,6 @@ export const disruptionBudget = (service: string, minAvailable: number) =>
       unhealthyPodEvictionPolicy: 'AlwaysAllow',
     },
   }) as const;
-
-const HOST = 'kubernetes.io/hostname';
-
-/**
- * Restricts pods to the nodes of the service's placement. Running pods stay when the placement changes. With
- * `one_per_node`, the anti-affinity applies within a generation, so an old and a new instance can share a node.
- *
- * @param matchLabels the labels of the generation
- */
-const affinityOf = (
-  service: string,
-  matchLabels: Readonly<Record<string, string>>,
-  { onePerNode }: Pick<ServicePodSettings, 'onePerNode'>,
-) => ({
-  nodeAffinity: {
-    requiredDuringSchedulingIgnoredDuringExecution: {
-      nodeSelectorTerms: [
-        { matchExpressions: [{ key: servicePlacementLabelKey(service), operator: 'Exists' }] },
-      ],
-    },
-  },
-  ...(onePerNode
-    ? {
-        podAntiAffinity: {
-          requiredDuringSchedulingIgnoredDuringExecution: [
-            { topologyKey: HOST, labelSelector: { matchLabels } },
-          ],
-        },
-      }
-    : {}),
-});
 
 type Mounting = Pick<ServicePodSettings['containers'][number], 'volumes' | 'user'>;
 

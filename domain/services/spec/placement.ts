@@ -70,19 +70,22 @@ export function rankWorkers(service: string, workers: readonly WorkerNode[]): re
 }
 
 /** Chooses the worker nodes for `count` instances of a service. With too few nodes, several instances share one. */
-export const placeService = (
+export function placeService(
   service: string,
   workers: readonly WorkerNode[],
   { group = ALL_WORKERS_GROUP, count }: { readonly group?: string | undefined; readonly count: number },
-): Placement => ({
-  group,
-  nodes: nodesOf(rankWorkers(service, workerNodesInGroup(workers, group)).slice(0, count)),
-});
+  preferred: Placement['nodes'] = {},
+): Placement {
+  const ranked = rankWorkers(service, workerNodesInGroup(workers, group)).toSorted(
+    (a, b) => Number(b.machine in preferred) - Number(a.machine in preferred),
+  );
+  return { group, nodes: nodesOf(ranked.slice(0, count)) };
+}
 
 /** The placement after some worker nodes are removed. Others replace them, `preferred` first, and nothing else moves. */
 export function placementAfterNodeRemoval(
   service: string,
-  { group, nodes }: Placement,
+  { group, nodes, anyNode }: Placement,
   remaining: readonly WorkerNode[],
   preferred: readonly WorkerNode[] = [],
 ): Placement {
@@ -90,7 +93,11 @@ export function placementAfterNodeRemoval(
   const stays = ({ machine, instanceId }: WorkerNode) => nodes[machine] === instanceId;
   const others = [...new Set([...preferred, ...order])].filter((worker) => !stays(worker));
   const stay = order.filter(stays);
-  return { group, nodes: nodesOf([...stay, ...others.slice(0, Object.keys(nodes).length - stay.length)]) };
+  return {
+    group,
+    nodes: nodesOf([...stay, ...others.slice(0, Object.keys(nodes).length - stay.length)]),
+    ...(anyNode && { anyNode }),
+  };
 }
 
 /**
@@ -109,7 +116,11 @@ export const isAssignedOrStandbyNode = (
   workers: readonly WorkerNode[],
   instanceId: string,
 ): boolean =>
-  [...Object.values(placement.nodes), ...standbyNodeIds(service, placement, workers)].includes(instanceId);
+  placement.anyNode
+    ? workerNodesInGroup(workers, placement.group).some((worker) => worker.instanceId === instanceId)
+    : [...Object.values(placement.nodes), ...standbyNodeIds(service, placement, workers)].includes(
+        instanceId,
+      );
 
 export function standbyNodeIds(
   service: string,
@@ -153,21 +164,24 @@ export function placementAfterScaling(
   wanted: Placement,
   added: number,
 ): Placement | undefined {
+  if (!isEqualJson(placed.anyNode ?? null, wanted.anyNode ?? null)) return undefined;
   const gained = Object.keys(wanted.nodes).filter(
     (machine) => placed.nodes[machine] !== wanted.nodes[machine],
   );
   if (placed.group !== wanted.group || gained.length > Math.max(0, added)) return undefined;
-  return { group: placed.group, nodes: { ...placed.nodes, ...wanted.nodes } };
+  return { ...placed, nodes: { ...placed.nodes, ...wanted.nodes } };
 }
 
 export const nodesOf = (workers: readonly WorkerNode[]): Placement['nodes'] =>
   Object.fromEntries(workers.map(({ machine, instanceId }) => [machine, instanceId]));
 
 /** Formats the nodes of a placement as a sorted list, such as `worker-0, worker-4`. */
-export const placementNodesText = ({ nodes }: Placement): string =>
-  Object.keys(nodes)
-    .toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }))
-    .join(', ') || 'any node';
+export const placementNodesText = ({ group, nodes, anyNode }: Placement): string =>
+  anyNode
+    ? `any node of group ${group}`
+    : Object.keys(nodes)
+        .toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }))
+        .join(', ') || 'any node';
 
 /** A suffix that names the current nodes, if the planned placement differs. */
 export const formatPlacementChangeNote = (placement: Placement, before: Placement | undefined): string =>

@@ -12,6 +12,8 @@ import type { ServicesSpec } from '../spec/spec.ts';
 import { isDedicatedNode } from '../../machines/taints.ts';
 import { hasPublicDomain } from '../../zone/dns/public-domain.ts';
 import { zoneEndpoints } from '../../zone/layout/endpoints.ts';
+import type { WorkerPool } from '../../zone/spec/machine-fields.ts';
+import { hasScalingPool } from '../../zone/spec/pool-size.ts';
 
 /** The state of a zone that service plans are computed from. */
 export interface ZoneState {
@@ -26,6 +28,8 @@ export interface ZoneState {
   readonly hasSignIn?: boolean;
   readonly zoneCreatedAt: string;
   readonly workers: readonly WorkerNode[];
+  /** The zone's pools. Absent if none of them scales. */
+  readonly pools?: readonly WorkerPool[];
   /** The TCP ports of borders that are open to the internet. */
   readonly publicPorts: readonly number[];
   /** The container images that the zone allows. */
@@ -56,6 +60,7 @@ export function zoneStateOf(manifest: ZoneManifest, record: ServicesRecord | und
     hasSignIn: spec.signIn !== undefined,
     zoneCreatedAt: createdAt,
     workers: made.flatMap(workerOf),
+    ...(hasScalingPool(spec) && { pools: spec.workers }),
     publicPorts: spec.border.publicPorts,
     images: spec.containerImages,
     ...(spec.hostVolumes && { hostVolumes: spec.hostVolumes }),

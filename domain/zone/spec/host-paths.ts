@@ -34,3 +34,6 @@ export const hostPathSchema = z
       error: `a host path that is neither in nor above ${PROTECTED_PATHS.join(', ')}`,
     },
   );
+
+/** True on the instance store, whose content does not even outlast a stop of the machine. */
+export const isScratchPath = (path: string): boolean => isWithinFolders(path, ['/srv/scratch']);

@@ -91,7 +91,13 @@ export async function releaseApplication(
 ): Promise<ServiceResult[]> {
   const { zone, request, services, options } = plan;
   if (!changesCluster(live) && !changesRecord(plan)) return resultOf(plan, live, {});
-  const release: Release = { ...request, live, operation: operation.id, startedAt: new Date().toISOString() };
+  const release: Release = {
+    ...request,
+    live,
+    operation: operation.id,
+    startedAt: new Date().toISOString(),
+    ...(request.poolsScale && (await timeForNewNodes(operation, plan, bucket))),
+  };
   const names = [
     ...services.map(({ service }) => service),
     ...request.removed.map(({ service }) => service),
@@ -137,6 +143,19 @@ export async function releaseApplication(
     await recorder.finish();
   });
   return resultOf(plan, live, rollout.cut);
+}
+
+/** Half of `--give-up`, which leaves the other half for releasing without new nodes. */
+async function timeForNewNodes(
+  operation: Operation,
+  { zone, options }: ReleasePlan,
+  bucket: string,
+): Promise<Pick<Release, 'waitForNodesMs'>> {
+  const canGrow = await operation.read['services.poolsCanGrow'](
+    { bucket, zone },
+    'checking whether a pool can grow',
+  );
+  return canGrow ? { waitForNodesMs: (options.giveUpSeconds * 1_000) / 2 } : {};
 }
 
 function releaseStep(
