@@ -156,3 +156,21 @@ decisionTable({ type: 'CreateZone', world: new World(), input }, [
     left: SHARED,
   },
 ]);
+
+const dns = { public: false };
+
+decisionTable(
+  { type: 'CreateZone', world: new World(), input: { spec: zoneSpec({ dns }), facts: input.facts } },
+  [
+    {
+      when: 'the zone has no public domain, and needs no public name to resolve',
+      answers: {
+        'dns.delegated': fails('GateFailed'),
+        'pod.answers': ({ names }) => (names.length === 0 ? DEFAULT_REPLY : fails('GateFailed')),
+      },
+      then: 'done',
+      left: activeZone({ dns }).stepsBelow(''),
+      check: async ({ handle }) => assert.deepEqual((await handle.result()).borders, ['192.0.2.1']),
+    },
+  ],
+);

@@ -190,3 +190,21 @@ decisionTable(
     },
   ],
 );
+
+const dns = { public: false };
+
+const withBorders = (count) => ({ dns, border: { ...border, loadBalancer: true, count } });
+const balanced = activeZone(withBorders(2));
+
+decisionTable({ type: 'UpdateZone', world: balanced, input: { spec: zoneSpec(withBorders(1)), imageId } }, [
+  {
+    when: 'a border without DNS records leaves the load balancer and closes its keep-alive connections',
+    then: 'done',
+    gone: [...balanced.stepsBelow('machines/border-1/'), 'network/elastic-ip-border-1'],
+    check: ({ cloud: { calls } }) =>
+      assert.deepEqual(
+        calls.flatMap((call) => /^(?:part\.amend|router\.reconnect|instance\.delete)/.exec(call) ?? []),
+        ['part.amend', 'router.reconnect', 'instance.delete'],
+      ),
+  },
+]);

@@ -105,6 +105,13 @@ decisionTable({ type: 'UpgradeZone', world, input, isAlone: true }, [
     message: /from Kubernetes \S+ to 1\.33\.0/,
     changes: [],
   },
+  {
+    when: 'the promoted zone would lose its public domain',
+    input: { spec: zoneSpec({ zone: 4, dns: { public: false } }) },
+    then: 'Conflict',
+    message: /\*\.prod\.example\.com point at it, and the new zone has no public domain/,
+    changes: [],
+  },
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'the question about destroying the old zone times out',
@@ -204,4 +211,46 @@ decisionTable({ type: 'UpgradeZone', world, input, isAlone: true }, [
     aborted: during,
     ...ROLLED_BACK,
   })),
+]);
+
+const dns = { public: false };
+
+const unnamed = withServices(activeZone({ dns }), servicesOf({ web: 'web:1' }));
+const toUnnamed = { spec: zoneSpec({ zone: 4, dns }), facts: input.facts };
+const answers = { 'names.led': ({ zone }) => ({ names: [], ingress: `203.0.113.${zone.at(-1)}` }) };
+
+decisionTable({ type: 'UpgradeZone', world: unnamed, input: toUnnamed, isAlone: true }, [
+  {
+    when: 'the user has moved the clients to the new address',
+    answers,
+    asks: { destroy: 'approve' },
+    questionText:
+      /no traffic was moved\. Point your clients at 203\.0\.113\.4 first.*may still use 203\.0\.113\.3/,
+    then: 'done',
+    gone: unnamed.stepsBelow(''),
+    zone: 'destroyed',
+    successor: 'active',
+  },
+  {
+    when: 'the new zone has a public domain, and the question about the clients times out',
+    input: { spec: zoneSpec({ zone: 4 }) },
+    asks: { destroy: NO_ANSWER },
+    questionText: /Point your clients at border\.zone04\.prod\.example\.com first/,
+    then: 'done',
+    zone: 'active',
+    successor: 'active',
+  },
+  {
+    when: 'a rollback would destroy the zone that clients may have moved to, and keeps both',
+    asks: { destroy: 'roll-back', 'failure-1': NO_ANSWER },
+    then: 'Leftover',
+    message: /clients may already use zone04/,
+    successor: 'active',
+  },
+  {
+    when: 'the user has moved the clients back',
+    asks: { destroy: 'roll-back', 'failure-1': 'continue' },
+    then: 'Declined',
+    successor: 'destroyed',
+  },
 ]);
