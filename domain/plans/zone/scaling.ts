@@ -1,11 +1,12 @@
 /** What a plan says about the pools that scale: their sizes, and the range of the zone's price. */
-import { cents, dollars, monthlyCosts, type Costs, type PriceList } from '../../costs.ts';
+import { cents, dollars, HOURS_PER_MONTH, monthlyCosts, type Costs, type PriceList } from '../../costs.ts';
 import type { PlannedStep } from '../../plan.ts';
 import type { ZoneFacts } from '../../zone/layout/facts.ts';
 import { planMachineInSlot, zoneLayoutWithMachines } from '../../zone/layout/layout.ts';
 import { hasScalingPool, poolBounds, poolScales, type PoolBounds } from '../../zone/spec/pool-size.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import { machineSteps } from '../../zone/steps/machine-steps.ts';
+import { instanceTypesOf } from '../../resources/instance-pool-settings.ts';
 
 /** Placeholders for what a plan takes from the account. They affect neither the machines nor their cost. */
 export const PLACEHOLDER_FACTS: ZoneFacts = {
@@ -60,6 +61,17 @@ export const stepsToBound = (spec: ZoneSpec, bound: keyof PoolBounds): PlannedSt
     return Array.from({ length: Math.abs(bounds[bound] - size) }, () => steps).flat();
   });
 
+/** The further monthly cost if every node of the full pools gets the most expensive of its pool's instance types. */
+function fallbackSurcharge(spec: ZoneSpec, { regions }: PriceList): number {
+  return scalingPoolsOf(spec).reduce((sum, { pool, max }) => {
+    const machine = planMachineInSlot(spec, 'worker', 0, pool);
+    const hourly = instanceTypesOf(machine).map(
+      (type) => regions[spec.region]?.instances?.[machine.tenancy ? `${type} ${machine.tenancy}` : type] ?? 0,
+    );
+    return sum + max * (Math.max(...hourly) - hourly[0]!) * HOURS_PER_MONTH;
+  }, 0);
+}
+
 /** Returns `undefined` if no pool scales. @param costs the zone's costs with each pool at its `count` */
 export function scalingRangeOf(
   spec: ZoneSpec,
@@ -75,7 +87,10 @@ export function scalingRangeOf(
     monthly:
       monthly === null
         ? null
-        : { min: cents(monthly - (less.monthly ?? 0)), max: cents(monthly + (more.monthly ?? 0)) },
+        : {
+            min: cents(monthly - (less.monthly ?? 0)),
+            max: cents(monthly + (more.monthly ?? 0) + fallbackSurcharge(spec, prices)),
+          },
     unpriced: [...new Set([...unpriced, ...more.unpriced])],
   };
 }

@@ -208,3 +208,15 @@ test('Kubernetes manifests are read from a folder, and from the standard input',
   assert.match(endless.stdout, /larger than 64 MiB/);
   assert.equal(endless.status, 2);
 });
+
+test('a pool that scales gives a range of prices, up to its most expensive type', async () => {
+  const pool = '{ instanceType: c5.large, instanceTypes: [m5.large], min: 1, max: 5 }';
+  const zone = file('scaling.yaml', ZONE.replace(/^workers:.*\n( .*\n)*/m, `workers: [${pool}]\n`));
+  const prices = file(
+    'prices.yaml',
+    'asOf: 2026-01-01\nregions: { us-east-1: { instances: { c5.large: 1, m5.large: 2 } } }',
+  );
+  const { files, stdout } = await validate(zone, '--prices', prices);
+  assert.deepEqual(files[0]?.scaling?.monthly, { min: 730, max: 7300 });
+  assert.match(stdout, /scales from 1 to 5\n.*from about \$730 to \$7300 a month/);
+});

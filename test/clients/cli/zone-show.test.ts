@@ -6,6 +6,7 @@ import { waitForExplanation } from '../../workflows/toy-runtime.ts';
 import { runWithEnv } from './in-process.ts';
 import { RunningZone } from './running-zone.ts';
 import { ToyOperations } from './toy-operations.ts';
+import { manifestKey } from '../../../domain/zone/state/zone-manifest.ts';
 
 let toys: ToyOperations;
 let zone: RunningZone;
@@ -45,6 +46,17 @@ test('zone show prints the health, addresses, machines, services and backups of 
   assert.doesNotMatch(text, /network\/vpc|problems:|unknown/);
   assert.match(await run('zone', 'show', 'zone03', '--parts'), /^network\/vpc +vpc +id-of-network\/vpc$/m);
   assert.match(await run('zone', 'show', 'zone03', '--svg'), /^<svg [^]*>web@2<[^]*<\/svg>$/m);
+});
+
+test('zone show prints the size and the bounds of a pool that scales', async (t) => {
+  const { manifest } = zone;
+  const workers = [{ ...manifest.spec.workers[0], count: 1, min: 1, max: 5 }];
+  await zone.put(manifestKey('zone03'), { ...manifest, spec: { ...manifest.spec, workers } });
+  t.after(() => zone.put(manifestKey('zone03'), manifest));
+  assert.match(
+    await run('zone', 'show', 'zone03'),
+    /active, healthy$[^]*^pool +workers\[0\]: 2 × t3\.medium, scales from 1 to 5$/m,
+  );
 });
 
 test('zone show prints an open question with its choices, and does not list its own query as an operation', async () => {
