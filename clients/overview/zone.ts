@@ -32,7 +32,6 @@ import type { ZoneWatchStatus } from '../../domain/zone/automation/watch.ts';
 import { BestEffortReader, type UnavailableSource } from './partial-reader.ts';
 import { scalingPoolsOf, type ScalingPool } from '../../domain/plans/zone/scaling.ts';
 import { poolMembers } from '../../domain/zone/layout/pools.ts';
-import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
 import type { AutoscalingStatus } from '../../domain/autoscaling/watch.ts';
 import { listAutoscalingStatuses } from '../../planning/zones/autoscaling.ts';
 import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
