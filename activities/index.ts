@@ -173,7 +173,12 @@ export const createTemporalActivities = (
     {
       ...cleanUpMutations(
         clients,
-        { vpc: vpcHandler(clients), role: roleHandler(clients) },
+        {
+          vpc: vpcHandler(clients),
+          subnet: subnetHandler(clients),
+          'security-group': securityGroupHandler(clients),
+          role: roleHandler(clients),
+        },
         temporal,
         settings,
       ),

@@ -19,8 +19,8 @@ export const DISK_DIRECTORIES = ['data', 'scratch'] as const;
  * generated on the machine, and nothing that instance metadata provides, such as ids and addresses.
  */
 const common = z.strictObject({
-  /** 2 if the machine has a setting that agents of 0.3.0 would ignore. They refuse this format instead. */
-  format: z.literal([1, 2]).optional(),
+  /** 2 if the machine has a setting that agents of 0.3.0 would ignore, and 3 for 0.4.0. They refuse the format instead. */
+  format: z.literal([1, 2, 3]).optional(),
   zone: z.string().min(1),
   environment: z.string().min(1),
   /** Domain of the zone. */
@@ -42,6 +42,8 @@ const common = z.strictObject({
     serviceCidr: z.cidrv4(),
     /** This node's pod CIDR. Only for worker nodes. */
     nodePodCidr: z.cidrv4().optional(),
+    /** The zone's part of an existing VPC. Absent if the zone has the whole VPC. */
+    zoneCidr: z.cidrv4().optional(),
     /** The reserved IP addresses of all directors in order, including directors that do not exist yet. */
     directors: z.array(z.ipv4()).min(1),
     /** The addresses of the borders, which are the zone's DNS servers. Earlier versions wrote none. */
@@ -101,7 +103,7 @@ export const buildMachineConfigSchema = (agents: Agents) =>
     ) as Readonly<Record<never, z.ZodType>>,
   );
 export const machineConfigSchema = buildMachineConfigSchema(AGENTS);
-declareStoredFormat(machineConfigSchema, { newest: 2 });
+declareStoredFormat(machineConfigSchema, { newest: 3 });
 export type MachineConfig = z.output<typeof machineConfigSchema>;
 export type MachineConfigInput = z.input<typeof machineConfigSchema> & {
   /** When the machine powers itself off. It is for cloud-init, and not part of `machine.json`. */

@@ -41,7 +41,7 @@ interface CleanUpInput {
 /** Writes the final records of operations that were terminated or timed out before they could write their own. */
 export const cleanUpMutations = (
   { s3 }: Pick<WorkerAwsClients, 's3'>,
-  handlers: VpcAndRoleHandlers,
+  handlers: OutermostHandlers,
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => {
@@ -150,10 +150,10 @@ async function isRunning(temporal: Client, info: WorkflowExecutionInfo): Promise
 }
 
 /**
- * Handlers for VPCs and IAM roles. An operation without a zone (an image bake) creates these first and deletes them
+ * Handlers for the resources that an operation without a zone (an image bake) creates first and deletes
  * last, so one of them exists whenever the operation has left anything behind.
  */
-export type VpcAndRoleHandlers = Pick<ResourceHandlers, 'vpc' | 'role'>;
+export type OutermostHandlers = Pick<ResourceHandlers, 'vpc' | 'subnet' | 'security-group' | 'role'>;
 
 interface SearchScope {
   readonly s3: S3Client;
@@ -163,14 +163,14 @@ interface SearchScope {
 
 /** Finds operations that left resources outside any zone and are no longer known to Temporal. */
 async function findExpiredOpsWithLeftovers(
-  handlers: VpcAndRoleHandlers,
+  handlers: OutermostHandlers,
   temporal: Client,
   where: SearchScope,
   signal: AbortSignal,
 ): Promise<InterruptedOperation[]> {
   const { environment } = where;
   const left = await Promise.all(
-    [handlers.vpc, handlers.role].map(({ leftovers }) =>
+    Object.values(handlers).map(({ leftovers }) =>
       leftovers === 'with its parent' ? [] : leftovers({ environment }, { signal }),
     ),
   );

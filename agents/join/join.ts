@@ -47,6 +47,7 @@ import {
   systemdUnitsOf,
 } from './units.ts';
 import { assertApiServerTakesIssuer } from './token-issuer.ts';
+import { POD_RESOLV_CONF, VPC_RESOLVER } from '../configs/resolvers.ts';
 
 export interface JoinedMachine {
   readonly config: MachineConfig;
@@ -63,6 +64,7 @@ export async function joinZone(machine: JoinDependencies): Promise<JoinedMachine
   const config = parseMachineConfig(files.read(MACHINE_CONFIG_PATH) ?? 'null');
   await report.enter('metadata');
   const facts = await machine.readFacts(config);
+  bypassDhcpResolvers(files, config);
   const store = await machine.openStore(config);
   await report.openTo(store, softwareOf(config, files.read(ROTATION_STEP_PATH)));
   if (config.role === 'worker') await startContainerRuntime(machine, config, facts);
@@ -96,6 +98,15 @@ export async function joinZone(machine: JoinDependencies): Promise<JoinedMachine
   await machine.systemd.joinAgain(Math.max(0, nextCertificateRenewalAt(files, profiles) - Date.now()));
   if (encryption) await switchToEncryptedWrites(machine, store, encryption);
   return { config, store, profiles };
+}
+
+/**
+ * The DHCP options of an existing VPC can name DNS servers that the zone's security groups block. A new machine uses the
+ * VPC resolver until it writes its configuration.
+ */
+function bypassDhcpResolvers(files: MachineFiles, { cluster }: MachineConfig): void {
+  if (cluster.zoneCidr !== undefined && files.read(POD_RESOLV_CONF) === undefined)
+    files.write({ path: '/etc/resolv.conf', text: `nameserver ${VPC_RESOLVER}\n` });
 }
 
 /** containerd starts with its final configuration, so that it need not restart with the other units. */

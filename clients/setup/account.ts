@@ -22,7 +22,7 @@ import { hasSealedData } from '../../planning/secrets/sealing.ts';
 import { createChangeSet, waitForStableStack, type ChangeSet } from './change-set.ts';
 import {
   changeAllowedNetworks,
-  networkIdsOfRoute,
+  networkIdsOfZone,
   type AllowedNetworkChanges,
 } from '../../domain/iam/allowed-networks.ts';
 import { readAllowedNetworks } from '../../planning/account/allowed-networks.ts';
@@ -117,10 +117,7 @@ export async function planAccountSetup(
 async function networksInUse(aws: AwsClients, bucket: string): Promise<string[]> {
   // A damaged zone manifest must not stop the setup. A plan names the ids that are then missing.
   const zones = await listZoneManifests(aws, bucket, () => undefined);
-  return zones
-    .filter(({ state }) => state !== 'destroyed')
-    .flatMap(({ spec }) => spec.network.routes ?? [])
-    .flatMap(networkIdsOfRoute);
+  return zones.filter(({ state }) => state !== 'destroyed').flatMap(({ spec }) => networkIdsOfZone(spec));
 }
 
 const lostResourceWarning = (one: RetainedResource, bucket: string): string =>

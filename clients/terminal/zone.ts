@@ -16,6 +16,7 @@ import { machineReleaseTableLines } from './releases.ts';
 import { questionLines } from './screen.ts';
 import { ingressText } from '../../domain/zone/layout/endpoints.ts';
 import { scalingPoolText } from '../../domain/plans/zone/scaling.ts';
+import { outboundText } from '../../domain/zone/spec/existing-vpc.ts';
 
 export function formatZoneOverview(manifest: ZoneManifest, overview: ZoneOverview): string {
   const { domain, state } = manifest;
@@ -42,6 +43,7 @@ function factLines(
 ): string[] {
   const { region, accountId, imageId, operation, createdAt, updatedAt } = manifest;
   const { publicPorts, leavesBy, network } = addresses;
+  const { vpc } = manifest.spec.network;
   const { last, proven } = backups;
   const etcd = versions.etcd === undefined ? '' : `, etcd ${versions.etcd}`;
   const by = operation === undefined ? '' : ` by ${operation}`;
@@ -50,9 +52,10 @@ function factLines(
     fact('ingress', `${ingressText(addresses)}, TCP ${listed(publicPorts)}`),
     fact(
       'egress',
-      hasNatGateway(manifest) ? listed(Object.values(leavesBy)) : 'the public address of each machine',
+      outboundText(vpc) ??
+        (hasNatGateway(manifest) ? listed(Object.values(leavesBy)) : 'the public address of each machine'),
     ),
-    fact('network', `${network} in ${region}, account ${accountId}`),
+    fact('network', `${network}${vpc ? ` of ${vpc.id}` : ''} in ${region}, account ${accountId}`),
     ...scalingPools.map((pool) => fact('pool', scalingPoolText(pool))),
     fact('created', `${formatTime(createdAt)} UTC, changed ${formatTime(updatedAt)} UTC${by}`),
     ...rotationWarnings(manifest).map((line) => fact('keys', line)),

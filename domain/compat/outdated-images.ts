@@ -65,9 +65,18 @@ export function imagePoolsProblem(
   return imageProblem(key, imageId, tags);
 }
 
-function imageProblem(key: string | undefined, imageId: string, tags: Tags): string | undefined {
+/** Earlier agents do not masquerade traffic to the rest of an existing VPC. */
+export const imageVpcProblem = (vpc: object | undefined, imageId: string, tags: Tags): string | undefined =>
+  imageProblem(vpc && 'network.vpc', imageId, tags, '0.5.0');
+
+function imageProblem(
+  key: string | undefined,
+  imageId: string,
+  tags: Tags,
+  since = '0.4.0',
+): string | undefined {
   const release = zonewrightVersionOfImage(tags);
-  if (key === undefined || release === undefined || !isOlderRelease(release, '0.4.0')) return undefined;
+  if (key === undefined || release === undefined || !isOlderRelease(release, since)) return undefined;
   return `an image that supports "${key}": ${imageId} was baked by ${release}. Use a new image; "zonewright zone update FILE --image" bakes one from the zone's recipe`;
 }
 

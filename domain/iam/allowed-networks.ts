@@ -5,7 +5,7 @@
  */
 import type { AccountRegion } from '../aws/account-names.ts';
 import { InvalidInput } from '../errors.ts';
-import type { OutsideRoute } from '../zone/spec/outside-networks.ts';
+import type { ZoneSpec } from '../zone/spec/spec.ts';
 import { ec2Arn, IS_OWN_RESOURCE } from './ec2-statements.ts';
 import type { Policy, PolicyStatement } from './policy.ts';
 
@@ -18,11 +18,22 @@ export const networkIdsIn = (text: string): string[] => [
   ...new Set(text.match(/\b(vpc|rtb|tgw)-[0-9a-f]{8,17}\b/g)),
 ];
 
-export const networkIdsOfRoute = ({
-  transitGateway,
-  peerVpc,
-  peerRouteTables = [],
-}: OutsideRoute): string[] => [transitGateway, peerVpc, ...peerRouteTables].filter((id) => id !== undefined);
+/** The ids that a zone needs on the list. In an existing VPC it only routes to gateways, which needs no permission on them. */
+export function networkIdsOfZone({ network: { vpc, routes = [] } }: ZoneSpec): string[] {
+  if (vpc !== undefined) return [vpc.id];
+  return routes
+    .flatMap(({ transitGateway, peerVpc, peerRouteTables = [] }) => [
+      transitGateway,
+      peerVpc,
+      ...peerRouteTables,
+    ])
+    .filter((id) => id !== undefined);
+}
+
+/** EC2 authorizes these on the VPC too. The new resource needs zonewright's tag, as in any other VPC. */
+const CREATE_IN_VPC = ['Subnet', 'RouteTable', 'SecurityGroup', 'NetworkAcl', 'NatGateway'].map(
+  (type) => `ec2:Create${type}`,
+);
 
 export interface AllowedNetworkChanges {
   readonly allow?: readonly string[];
@@ -58,7 +69,7 @@ export function allowedNetworksPolicy(ids: readonly string[], place: AccountRegi
       Resource: peerings,
       Condition: IS_OWN_RESOURCE,
     },
-    { Effect: 'Allow', Action: ['ec2:AcceptVpcPeeringConnection'], Resource: vpcs },
+    { Effect: 'Allow', Action: ['ec2:AcceptVpcPeeringConnection', ...CREATE_IN_VPC], Resource: vpcs },
     {
       Effect: 'Allow',
       Action: ['ec2:CreateVpcPeeringConnection'],

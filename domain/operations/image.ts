@@ -3,6 +3,7 @@ import { bakeInputsSchema, type BakeResult } from '../image/bake.ts';
 import { operationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
 import { proxyEndpointSchema } from '../zone/layout/facts.ts';
+import { bakeNetworkSchema } from '../image/bake-network.ts';
 
 export const imageOperations = {
   BakeAmi: {
@@ -23,6 +24,13 @@ export const imageOperations = {
       availabilityZone: short
         .text('The availability zone of the EC2 instance that builds the image.')
         .optional(),
+      vpc: short
+        .text('An existing VPC to bake in (default: a temporary VPC). Needs "cidr" and "outbound".')
+        .optional(),
+      cidr: short.text('A free range of that VPC for a temporary subnet, /28 or larger.').optional(),
+      outbound: short
+        .text('The gateway or network interface through which that subnet reaches the internet.')
+        .optional(),
       securityUpdates: short.flag(
         "Apply the distribution's security updates, even if the image is already baked.",
       ),
@@ -32,6 +40,7 @@ export const imageOperations = {
       content: bakeInputsSchema,
       bucket: z.string().min(3),
       availabilityZone: z.string().min(1),
+      network: bakeNetworkSchema.optional(),
       /** Set if the image is for a new zone: a temporary instance connects to this proxy before the builder starts. */
       zoneProxy: proxyEndpointSchema.optional(),
     }),

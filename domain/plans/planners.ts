@@ -106,7 +106,7 @@ type ApplyInput = Pick<
 
 export const planners = {
   BakeAmi: async (
-    { content, bucket, availabilityZone, zoneProxy }: InputOf<'BakeAmi'>,
+    { content, bucket, availabilityZone, network, zoneProxy }: InputOf<'BakeAmi'>,
     { userData }: PlannerDependencies,
   ) => {
     const id = bakeId(content);
@@ -117,6 +117,7 @@ export const planners = {
       content,
       bucket,
       availabilityZone,
+      network,
       userData: {
         builder: userData.builder({
           ...baked,
@@ -128,7 +129,8 @@ export const planners = {
       access: { read: [recipeArchiveKey(digest)], write: [`${bakePrefix(id)}*`] },
     });
     const probe =
-      zoneProxy && planProbeBeforeBake({ content, bucket, availabilityZone }, zoneProxy, userData.probe);
+      zoneProxy &&
+      planProbeBeforeBake({ content, bucket, availabilityZone, network }, zoneProxy, userData.probe);
     return { ...plan, ...(probe && { probe }) };
   },
 

@@ -21,3 +21,11 @@ export const route = defineResourceKind({
   identity: 'name',
   actions: ['ec2:DescribeRouteTables', 'ec2:CreateRoute', 'ec2:DeleteRoute'],
 });
+
+/** The route target for the id of a gateway or network interface. */
+export function routeTargetOf(id: string): z.output<typeof route.plan>['target'] {
+  if (id.startsWith('igw-')) return { internetGatewayId: id };
+  if (id.startsWith('nat-')) return { natGatewayId: id };
+  if (id.startsWith('tgw-')) return { transitGatewayId: id };
+  return id.startsWith('vgw-') ? { vpnGatewayId: id } : { networkInterfaceId: id };
+}

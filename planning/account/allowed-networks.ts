@@ -5,7 +5,7 @@ import { InvalidInput } from '../../domain/errors.ts';
 import {
   ALLOWED_NETWORKS_POLICY,
   networkIdsIn,
-  networkIdsOfRoute,
+  networkIdsOfZone,
 } from '../../domain/iam/allowed-networks.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { RequestDependencies } from '../sources.ts';
@@ -26,35 +26,50 @@ export async function readAllowedNetworks(
   }
 }
 
+export const assertNetworksAllowed = (
+  sources: Pick<RequestDependencies, 'context' | 'progress'>,
+  aws: Pick<AwsClients, 'iam'>,
+  spec: ZoneSpec,
+  file: string,
+): Promise<void> =>
+  assertIdsAllowed(
+    sources,
+    aws,
+    file,
+    spec.network.vpc ? 'network.vpc' : 'network.routes',
+    networkIdsOfZone(spec),
+  );
+
 /**
  * Only warns if the context does not show that the `aws` worker uses its role: it may run as an administrator.
  *
- * @throws {InvalidInput} naming each route that the role may not create
+ * @throws {InvalidInput} naming each id that the role may not use
  */
-export async function assertNetworksAllowed(
+export async function assertIdsAllowed(
   { context, progress }: Pick<RequestDependencies, 'context' | 'progress'>,
   aws: Pick<AwsClients, 'iam'>,
-  { network: { routes = [] } }: ZoneSpec,
   file: string,
+  path: string,
+  ids: readonly string[],
 ): Promise<void> {
-  if (routes.length === 0) return;
+  if (ids.length === 0) return;
   const configured = context.aws.roles?.aws?.split('/').at(-1);
   const role = configured ?? workerRoleName('aws', iamNamingOf(context.aws));
   const allowed = await readAllowedNetworks(aws, role).catch((error: unknown) => {
     if (!(error as Error).name.startsWith('AccessDenied')) throw error;
-    progress(`Cannot check whether role "${role}" may create "network.routes": iam:GetRolePolicy is denied`);
+    progress(`Cannot check whether role "${role}" may use "${path}": iam:GetRolePolicy is denied`);
     return undefined;
   });
   if (allowed === undefined) return;
-  const missing = [...new Set(routes.flatMap(networkIdsOfRoute))].filter((id) => !allowed.includes(id));
+  const missing = [...new Set(ids)].filter((id) => !allowed.includes(id));
   if (missing.length === 0) return;
   const remedy = `run "zonewright aws setup --allow ${missing.join(' ')}" as an administrator`;
   if (configured === undefined) {
     progress(
-      `Warning: role "${role}" may not create "network.routes". If the aws worker uses that role, first ${remedy}.`,
+      `Warning: role "${role}" may not use "${path}". If the aws worker uses that role, first ${remedy}.`,
     );
     return;
   }
-  const expected = `networks that role "${role}" may connect a zone to: ${remedy}`;
-  throw new InvalidInput(file, [{ path: 'network.routes', value: missing, expected }]);
+  const expected = `networks that role "${role}" may use: ${remedy}`;
+  throw new InvalidInput(file, [{ path, value: missing, expected }]);
 }

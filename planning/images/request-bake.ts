@@ -19,6 +19,8 @@ import { packRecipe, type PackedRecipe } from '../recipes/pack.ts';
 import { uploadRecipe } from '../recipes/upload.ts';
 import { listVerifiedImages, type BakedImage } from './catalog.ts';
 import { debianImagePattern, findSourceImage, type SourceImage } from './source-image.ts';
+import type { BakeNetwork } from '../../domain/image/bake-network.ts';
+import type { BakePlacement } from './bake-network.ts';
 
 export interface BakeRequest {
   readonly workflowId: string;
@@ -32,6 +34,7 @@ export interface BakeRequest {
     readonly content: BakeInputs;
     readonly bucket: string;
     readonly availabilityZone: string;
+    readonly network?: BakeNetwork;
   };
 }
 
@@ -41,6 +44,8 @@ export interface BuilderInstanceOptions {
   readonly availabilityZone?: string;
   /** The builder's EC2 instance type. Default: the recipe's instance type. */
   readonly instanceType?: string;
+  /** Default: a temporary VPC. */
+  readonly placement?: BakePlacement | undefined;
 }
 
 export interface BakeRequestOptions extends BuilderInstanceOptions {
@@ -67,8 +72,8 @@ export async function prepareBakeRequest(
   const { recipe, lacks, digest, archiveSha256 } = packed;
   const source = recipe.source?.image ?? defaultSource ?? debianImagePattern(recipe.architecture);
   const { name, architecture, rootVolume, options: imageOptions } = recipe;
-  const { instanceType = recipe.instanceType, availabilityZone: place } = options;
-  const builder = { instanceType, ...(place === undefined ? {} : { availabilityZone: place }) };
+  const { instanceType = recipe.instanceType, availabilityZone: place, placement } = options;
+  const builder = { instanceType, placement, ...(place === undefined ? {} : { availabilityZone: place }) };
   const { accountId, sourceImage, availabilityZone } = await withAws(context, (aws) =>
     resolveInAws(context, aws, `${folder}/recipe.yaml`, source, { architecture, ...builder }),
   );
@@ -95,13 +100,18 @@ export async function prepareBakeRequest(
   const images = await withAws(context, listVerifiedImages);
   const content = withSecurityUpdates(plain, images, options.securityUpdates === true);
   const baked = images.find(({ bake }) => bake === bakeId(content));
-  const needs = { vpcs: 1, addresses: 0, instanceTypes: [instanceType] };
+  const needs = { vpcs: placement ? 0 : 1, addresses: 0, instanceTypes: [instanceType] };
   if (baked === undefined)
     await withAws(context, (aws) => assertWithinQuotas(aws, context, `${folder}/recipe.yaml`, needs));
+  const workflowId = bakeWorkflowId(content);
+  const network =
+    placement &&
+    !baked &&
+    (await withAws(context, (aws) => placement.networkFor(aws, availabilityZone, workflowId)));
   const { environment, store } = context;
   return {
     baked,
-    workflowId: bakeWorkflowId(content),
+    workflowId,
     packed,
     sourceImage,
     input: {
@@ -109,6 +119,7 @@ export async function prepareBakeRequest(
       content,
       bucket: store.bucket,
       availabilityZone,
+      ...(network && { network }),
     },
   };
 }
@@ -131,12 +142,22 @@ async function resolveInAws(
   aws: AwsClients,
   file: string,
   source: string,
-  { architecture, ...builder }: Pick<Recipe, 'architecture' | 'instanceType'> & BuilderInstanceOptions,
+  {
+    architecture,
+    placement,
+    ...builder
+  }: Pick<Recipe, 'architecture' | 'instanceType'> & BuilderInstanceOptions,
 ) {
   const [accountId, sourceImage, [availabilityZone = '']] = await Promise.all([
     verifyAwsAccount(aws, context),
     findSourceImage(aws, source, architecture),
-    chooseAvailabilityZones(aws, file, architecture, [{ path: 'instanceType', ...builder }]),
+    chooseAvailabilityZones(
+      aws,
+      file,
+      architecture,
+      [{ path: 'instanceType', ...builder }],
+      placement?.availabilityZones,
+    ),
   ]);
   if ('expected' in sourceImage)
     throw new InvalidInput(file, [{ path: 'source.image', value: source, expected: sourceImage.expected }]);

@@ -12,6 +12,7 @@ import {
   outdatedImageProblem,
   imageComponentSettingsProblem,
   imagePoolsProblem,
+  imageVpcProblem,
 } from '../../domain/compat/outdated-images.ts';
 import type { Tags } from '../../domain/zone/state/releases.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
@@ -105,6 +106,7 @@ export async function findZoneImage(
     outdatedImageProblem(id, image.tags) ??
     imageComponentSettingsProblem(spec.kubernetes, id, image.tags) ??
     imagePoolsProblem(spec.workers, id, image.tags) ??
+    imageVpcProblem(spec.network.vpc, id, image.tags) ??
     imageNetworkPolicyProblem(spec, id, image.tags) ??
     (spec.director.etcdQuotaGib === undefined ? undefined : imageWithoutEtcdQuotaProblem(id, image.tags)) ??
     kubernetesVersionMismatch(kubernetes, spec.kubernetes.version) ??

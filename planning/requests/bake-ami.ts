@@ -8,6 +8,11 @@ import { prepareBakeRequest, uploadBakeRecipe, type BakeRequest } from '../image
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { withDeprecatedBakeFields } from '../compat/json-fields.ts';
+import { bakeNetworkSchema } from '../../domain/image/bake-network.ts';
+import { assertIdsAllowed } from '../account/allowed-networks.ts';
+import { namedPlacement } from '../images/bake-network.ts';
+
+const NETWORK_OPTIONS = 'the network of the bake';
 
 /**
  * Packs a recipe, resolves its source image and plans the bake.
@@ -23,11 +28,19 @@ export async function prepare(
     availabilityZone,
     kubernetes,
     securityUpdates,
+    vpc,
+    cidr,
+    outbound,
   }: ParsedShortInput<'BakeAmi'>,
 ): Promise<OperationRequest<'BakeAmi'>> {
   if (kubernetes !== undefined) parse(supportedKubernetesVersion, kubernetes, '--kubernetes');
   const { context, tool: resolveTool, progress: onProgress } = sources;
+  const network =
+    (vpc ?? cidr ?? outbound) === undefined
+      ? undefined
+      : parse(bakeNetworkSchema, { vpc, cidr, outbound }, NETWORK_OPTIONS);
   const overrides = {
+    placement: network && namedPlacement(network, NETWORK_OPTIONS),
     kubernetes,
     securityUpdates,
     ...(source === undefined ? {} : { defaultSource: source }),
@@ -35,6 +48,8 @@ export async function prepare(
     ...(availabilityZone === undefined ? {} : { availabilityZone }),
   };
   try {
+    if (network)
+      await withAws(context, (aws) => assertIdsAllowed(sources, aws, NETWORK_OPTIONS, 'vpc', [network.vpc]));
     return buildBakeOperationRequest(
       sources,
       await prepareBakeRequest(context, { folder, resolveTool, onProgress, ...overrides }),
@@ -88,6 +103,11 @@ function planText(id: string, { input, sourceImage, baked: existing }: BakeReque
     `source    ${sourceImage.id}: ${sourceImage.name}, owned by account ${sourceImage.owner}`,
     ...(securityUpdates === undefined ? [] : ["packages  upgraded with the distribution's security updates"]),
     `location  ${input.availabilityZone}, account ${accountId}`,
+    ...(input.network
+      ? [
+          `network   temporary subnet ${input.network.cidr} in ${input.network.vpc}, through ${input.network.outbound}`,
+        ]
+      : []),
     `image     ${existing === undefined ? 'none yet: the image would be baked' : `${existing.id}, already verified: nothing to do`}`,
   ].join('\n');
 }

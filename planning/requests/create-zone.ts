@@ -35,6 +35,7 @@ import { checkProxyForNewZone, wasProxyJustReached } from '../account/proxy-reac
 import { assertNetworksAllowed } from '../account/allowed-networks.ts';
 import { scalingRangeOf } from '../../domain/plans/zone/scaling.ts';
 import { withLiveSizes } from '../../domain/zone/layout/pool-changes.ts';
+import { assertZoneFitsVpc } from '../zones/existing-vpc.ts';
 
 /** Plans the creation of a zone from a zone file. @throws {InvalidInput} if the file is invalid */
 export async function prepare(
@@ -46,11 +47,12 @@ export async function prepare(
   return prepareCreateZoneFromSpec(sources, await readNewZoneSpec(sources.context, file), documentName(file));
 }
 
-/** Another zone may have taken the address range meanwhile. A drill's zone is never peered, so it may overlap. */
+/** Another zone may have taken the address range meanwhile. A drill's own VPC is never peered, so it may overlap. */
 export async function recheck(
   { context }: RequestDependencies,
   { zone, spec, facts }: InputOf<'CreateZone'>,
 ): Promise<void> {
+  await withAws(context, (aws) => assertZoneFitsVpc(aws, spec, `the zone file of ${zone}`));
   if (facts.drill !== undefined) return;
   const others = await withAws(context, (aws) => listZoneManifests(aws, context.store.bucket));
   assertNoCidrOverlap(`the zone file of ${zone}`, spec, others);
@@ -98,6 +100,7 @@ export async function prepareNewZone(
     mustBeNew(await readZoneManifest(aws, context.store.bucket, zoneName(read.spec.zone)));
     const manifests = await listZoneManifests(aws, context.store.bucket);
     assertNoCidrOverlap(file, read.spec, manifests);
+    await assertZoneFitsVpc(aws, read.spec, file);
     await assertOutsideAccessPossible(aws, { file, spec: read.spec, bucket: context.store.bucket });
     await assertNetworksAllowed(sources, aws, read.spec, file);
     return {
@@ -140,6 +143,7 @@ const surroundingsOf = (
   scaling: scalingRangeOf(spec, costs, prices),
   outside: outsideAccessLines(spec, facts.bucket),
   version: spec.kubernetes.version,
+  vpc: spec.network.vpc,
   naming,
   quotas: formatQuotaUsage(quotas),
 });

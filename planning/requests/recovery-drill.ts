@@ -31,6 +31,7 @@ import { checkZoneDomain } from '../zones/naming.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { computePlan } from '../compute-plan.ts';
+import { assertZoneFitsVpc } from '../zones/existing-vpc.ts';
 
 interface DrillOptions {
   /** A backup's name, a unique part of it, or `latest` (default). */
@@ -76,6 +77,7 @@ export async function prepare(
     Promise.all([
       checkZoneDomain(context, aws, facts.accountId, spec, where),
       assertWithinQuotas(aws, context, where, quotaNeedsOf(creation.steps)),
+      assertZoneFitsVpc(aws, spec, where),
     ]),
   );
   const costs = monthlyCosts(creation.steps, creation.region, await readPrices(context.prices));
@@ -85,7 +87,11 @@ export async function prepare(
     id: drillId(zone),
     question: `Build ${domain} from ${backup}, check it and destroy it?`,
     plan: [
-      formatZonePlan(creation, costs, { naming, quotas: formatQuotaUsage(quotas) }).trimEnd(),
+      formatZonePlan(creation, costs, {
+        naming,
+        quotas: formatQuotaUsage(quotas),
+        vpc: spec.network.vpc,
+      }).trimEnd(),
       recoveryPlanLines(outline, source, spec.region).join('\n'),
       isolation,
       `drill of ${zone} in ${outline.zone}, plan ${hash.slice(0, 12)}`,
@@ -131,7 +137,7 @@ function allowedNumbers(into: string | undefined, hosted: readonly number[]): nu
 }
 
 function isolationLines(
-  { sourceZone, leftOut }: DrillOutline,
+  { sourceZone, leftOut, spec }: DrillOutline,
   { monthly }: Costs,
   timeoutMs: number,
 ): string[] {
@@ -145,6 +151,9 @@ function isolationLines(
     '  runs its pools on demand, and without their extra security groups',
     ...ISOLATION_NOTES.map((note) => `  ${note}`),
     '  services run with their real secrets too, and can reach the internet on ports 80 and 443',
+    spec.network.vpc
+      ? `  is in ${spec.network.vpc.id}, so services reach private addresses on those two ports too`
+      : '  has its own VPC',
     ...Object.entries(leftOut).map(([service, why]) => `  does not start ${service}: ${why}`),
     `  is destroyed at the end, also after a failure, an abort or ${formatDuration(timeoutMs)} without an answer from its services`,
     `  costs while it exists: ${hourly}`,

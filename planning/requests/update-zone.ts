@@ -54,6 +54,7 @@ import { assertNetworksAllowed } from '../account/allowed-networks.ts';
 import { scalingLines, scalingRangeOf } from '../../domain/plans/zone/scaling.ts';
 import { withLiveSizes } from '../../domain/zone/layout/pool-changes.ts';
 import { withPoolSizes } from '../../domain/zone/spec/pool-size.ts';
+import { assertUpdateFitsVpc } from '../zones/existing-vpc.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepare(
@@ -115,6 +116,7 @@ export async function prepare(
     const planned = async (id: string) =>
       withoutWorkflowSections(await computePlan(context, 'UpdateZone', { ...wanted, imageId: id }, known));
     const update = await planned(imageId);
+    await assertUpdateFitsVpc(aws, manifest.spec, spec, file);
     if (update.outside?.create.length) {
       await assertOutsideAccessPossible(aws, {
         file,

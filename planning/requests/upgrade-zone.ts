@@ -38,6 +38,7 @@ import { assertImageRestoresObjects, objectsText } from '../zones/upgrade-object
 import { specChangeLines } from '../updates/update-settings-text.ts';
 import { changedSettingKeys } from '../../domain/plans/zone/update-settings.ts';
 import { computePlan } from '../compute-plan.ts';
+import { inSpareRange } from '../../domain/zone/spec/existing-vpc.ts';
 
 const SOAK_MS = 10 * 60_000;
 const VOLUME_QUERY_ATTEMPTS = 3;
@@ -173,16 +174,19 @@ async function wantedZone(
         expectation: '--file with the new zone',
       },
     );
-  if (file === undefined && spec.network.cidr !== undefined)
+  const beside = inSpareRange(spec.network);
+  if (file === undefined && spec.network.cidr !== undefined && beside === undefined)
     throw new ClientError(
       'usage',
       `Cannot copy zone "${zone}": two zones cannot both have the range ${spec.network.cidr}`,
       {
-        expectation: '--file with the new zone and a different network.cidr',
+        expectation: `--file with the new zone and a different network.cidr${spec.network.vpc ? ', or "network.vpc.spareCidr" in this zone' : ''}`,
       },
     );
   const read =
-    file === undefined ? { spec: { ...spec, zone: free } } : await readZoneSpec(file, async () => free);
+    file === undefined
+      ? { spec: { ...spec, zone: free, network: beside ?? spec.network } }
+      : await readZoneSpec(file, async () => free);
   if (image === undefined) return read;
   return { spec: parse(zoneSpecSchema, { ...read.spec, image: { id: image } }, '--image') };
 }

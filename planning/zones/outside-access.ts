@@ -10,6 +10,7 @@ import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { resourceRefsByStep, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { VPC_STEP } from '../../domain/zone/steps/network-steps.ts';
 import { connectionStep } from '../../domain/zone/steps/outside-steps.ts';
+import { filtered, findVpc } from '../account/vpc.ts';
 
 type Clients = Pick<AwsClients, 'ec2' | 's3'>;
 
@@ -24,7 +25,9 @@ interface PlannedZone {
 /** @throws {InvalidInput} naming each route that cannot work, and a missing token issuer */
 export async function assertOutsideAccessPossible(aws: Clients, zone: PlannedZone): Promise<void> {
   const issues = zone.spec.awsRoles ? await issuerIssues(aws, zone) : [];
-  for (const [at, route] of (zone.spec.network.routes ?? []).entries()) {
+  const { vpc, routes = [] } = zone.spec.network;
+  // The routes of a zone in an existing VPC are checked with that VPC.
+  for (const [at, route] of (vpc ? [] : routes).entries()) {
     const { transitGateway, peerVpc } = route;
     const expected = transitGateway
       ? await transitGatewayProblem(aws, zone, transitGateway)
@@ -43,8 +46,6 @@ async function issuerIssues(aws: Clients, { bucket }: PlannedZone): Promise<Inpu
   const expected = 'a token issuer for this zone store: run "zonewright aws issuer" first';
   return [{ path: 'awsRoles', value: true, expected }];
 }
-
-const filtered = (Name: string, value = '') => ({ Filters: [{ Name, Values: [value] }] });
 
 async function transitGatewayProblem(
   { ec2 }: Clients,
@@ -74,14 +75,10 @@ async function peerVpcProblem(
   { spec }: PlannedZone,
   { cidr, peerVpc }: OutsideRoute,
 ): Promise<string | undefined> {
-  const { Vpcs: [vpc] = [] } = await ec2.send(
-    new (loadEc2Sdk().DescribeVpcsCommand)(filtered('vpc-id', peerVpc)),
-  );
+  const vpc = await findVpc({ ec2 }, peerVpc);
   if (vpc === undefined)
     return `a VPC of this account in ${spec.region}; use a transit gateway to reach others`;
-  const ranges = (vpc.CidrBlockAssociationSet ?? []).flatMap(({ CidrBlock = [], CidrBlockState }) =>
-    CidrBlockState?.State === 'associated' ? CidrBlock : [],
-  );
+  const { ranges } = vpc;
   const overlaps = (other: string): boolean =>
     ranges.some((range) => cidrsOverlap(parseCidr(range), parseCidr(other)));
   const { vpcCidr } = zoneAddressesFromSpec(spec);

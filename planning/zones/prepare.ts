@@ -41,6 +41,8 @@ import { withDownloadedPrivateCharts } from './private-charts.ts';
 import { assertRecipeSuitsZone, readZoneSpec, type LoadedZoneSpec } from './read-spec.ts';
 import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
 import { assertPoolsCanGrow, type PlannedGrowth } from './pool-growth.ts';
+import { placementForZone } from '../images/bake-network.ts';
+import { assertFileFitsVpc } from './existing-vpc.ts';
 
 /** Placeholder AMI id in a plan whose image is not baked yet. */
 export const UNBAKED_IMAGE_ID = 'ami-00000000';
@@ -136,6 +138,7 @@ export async function validateZoneFile(
   const { spec } = await readZoneSpec(file);
   assertNoUrlCredentialsInZone(spec, file);
   assertSpecMatchesContext(spec, context, file);
+  await assertFileFitsVpc(aws, context.store.bucket, spec, file);
   await mustFitAccount(context, aws, file, { spec, facts: await factsOf(context, aws, spec) });
 }
 
@@ -228,6 +231,7 @@ export async function resolveZoneImage(
   const { resolveTool, onProgress } = options;
   const bake = await prepareBakeRequest(context, {
     folder: recipeFolder ?? '',
+    placement: placementForZone(spec, file),
     resolveTool,
     kubernetes: spec.kubernetes.version,
     securityUpdates: options.securityUpdates,

@@ -54,7 +54,8 @@ async function withBuilderProfile(
   input: InputOf<'BakeAmi'>,
   plan: BakePlan,
 ): Promise<BakePlan> {
-  if (!patched('builders-share-a-profile')) return plan;
+  // The shared role tells bakes apart by their VPC, so a bake in an existing VPC keeps its own role.
+  if (input.network !== undefined || !patched('builders-share-a-profile')) return plan;
   const owner = { environment: input.environment, operation: operation.id };
   const profile = await operation.read['bake.profile'](owner, "looking for the builders' instance profile");
   return profile ? withSharedProfile(plan, profile) : plan;

@@ -19,7 +19,7 @@ export async function probeZoneProxy(operation: Operation, plan: ProbePlan): Pro
     () => assertConnected(operation, plan, requireOutput(refs, PROBE_STEP)),
     `connecting to the zone proxy at ${plan.address} from AWS`,
   );
-  // The plan's quota check has left room for only one VPC.
+  // The plan's quota check has left room for only one VPC. In an existing VPC, a bake needs the probe's range.
   await deleteTemporaryResourcesNow(operation);
 }
 

@@ -42,6 +42,9 @@ const addBakeCommand = (image: CliCommand): CliCommand =>
         '--availability-zone <name>',
         'availability zone of the EC2 instance that builds the image (default: any that offers the instance type)',
       )
+      .option('--vpc <id>', 'existing VPC to bake in; needs --cidr and --outbound (default: a temporary VPC)')
+      .option('--cidr <range>', 'free range of that VPC for a temporary subnet, /28 or larger')
+      .option('--outbound <id>', 'route from that subnet to the internet: igw-…, nat-…, tgw-… or eni-…')
       .description('bake an AMI from a recipe, or reuse an existing AMI with the same content')
       .example('image bake builtin:zone', 'Bake the standard image for zone machines')
       .example('image bake ./my-recipe --log', 'Bake your own recipe and follow the build log')

@@ -20,6 +20,8 @@ import {
   ENCRYPTION_TAG,
   HARDENING_TAG,
 } from '../../image/tags.ts';
+import type { BakeNetwork } from '../../image/bake-network.ts';
+import { routeTargetOf } from '../../resources/route.ts';
 
 export const BUILDER_STEP: StepName<'instance'> = 'builder';
 export const IMAGE_STEP: StepName<'image'> = 'image';
@@ -48,7 +50,7 @@ export interface BakePlanInput extends Omit<BakeInfrastructure, 'region'> {
 export function planBake(input: BakePlanInput): BakePlan {
   const { id, content, userData } = input;
   const name = `bake-${content.recipe.name}-${id.slice(0, 8)}`;
-  const machine = machinePlanner(name, content.recipe.instanceType);
+  const machine = machinePlanner(name, content.recipe.instanceType, input.network);
   const { options, rootVolume: volume } = content.recipe;
   const plan: BakePlan = {
     surroundings: bakeInfrastructureSteps({ ...input, region: content.region }, name),
@@ -148,7 +150,7 @@ interface MachineParts {
  * when done.
  */
 export const machinePlanner =
-  (name: string, instanceType: string) =>
+  (name: string, instanceType: string, existing?: BakeNetwork) =>
   (step: StepName<'instance'>, summary: string, parts: MachineParts): PlannedStep => ({
     step,
     kind: 'instance',
@@ -158,7 +160,7 @@ export const machinePlanner =
       ...parts,
       instanceType,
       subnetId: output(SUBNET),
-      publicIp: true,
+      ...((existing === undefined || existing.outbound.startsWith('igw-')) && { publicIp: true }),
       securityGroupIds: [output(SECURITY_GROUP_STEP)],
       profileName: output(PROFILE, 'profileName'),
       // Stop rather than terminate on power-off, because the image is created from the builder's root volume.
@@ -167,7 +169,7 @@ export const machinePlanner =
     summary,
   });
 
-/** The address range of a bake's temporary VPC. Each bake has its own VPC, so it depends on no shared network. */
+/** The address range of a bake's temporary VPC. */
 const VPC_CIDR = '10.255.0.0/26';
 
 const VPC: StepName<'vpc'> = 'network/vpc';
@@ -184,6 +186,8 @@ export interface BakeInfrastructure {
   readonly region: string;
   readonly bucket: string;
   readonly availabilityZone: string;
+  /** Default: a temporary VPC. */
+  readonly network?: BakeNetwork | undefined;
   /** The S3 keys that the builder and boot test instances are allowed to read and to write. */
   readonly access: { readonly read: readonly string[]; readonly write: readonly string[] };
 }
@@ -193,23 +197,28 @@ export const bakeInfrastructureSteps = (where: BakeInfrastructure, name: string)
   ...access(where, name),
 ];
 
-function network({ availabilityZone }: BakeInfrastructure, name: string): PlannedStep[] {
-  const vpcId = output(VPC);
+const temporaryVpc = (name: string): PlannedStep[] => [
+  { step: VPC, kind: 'vpc', name, plan: { cidr: VPC_CIDR }, summary: `creating VPC ${VPC_CIDR}` },
+  {
+    step: GATEWAY,
+    kind: 'internet-gateway',
+    name,
+    plan: { vpcId: output(VPC) },
+    summary: 'creating internet gateway',
+  },
+];
+
+function network({ availabilityZone, network: existing }: BakeInfrastructure, name: string): PlannedStep[] {
+  const vpcId = existing?.vpc ?? output(VPC);
+  const cidr = existing?.cidr ?? VPC_CIDR;
   return [
-    { step: VPC, kind: 'vpc', name, plan: { cidr: VPC_CIDR }, summary: `creating VPC ${VPC_CIDR}` },
-    {
-      step: GATEWAY,
-      kind: 'internet-gateway',
-      name,
-      plan: { vpcId },
-      summary: 'creating internet gateway',
-    },
+    ...(existing ? [] : temporaryVpc(name)),
     {
       step: SUBNET,
       kind: 'subnet',
       name,
-      plan: { vpcId, cidr: VPC_CIDR, availabilityZone },
-      summary: `creating subnet ${VPC_CIDR}`,
+      plan: { vpcId, cidr, availabilityZone },
+      summary: `creating subnet ${cidr}`,
     },
     {
       step: ROUTE_TABLE,
@@ -225,7 +234,7 @@ function network({ availabilityZone }: BakeInfrastructure, name: string): Planne
       plan: {
         routeTableId: output(ROUTE_TABLE),
         destination: '0.0.0.0/0',
-        target: { internetGatewayId: output(GATEWAY) },
+        target: existing ? routeTargetOf(existing.outbound) : { internetGatewayId: output(GATEWAY) },
       },
       summary: 'routing to the internet',
     },

@@ -113,7 +113,7 @@ function temporarySpec(
     image: { id: imageId },
     network: {
       ...spec.network,
-      cidr: temporaryVpcCidr(spec, number, zones),
+      ...(placeInExistingVpc(spec, zones) ?? { vpc: undefined, cidr: temporaryVpcCidr(spec, number, zones) }),
       egress: undefined,
       routes: undefined,
       securityGroups: undefined,
@@ -136,6 +136,28 @@ function temporarySpec(
     signIn: undefined,
   };
   return parse(zoneSpecSchema, JSON.parse(JSON.stringify(copy)), `the temporary copy of ${zone}`);
+}
+
+/** A drill uses an existing VPC only if the zone has a spare range there, which may be newer than the backup. */
+function placeInExistingVpc(
+  spec: ZoneSpec,
+  zones: readonly KnownZone[],
+): Pick<ZoneSpec['network'], 'cidr' | 'vpc'> | undefined {
+  const live = zones.filter(({ state }) => state !== 'destroyed');
+  const { cidr: own, vpc } = (live.find((known) => known.spec.zone === spec.zone)?.spec ?? spec).network;
+  if (vpc?.spareCidr === undefined || vpc.id !== spec.network.vpc?.id) return undefined;
+  const { spareCidr, ...withoutSpare } = vpc;
+  const zoneIn = (range: string): KnownZone | undefined =>
+    live.find((known) =>
+      cidrsOverlap(parseCidr(zoneAddressesFromSpec(known.spec).vpcCidr), parseCidr(range)),
+    );
+  // After an upgrade, the new zone has the spare range, and the destroyed zone's range is free.
+  const cidr = [spareCidr, own].find((range) => range !== undefined && zoneIn(range) === undefined);
+  if (cidr !== undefined) return { cidr, vpc: withoutSpare };
+  throw new ZonewrightError(
+    'Conflict',
+    `Cannot start a drill of zone "${zoneName(spec.zone)}": ${zoneIn(spareCidr)?.zone} uses its spare range ${spareCidr}; destroy that zone, or change "network.vpc.spareCidr"`,
+  );
 }
 
 /** Returns a free range of the original's size, or `undefined` if the zone number's default range will do. */

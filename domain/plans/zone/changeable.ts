@@ -9,7 +9,9 @@ type Section = 'border' | 'director' | 'api' | 'hosts' | 'kubernetes' | 'network
 
 /** A key of the zone file, such as `tags` or `border.count`. */
 type SpecPath =
-  keyof ZoneSpec | { [S in Section]: `${S}.${keyof NonNullable<ZoneSpec[S]> & string}` }[Section];
+  | keyof ZoneSpec
+  | 'network.vpc.spareCidr'
+  | { [S in Section]: `${S}.${keyof NonNullable<ZoneSpec[S]> & string}` }[Section];
 
 const MACHINE_KEYS = ['count', 'instanceType', 'rootVolume', ...INSTANCE_OPTION_NAMES] as const;
 
@@ -33,6 +35,7 @@ const CHANGEABLE: readonly string[] = [
   'api.from',
   'network.egress',
   'network.routes',
+  'network.vpc.spareCidr',
   'network.securityGroups',
   'kubernetes.networkPolicy',
   'hosts.proxy',

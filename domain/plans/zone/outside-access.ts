@@ -155,6 +155,11 @@ export function inheritOutsideAccess(
     ...(lacksRoutes && !isSameRegion
       ? [`"network.routes" of ${zone} is not inherited, because its targets are in ${old.region}`]
       : []),
+    ...(old.network.vpc && old.network.vpc.id !== spec.network.vpc?.id
+      ? [
+          `${zone} is in ${old.network.vpc.id}, but the new zone is not: its pods need a route to reach that VPC`,
+        ]
+      : []),
     ...(old.awsRoles && spec.awsRoles ? [trustNote(zone, isSameRegion && facts?.bucket === bucket)] : []),
   ];
   return { spec, notes, inherited: keys };

@@ -14,6 +14,7 @@ import type { ZoneCreationCheck, ZonePlan } from './create.ts';
 import { COMPONENT_VERSIONS, EC2_CONTAINERD_VERSION } from '../../zone/spec/versions.ts';
 import { poolSettingPhrases } from '../../resources/instance-pool-settings.ts';
 import { scalingLines, type ScalingRange } from './scaling.ts';
+import { outboundText, type ExistingVpc } from '../../zone/spec/existing-vpc.ts';
 
 const GROUPS = {
   network: 'Network',
@@ -33,13 +34,14 @@ export interface PlanPrintContext {
   readonly scaling?: ScalingRange | undefined;
   /** What pods can reach outside the zone. */
   readonly outside?: readonly string[];
+  readonly vpc?: ExistingVpc | undefined;
 }
 
 /** Renders a zone's plan for approval: addresses, machines, and resource counts by group. */
 export function formatZonePlan(
   plan: ZonePlan,
   costs: Costs,
-  { naming, version, scaling, quotas = '', outside = [] }: PlanPrintContext = {},
+  { naming, version, scaling, quotas = '', outside = [], vpc }: PlanPrintContext = {},
 ): string {
   const { zone, domain, region, accountId, bucket, imageId, addresses, machines, steps, gates, hash } = plan;
   const { resources: initial = [] } = plan;
@@ -54,7 +56,7 @@ export function formatZonePlan(
         : [
             `  versions  Kubernetes ${version}, etcd ${COMPONENT_VERSIONS.etcd}, containerd ${EC2_CONTAINERD_VERSION} (in the built-in recipe, on EC2)`,
           ]),
-      `  VPC       ${addresses.vpcCidr}`,
+      `  VPC       ${addresses.vpcCidr}${vpc ? existingVpcText(vpc) : ''}`,
       `  pods      ${addresses.podCidr}, services ${addresses.serviceCidr}`,
       `  costs     ${costsText(costs)}`,
       ...scalingLines(scaling).map((line) => `  scaling   ${line}`),
@@ -130,6 +132,9 @@ function groupBlock(group: string, title: string, steps: readonly PlannedStep[])
   ];
 }
 
+const existingVpcText = (vpc: ExistingVpc): string =>
+  ` of the existing ${vpc.id}; borders use ${vpc.internetGateway}${vpc.outbound ? `, other machines ${outboundText(vpc)}` : ''}`;
+
 const isByHand = (gates: readonly ZoneCreationCheck[]): boolean =>
   gates.some((gate) => gate.gate === 'delegation' && gate.byHand);
 
@@ -184,7 +189,7 @@ const roleLines = ({ steps }: ZonePlan): string[] =>
 export function labelAndTagLines({ machines, steps }: ZonePlan): string[] {
   const labelled = Map.groupBy(machines, ({ labels = {} }) => labelsText(inheritLabels(labels)));
   labelled.delete('');
-  const tags = steps.find(({ kind }) => kind === 'vpc')?.tags;
+  const tags = steps.find(({ kind }) => kind === 'route-table')?.tags;
   return [
     ...[...labelled].map(([labels, own]) => `${own.map(({ name }) => name).join(', ')}: ${labels}`),
     ...(tags === undefined ? [] : [`AWS tags: ${labelsText(tags)}`]),

@@ -1,6 +1,6 @@
 /**
  * The probe: a temporary instance that opens a TLS connection to the zone proxy before a zone is built. Like a border, it
- * has a public address in a new VPC. It reports through the zone store, as an image builder does.
+ * has a public address. It reports through the zone store, as an image builder does.
  */
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { bakePrefix } from '../../image/archive.ts';
@@ -11,6 +11,8 @@ import { bakeId, type BakeInputs } from '../../image/bake.ts';
 import { initialZoneLayout } from '../../zone/layout/layout.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
+import type { BakeNetwork } from '../../image/bake-network.ts';
+import { probeSubnetCidr } from '../../zone/layout/addresses.ts';
 
 const STEP_GROUP = 'probe/';
 export const PROBE_STEP: StepName<'instance'> = `${STEP_GROUP}instance`;
@@ -39,6 +41,7 @@ interface ProbeRequest {
   readonly region: string;
   readonly bucket: string;
   readonly availabilityZone: string;
+  readonly network?: BakeNetwork | undefined;
   readonly imageId: string;
   readonly instanceType: string;
   readonly expiresAt?: string | undefined;
@@ -56,12 +59,14 @@ export function planProbeBeforeZone(
 ): ProbePlan {
   const layout = initialZoneLayout(spec, facts);
   const [availabilityZone = ''] = spec.availabilityZones;
+  const { vpc } = spec.network;
   const request = {
     purpose: layout.domain,
     proxy: facts.temporal,
     region: spec.region,
     bucket: facts.bucket,
     availabilityZone,
+    network: vpc && { vpc: vpc.id, cidr: probeSubnetCidr(layout.addresses), outbound: vpc.internetGateway },
     imageId: facts.imageId,
     instanceType: spec.border.instanceType,
   };
@@ -71,12 +76,17 @@ export function planProbeBeforeZone(
 
 /** The probe boots the bake's source image. */
 export function planProbeBeforeBake(
-  { content, ...place }: Pick<ProbeRequest, 'bucket' | 'availabilityZone'> & { readonly content: BakeInputs },
+  {
+    content,
+    network,
+    ...place
+  }: Pick<ProbeRequest, 'bucket' | 'availabilityZone' | 'network'> & { readonly content: BakeInputs },
   proxy: ProxyEndpoint,
   userDataOf: RenderProbeUserData,
 ): ProbePlan {
   const request = {
     ...place,
+    network: network && { ...network, outbound: network.internetGateway ?? network.outbound },
     purpose: bakeId(content),
     proxy,
     region: content.region,
@@ -88,16 +98,26 @@ export function planProbeBeforeBake(
 }
 
 function planProbe(
-  { purpose, proxy, region, bucket, availabilityZone, imageId, instanceType, expiresAt }: ProbeRequest,
+  {
+    purpose,
+    proxy,
+    region,
+    bucket,
+    availabilityZone,
+    network,
+    imageId,
+    instanceType,
+    expiresAt,
+  }: ProbeRequest,
   userDataOf: RenderProbeUserData,
 ): ProbePlan {
   const { address, authority } = proxy;
   const name = `zone-proxy-probe-${sha256Hex(purpose).slice(0, 8)}`;
   const prefix = probePrefix(proxy);
   const access = { read: [`${prefix}*`], write: [`${prefix}*`] };
-  const machine = machinePlanner(name, instanceType);
+  const machine = machinePlanner(name, instanceType, network);
   const steps = [
-    ...bakeInfrastructureSteps({ region, bucket, availabilityZone, access }, name),
+    ...bakeInfrastructureSteps({ region, bucket, availabilityZone, network, access }, name),
     machine('instance', `starting an instance that connects to the zone proxy at ${address}`, {
       imageId,
       userData: userDataOf({ address, authority, region, bucket, prefix, expiresAt }),

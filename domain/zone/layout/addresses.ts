@@ -13,6 +13,7 @@ import type { MachineRole } from '../../pki/facts.ts';
  *
  * 172.16.0.0/12 is split into 128 environments (/19), each into 16 zones (/23, the VPC), and each VPC into eight
  * subnets (/26): a public and a private one in each of three availability zones, one for transit gateways, and one spare.
+ * In an existing VPC, the last two hold the temporary subnets of probes and bakes.
  */
 const ADDRESS_SPACE = '172.16.0.0/12';
 export const MAX_ENVIRONMENTS = 128;
@@ -34,6 +35,7 @@ export interface SubnetPlan {
 }
 
 export interface ZoneAddresses {
+  /** The zone's range: its whole VPC, or its part of an existing VPC. */
   readonly vpcCidr: string;
   readonly subnets: readonly SubnetPlan[];
   readonly podCidr: string;
@@ -186,7 +188,17 @@ export const natIp = ({ subnets }: ZoneAddresses, at: number): string =>
  * The /28 for transit gateway attachments in availability zone `at`. AWS picks an attachment's address, which in a
  * private subnet could be that of a machine that joins later.
  */
-export function transitSubnetCidr({ vpcCidr }: ZoneAddresses, at: number): string {
-  const block = nthSubnetOfCidr(parseCidr(vpcCidr), 3, SUBNETS.length);
+export const transitSubnetCidr = (addresses: ZoneAddresses, at: number): string =>
+  smallSubnetCidr(addresses, 0, at);
+
+export const probeSubnetCidr = (addresses: ZoneAddresses): string =>
+  smallSubnetCidr(addresses, 0, AVAILABILITY_ZONE_COUNT);
+
+export const bakeSubnetCidrs = (addresses: ZoneAddresses): string[] =>
+  [0, 1, 2, 3].map((at) => smallSubnetCidr(addresses, 1, at));
+
+/** A /28 in one of the two blocks that follow the subnets of machines. */
+function smallSubnetCidr({ vpcCidr }: ZoneAddresses, blockIndex: 0 | 1, at: number): string {
+  const block = nthSubnetOfCidr(parseCidr(vpcCidr), 3, SUBNETS.length + blockIndex);
   return formatCidr(nthSubnetOfCidr(block, 28 - block.prefix, at));
 }

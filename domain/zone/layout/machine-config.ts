@@ -27,6 +27,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
   const componentSettings = componentSettingsFor(role, spec.kubernetes);
   return {
     ...((componentSettings ?? machine.taints ?? (role === 'director' && spec.awsRoles)) && { format: 2 }),
+    ...(spec.network.vpc && { format: 3 }),
     zone,
     environment: spec.environment.domain,
     domain,
@@ -41,6 +42,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
       podCidr: addresses.podCidr,
       serviceCidr: addresses.serviceCidr,
       ...(podCidr === undefined ? {} : { nodePodCidr: podCidr }),
+      ...(spec.network.vpc && { zoneCidr: addresses.vpcCidr }),
       directors: slots,
       borders: machinesWithRole(layout, 'border').map(({ privateIp }) => privateIp),
       apiEndpoint: LOCAL_API_SERVER_URL,

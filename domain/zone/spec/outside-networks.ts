@@ -78,7 +78,7 @@ export const egressSchema = trafficRulesSchema(40).optional().meta({
     'What pods and worker nodes may connect to outside the zone, besides TCP ports 80 and 443 and NTP. At most 40 rules. Default: nothing else.',
 });
 
-const awsId = (prefix: string, noun: string) =>
+export const awsId = (prefix: string, noun: string) =>
   patternSchema(
     new RegExp(`^${prefix}-[0-9a-f]{8,17}$`),
     `the id of a ${noun}, e.g. "${prefix}-0123456789abcdef0"`,
@@ -89,7 +89,10 @@ const route = z
     cidr: cidrSchema.meta({ description: 'Destination CIDR block.' }),
     transitGateway: awsId('tgw', 'transit gateway')
       .optional()
-      .meta({ description: 'Id of a transit gateway, to which the zone attaches its VPC.' }),
+      .meta({
+        description:
+          'Id of a transit gateway, to which the zone attaches its VPC. An existing VPC must already be attached.',
+      }),
     peerVpc: awsId('vpc', 'VPC').optional().meta({
       description: 'Id of a VPC in the same account and region, to peer with the VPC of the zone.',
     }),

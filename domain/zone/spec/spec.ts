@@ -52,6 +52,7 @@ import { securityGroupsSchema } from './pool-fields.ts';
 import { hasSlotsForMaximums, initialWorkerSlots, maxWorkerNodes } from '../layout/pool-slots.ts';
 import { publicDomainProblems, type PublicDomainFields } from '../dns/public-domain.ts';
 import { hasScalingPool, poolBounds } from './pool-size.ts';
+import { existingVpcProblems, existingVpcSchema, type ExistingVpc } from './existing-vpc.ts';
 
 /** The severities that the zone's Prometheus rules use. */
 const severity = z.enum(['page', 'ticket'], { error: '"page" or "ticket"' });
@@ -158,7 +159,11 @@ const network = z
       }),
     cidr: privateCidrSchema(20, 23, '10.20.0.0/20').optional().meta({
       description:
-        'CIDR block of the VPC, /20 to /23. Default: a /23 derived from "environment.index" and "zone", which has room for 129 worker nodes.',
+        'CIDR block of the zone’s VPC, or the zone’s free range in "vpc", /20 to /23. Default without "vpc": a /23 derived from "environment.index" and "zone", which has room for 129 worker nodes.',
+    }),
+    vpc: existingVpcSchema.optional().meta({
+      description:
+        'An existing VPC, in which the zone creates its own subnets, route tables and security groups. Requires "cidr". Default: the zone creates a VPC.',
     }),
     acl: aclSchema,
     egress: egressSchema,
@@ -308,6 +313,7 @@ interface Fields {
   readonly network: {
     readonly nat: string;
     readonly cidr?: string | undefined;
+    readonly vpc?: ExistingVpc | undefined;
     readonly routes?: readonly OutsideRoute[] | undefined;
     readonly securityGroups?: z.output<typeof securityGroupsSchema>;
   };
@@ -319,7 +325,7 @@ interface Fields {
   readonly border: EtcdQuotaFields['border'] & { readonly publicPorts: readonly number[] };
   readonly director: EtcdQuotaFields['director'];
   readonly hosts?: { readonly cidr: string } | undefined;
-  readonly dns: PublicDomainFields['dns'];
+  readonly dns: PublicDomainFields['dns'] & { readonly privateZone?: boolean | undefined };
   readonly https?: object | undefined;
   readonly signIn?: object | undefined;
   readonly monitoring?: boolean | undefined;
@@ -343,6 +349,7 @@ const RULES: readonly (readonly [
   [['workers', 'network', 'kubernetes'], workerProblems],
   [['workers', 'network', 'kubernetes', 'availabilityZones'], poolProblems],
   [['environment', 'zone', 'network', 'kubernetes', 'hosts'], hostProblems],
+  [['network', 'dns', 'hosts'], existingVpcProblems],
   [['network', 'director'], etcdVolumeProblems],
   [['network', 'api'], publicIngressProblems],
   [['border', 'https'], httpsProblems],

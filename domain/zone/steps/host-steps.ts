@@ -6,6 +6,7 @@ import { machinesWithRole, type MachinePlan, type ZoneLayout } from '../layout/l
 import { iamRoleStep } from './access-steps.ts';
 import { certificatesStep, instanceStep } from './machine-steps.ts';
 import { ROUTE_TABLES, routeTableStep } from './network-steps.ts';
+import { routeTargetOf } from '../../resources/route.ts';
 
 /** Adapts a worker node's steps: they wait for the host, and route its traffic through its gateway. */
 export function asWorkerHost(
@@ -15,11 +16,7 @@ export function asWorkerHost(
   steps: readonly PlannedStep[],
 ): PlannedStep[] {
   const { name, role } = machine;
-  const target = via.startsWith('tgw-')
-    ? { transitGatewayId: via }
-    : via.startsWith('vgw-')
-      ? { vpnGatewayId: via }
-      : { networkInterfaceId: via };
+  const target = routeTargetOf(via);
   const routes = ROUTE_TABLES.map((table): PlannedStep => ({
     name: `${layout.domain}-${name}`,
     role,

@@ -4,7 +4,7 @@ import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import { BALANCER_PREFIX } from '../../resources/load-balancer.ts';
 import { directorAddresses, maxDirectors, AZ_LETTERS } from '../layout/addresses.ts';
 import { machinesWithRole, type ZoneLayout } from '../layout/layout.ts';
-import { PUBLIC_ROUTE_STEP, subnetStep, VPC_STEP } from './network-steps.ts';
+import { PUBLIC_ROUTE_STEP, subnetStep, vpcIdOf } from './network-steps.ts';
 import {
   securityGroupPeer,
   securityGroupRulesStep,
@@ -40,7 +40,7 @@ export const balancerSteps = (layout: ZoneLayout): PlannedStep[] =>
     plan: {
       // The name includes a hash of the domain, because several environments can share an account.
       name: `${BALANCER_PREFIX}${layout.zone}-${sha256Hex(layout.domain).slice(0, 7)}-${role}`,
-      vpcId: output(VPC_STEP),
+      vpcId: vpcIdOf(layout.spec),
       subnetIds: AZ_LETTERS.map((letter) => output(subnetStep(`public-${letter}`))),
       securityGroupId: output(securityGroupStep(`${role}-balancer`)),
       ports: balancerPorts(layout, role),

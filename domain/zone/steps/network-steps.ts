@@ -1,7 +1,10 @@
-import { output, type PlannedStep, type StepName } from '../../plan.ts';
+import { output, type OutputReference, type PlannedStep, type StepName } from '../../plan.ts';
 import { aclEntries } from '../spec/acl.ts';
 import { reservedBorderCidrs, AZ_LETTERS, natIp } from '../layout/addresses.ts';
 import { hasLoadBalancers, machinesWithRole, type ZoneLayout } from '../layout/layout.ts';
+import { routeTargetOf } from '../../resources/route.ts';
+import { outboundGatewayOf } from '../spec/existing-vpc.ts';
+import type { ZoneSpec } from '../spec/spec.ts';
 
 export type AzLetter = (typeof AZ_LETTERS)[number];
 
@@ -21,8 +24,37 @@ const natGateway = (letter: string): StepName<'nat-gateway'> => `network/nat-gat
 export const ROUTE_TABLES = ['public', ...AZ_LETTERS.map((letter) => `private-${letter}`)];
 export const routeTableStep = (table: string): StepName<'route-table'> => `network/route-table-${table}`;
 
+export const vpcIdOf = ({ network }: ZoneSpec): string | OutputReference<string> =>
+  network.vpc?.id ?? output(VPC_STEP);
+const internetGatewayOf = ({ network }: ZoneSpec): string | OutputReference<string> =>
+  network.vpc?.internetGateway ?? output(GATEWAY);
+
 /** Plans a zone's network: the VPC, gateways, subnets, Elastic IPs, route tables, default routes and S3 endpoint. */
 export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
+  ...(layout.spec.network.vpc ? [] : ownVpcSteps(layout)),
+  ...layout.addresses.subnets.map(({ name, cidr, availabilityZone }): PlannedStep => ({
+    step: subnetStep(name),
+    kind: 'subnet',
+    name: `${layout.domain}-${name}`,
+    summary: `creating subnet ${name} ${cidr} in ${availabilityZone}`,
+    plan: {
+      vpcId: vpcIdOf(layout.spec),
+      cidr,
+      availabilityZone,
+      ...(name.startsWith('public') && hasLoadBalancers(layout)
+        ? { reserved: reservedBorderCidrs(cidr) }
+        : {}),
+    },
+  })),
+  ...borderAddressSteps(layout),
+  ...aclSteps(layout),
+  ...natSteps(layout),
+  ...routeTableSteps(layout),
+  // In an existing VPC, an endpoint would take S3 traffic past the user's gateway and endpoint policies.
+  ...(layout.spec.network.vpc ? [] : [s3EndpointStep(layout)]),
+];
+
+const ownVpcSteps = (layout: ZoneLayout): PlannedStep[] => [
   {
     step: VPC_STEP,
     kind: 'vpc',
@@ -37,36 +69,19 @@ export const networkSteps = (layout: ZoneLayout): PlannedStep[] => [
     summary: 'creating the internet gateway',
     plan: { vpcId: output(VPC_STEP) },
   },
-  ...layout.addresses.subnets.map(({ name, cidr, availabilityZone }): PlannedStep => ({
-    step: subnetStep(name),
-    kind: 'subnet',
-    name: `${layout.domain}-${name}`,
-    summary: `creating subnet ${name} ${cidr} in ${availabilityZone}`,
-    plan: {
-      vpcId: output(VPC_STEP),
-      cidr,
-      availabilityZone,
-      ...(name.startsWith('public') && hasLoadBalancers(layout)
-        ? { reserved: reservedBorderCidrs(cidr) }
-        : {}),
-    },
-  })),
-  ...borderAddressSteps(layout),
-  ...aclSteps(layout),
-  ...natSteps(layout),
-  ...routeTableSteps(layout),
-  {
-    step: 'network/s3-endpoint',
-    kind: 's3-endpoint',
-    name: layout.domain,
-    summary: 'creating the S3 gateway endpoint',
-    plan: {
-      vpcId: output(VPC_STEP),
-      region: layout.spec.region,
-      routeTableIds: AZ_LETTERS.map((letter) => output(routeTableStep(`private-${letter}`))),
-    },
-  },
 ];
+
+const s3EndpointStep = (layout: ZoneLayout): PlannedStep => ({
+  step: 'network/s3-endpoint',
+  kind: 's3-endpoint',
+  name: layout.domain,
+  summary: 'creating the S3 gateway endpoint',
+  plan: {
+    vpcId: output(VPC_STEP),
+    region: layout.spec.region,
+    routeTableIds: AZ_LETTERS.map((letter) => output(routeTableStep(`private-${letter}`))),
+  },
+});
 
 export const borderAddressSteps = (layout: ZoneLayout): PlannedStep[] =>
   machinesWithRole(layout, 'border').map(({ name, slot }) => ({
@@ -84,7 +99,7 @@ function aclSteps({ spec, domain, addresses }: ZoneLayout): PlannedStep[] {
   const own = [addresses.vpcCidr, addresses.podCidr];
   const subnetIds = AZ_LETTERS.map((letter) => output(subnetStep(`public-${letter}`)));
   const plan = {
-    vpcId: output(VPC_STEP),
+    vpcId: vpcIdOf(spec),
     subnetIds,
     ingress: aclEntries(acl.ingress, own),
     egress: aclEntries(acl.egress, own),
@@ -97,9 +112,9 @@ function aclSteps({ spec, domain, addresses }: ZoneLayout): PlannedStep[] {
 /** Without a NAT gateway, directors and worker nodes reach the internet from their own public addresses. */
 export const hasNatGateway = ({ spec }: Pick<ZoneLayout, 'spec'>): boolean => spec.network.nat !== 'none';
 
-/** Returns the letters (`a`, `b`, `c`) of the availability zones that have a NAT gateway. */
+/** Returns the letters (`a`, `b`, `c`) of the availability zones in which the zone creates a NAT gateway. */
 export function natGatewayAzLetters(layout: Pick<ZoneLayout, 'spec'>): readonly AzLetter[] {
-  if (!hasNatGateway(layout)) return [];
+  if (!hasNatGateway(layout) || layout.spec.network.vpc?.outbound !== undefined) return [];
   return layout.spec.network.nat === 'single' ? ['a'] : AZ_LETTERS;
 }
 
@@ -131,7 +146,7 @@ const natSteps = (layout: ZoneLayout): PlannedStep[] =>
         privateIp: natIp(layout.addresses, AZ_LETTERS.indexOf(letter)),
       },
       // A NAT gateway fails if its VPC has no internet gateway yet.
-      after: [GATEWAY],
+      after: layout.spec.network.vpc ? [] : [GATEWAY],
     },
   ]);
 
@@ -141,7 +156,7 @@ function routeTableSteps(layout: ZoneLayout): PlannedStep[] {
     kind: 'route-table',
     name: `${layout.domain}-${name}`,
     summary: `creating route table ${name}`,
-    plan: { vpcId: output(VPC_STEP), subnetIds: subnets.map((subnet) => output(subnetStep(subnet))) },
+    plan: { vpcId: vpcIdOf(layout.spec), subnetIds: subnets.map((subnet) => output(subnetStep(subnet))) },
   });
   return [
     table(
@@ -157,18 +172,24 @@ function routeTableSteps(layout: ZoneLayout): PlannedStep[] {
       plan: {
         routeTableId: output(routeTableStep('public')),
         destination: '0.0.0.0/0',
-        target: { internetGatewayId: output(GATEWAY) },
+        target: { internetGatewayId: internetGatewayOf(layout.spec) },
       },
     },
     ...AZ_LETTERS.map((letter) => privateDefaultRoute(layout, letter)),
   ];
 }
 
-function privateDefaultRoute(layout: ZoneLayout, letter: AzLetter): PlannedStep {
+function defaultGateway(layout: ZoneLayout, letter: AzLetter) {
+  const existing = outboundGatewayOf(layout.spec.network.vpc, AZ_LETTERS.indexOf(letter));
+  if (existing !== undefined) return { name: existing, target: routeTargetOf(existing) };
   const nat = chooseNatGatewayAzLetter(letter, natGatewayAzLetters(layout));
-  const gateway = hasNatGateway(layout)
+  return hasNatGateway(layout)
     ? { name: `NAT gateway ${nat}`, target: { natGatewayId: output(natGateway(nat)) } }
-    : { name: 'the internet gateway', target: { internetGatewayId: output(GATEWAY) } };
+    : { name: 'the internet gateway', target: { internetGatewayId: internetGatewayOf(layout.spec) } };
+}
+
+function privateDefaultRoute(layout: ZoneLayout, letter: AzLetter): PlannedStep {
+  const gateway = defaultGateway(layout, letter);
   return {
     step: privateRouteStep(letter),
     kind: 'route',

@@ -42,7 +42,8 @@ function attachmentSteps(
   { spec, domain, addresses }: ZoneLayout,
   { transitGateway }: OutsideRoute,
 ): PlannedStep[] {
-  if (transitGateway === undefined) return [];
+  // An existing VPC has its attachment already.
+  if (transitGateway === undefined || spec.network.vpc) return [];
   const vpcId = output(VPC_STEP);
   const subnets = spec.availabilityZones.map((availabilityZone, at): PlannedStep => {
     const [name, cidr] = [`transit-${AZ_LETTERS[at]}`, transitSubnetCidr(addresses, at)];
@@ -91,7 +92,7 @@ function peeringSteps(
 }
 
 function routeSteps(
-  { domain }: ZoneLayout,
+  { spec, domain }: ZoneLayout,
   { cidr, transitGateway, peerVpc = '' }: OutsideRoute,
 ): PlannedStep[] {
   const via = transitGateway ?? peerVpc;
@@ -106,7 +107,7 @@ function routeSteps(
       destination: cidr,
       target: transitGateway ? { transitGatewayId: transitGateway } : { peeringId: output(connection) },
     },
-    after: [connection],
+    after: spec.network.vpc ? [] : [connection],
   }));
 }
 

@@ -3,7 +3,7 @@ import { output, type PlannedStep } from '../../plan.ts';
 import type { PoolSettings } from '../../resources/instance-pool-settings.ts';
 import { poolSecurityGroupName } from '../layout/pool-settings.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
-import { VPC_STEP } from './network-steps.ts';
+import { vpcIdOf } from './network-steps.ts';
 import { withTrafficRules } from './security-groups.ts';
 
 const STEP_ID_START = 'network/pool-';
@@ -40,7 +40,7 @@ function stepsOfGroup(spec: ZoneSpec, key: string): PlannedStep[] {
     kind: 'security-group',
     summary: `creating security group ${key}`,
     plan: {
-      vpcId: output(VPC_STEP),
+      vpcId: vpcIdOf(spec),
       groupName: common.name,
       description: `Pools with security group ${key}`,
     },

@@ -12,7 +12,7 @@ import {
 } from './load-balancer-steps.ts';
 import type { MachineSettings } from '../layout/machine-config.ts';
 import type { ZoneLayout } from '../layout/layout.ts';
-import { VPC_STEP } from './network-steps.ts';
+import { vpcIdOf } from './network-steps.ts';
 import {
   allTrafficRule,
   securityGroupPeer,
@@ -201,7 +201,7 @@ function workerRules(layout: ZoneLayout): SecurityGroupRuleSet {
   };
 }
 
-/** Adds `network.egress` for worker nodes, whose address the traffic of pods has when it leaves the VPC. */
+/** Adds `network.egress` for worker nodes, whose address the traffic of pods has when it leaves the zone. */
 function withEgressRules(
   { spec }: ZoneLayout,
   role: MachineRole,
@@ -236,7 +236,7 @@ const hasRule = (rules: readonly PlannedSecurityGroupRule[], rule: PlannedSecuri
 
 /** Plans one security group. Its rules are a separate step, because the groups' rules refer to each other. */
 function groupSteps(
-  { domain }: ZoneLayout,
+  { spec, domain }: ZoneLayout,
   role: SecurityGroupOwner,
   rules: SecurityGroupRuleSet,
 ): PlannedStep[] {
@@ -249,7 +249,7 @@ function groupSteps(
       role,
       summary: `creating security group ${role}`,
       plan: {
-        vpcId: output(VPC_STEP),
+        vpcId: vpcIdOf(spec),
         groupName: name,
         description: `Machines of role ${role} of ${domain}`,
       },
