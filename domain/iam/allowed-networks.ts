@@ -14,13 +14,24 @@ export const ALLOWED_NETWORKS_POLICY = 'allowed-networks';
 /** This many ids fit into the 10,240 characters that IAM allows for a role's inline policies. */
 const MAX_IDS = 60;
 
-export const networkIdsIn = (text: string): string[] => [
-  ...new Set(text.match(/\b(vpc|rtb|tgw)-[0-9a-f]{8,17}\b/g)),
-];
+const LIST_ENTRY = /^(in:vpc|vpc|rtb|tgw)-[0-9a-f]{8,17}$/;
+
+/** The entry that allows subnets in a VPC. Its plain id allows only a peering. */
+export const insideVpcEntry = (id: string): string => `in:${id}`;
+
+/** Reads the list back from the JSON text of its policy. */
+export function networkIdsIn(policy: string): string[] {
+  const entries = [(JSON.parse(policy) as Policy).Statement].flat().flatMap((statement) => {
+    const text = JSON.stringify(statement);
+    const ids = text.match(/\b(vpc|rtb|tgw)-[0-9a-f]{8,17}\b/g) ?? [];
+    return text.includes('"ec2:CreateSubnet"') ? ids.map(insideVpcEntry) : ids;
+  });
+  return [...new Set(entries)];
+}
 
 /** The ids that a zone needs on the list. In an existing VPC it only routes to gateways, which needs no permission on them. */
 export function networkIdsOfZone({ network: { vpc, routes = [] } }: ZoneSpec): string[] {
-  if (vpc !== undefined) return [vpc.id];
+  if (vpc !== undefined) return [insideVpcEntry(vpc.id)];
   return routes
     .flatMap(({ transitGateway, peerVpc, peerRouteTables = [] }) => [
       transitGateway,
@@ -45,9 +56,10 @@ export function changeAllowedNetworks(
   current: readonly string[],
   { allow = [], disallow = [] }: AllowedNetworkChanges,
 ): string[] {
-  const expected = 'the id of a VPC, route table or transit gateway, e.g. "vpc-0123456789abcdef0"';
+  const expected =
+    'the id of a VPC, route table or transit gateway, e.g. "vpc-0123456789abcdef0", or "in:vpc-…" for zones inside a VPC';
   const issues = Object.entries({ '--allow': allow, '--disallow': disallow }).flatMap(([path, given]) =>
-    given.filter((id) => networkIdsIn(id)[0] !== id).map((value) => ({ path, value, expected })),
+    given.filter((id) => !LIST_ENTRY.test(id)).map((value) => ({ path, value, expected })),
   );
   const ids = [...new Set([...current, ...allow])].filter((id) => !disallow.includes(id));
   if (ids.length > MAX_IDS)
@@ -58,7 +70,7 @@ export function changeAllowedNetworks(
 
 export function allowedNetworksPolicy(ids: readonly string[], place: AccountRegion): Policy {
   const arnsOf = (prefix: string, type: string): string[] =>
-    ids.filter((id) => id.startsWith(prefix)).map((id) => ec2Arn(place, `${type}/${id}`));
+    ids.filter((id) => id.startsWith(prefix)).map((id) => ec2Arn(place, `${type}/${id.replace('in:', '')}`));
   const vpcs = arnsOf('vpc-', 'vpc');
   const peerings = [ec2Arn(place, 'vpc-peering-connection/*')];
   const statements: PolicyStatement[] = [
@@ -69,7 +81,8 @@ export function allowedNetworksPolicy(ids: readonly string[], place: AccountRegi
       Resource: peerings,
       Condition: IS_OWN_RESOURCE,
     },
-    { Effect: 'Allow', Action: ['ec2:AcceptVpcPeeringConnection', ...CREATE_IN_VPC], Resource: vpcs },
+    { Effect: 'Allow', Action: ['ec2:AcceptVpcPeeringConnection'], Resource: vpcs },
+    { Effect: 'Allow', Action: CREATE_IN_VPC, Resource: arnsOf('in:', 'vpc') },
     {
       Effect: 'Allow',
       Action: ['ec2:CreateVpcPeeringConnection'],

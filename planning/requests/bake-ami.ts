@@ -11,6 +11,7 @@ import { withDeprecatedBakeFields } from '../compat/json-fields.ts';
 import { bakeNetworkSchema } from '../../domain/image/bake-network.ts';
 import { assertIdsAllowed } from '../account/allowed-networks.ts';
 import { namedPlacement } from '../images/bake-network.ts';
+import { insideVpcEntry } from '../../domain/iam/allowed-networks.ts';
 
 const NETWORK_OPTIONS = 'the network of the bake';
 
@@ -49,7 +50,9 @@ export async function prepare(
   };
   try {
     if (network)
-      await withAws(context, (aws) => assertIdsAllowed(sources, aws, NETWORK_OPTIONS, 'vpc', [network.vpc]));
+      await withAws(context, (aws) =>
+        assertIdsAllowed(sources, aws, NETWORK_OPTIONS, 'vpc', [insideVpcEntry(network.vpc)]),
+      );
     return buildBakeOperationRequest(
       sources,
       await prepareBakeRequest(context, { folder, resolveTool, onProgress, ...overrides }),

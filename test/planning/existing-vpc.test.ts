@@ -55,7 +55,7 @@ before(async () => {
   await tagImage('0.5.0');
   team = await createTeamVpc(ec2);
   await createIamRolesForTemporalWorkers(cloud.aws, place);
-  await setAllowedNetworks(cloud.aws, place, [team.vpc.id]);
+  await setAllowedNetworks(cloud.aws, place, [`in:${team.vpc.id}`]);
   const context = {
     name: 'cloud',
     temporal: { address: new URL(cloud.front.url).host, namespace: 'dev' },
@@ -174,10 +174,10 @@ test('the plan refuses an image of 0.4.0', async (t) => {
   await assert.rejects(plan(specWith()), /an image that supports "network.vpc"/);
 });
 
-test('the worker builds only in a VPC that was allowed, and the plan says so', async (t) => {
-  t.after(() => setAllowedNetworks(cloud.aws, place, [team.vpc.id]));
-  await setAllowedNetworks(cloud.aws, place, []);
-  await assert.rejects(plan(specWith()), new RegExp(`aws setup --allow ${team.vpc.id}"`));
+test('the worker cannot build in a VPC that it may only peer with, and the plan says so', async (t) => {
+  t.after(() => setAllowedNetworks(cloud.aws, place, [`in:${team.vpc.id}`]));
+  await setAllowedNetworks(cloud.aws, place, [team.vpc.id]);
+  await assert.rejects(plan(specWith()), new RegExp(`aws setup --allow in:${team.vpc.id}"`));
   await assert.rejects(
     createNetwork(planProbeBeforeZone(specWith(), zoneFacts(), () => '').steps),
     /UnauthorizedOperation/,

@@ -25,7 +25,7 @@ export function addAwsCommands(program: CliCommand): void {
     .addOption(
       new Option(
         '--allow <id...>',
-        'VPCs, route tables and transit gateways that "network.vpc" and "network.routes" may use; later runs keep them',
+        'VPCs, route tables and transit gateways that "network.routes" may use, or in:vpc-… for "network.vpc"; later runs keep them',
       ).conflicts('replica'),
     )
     .addOption(new Option('--disallow <id...>', 'remove ids from that list').conflicts('replica'))

@@ -99,8 +99,7 @@ const securityGroupName = patternSchema(
   /^[a-z][a-z0-9-]{0,30}$/,
   'a name of at most 31 lower-case letters, digits and dashes, e.g. "database-clients"',
 ).refine((name) => !/^sg-[0-9a-f]{8,}$/.test(name), {
-  error:
-    'a name from "network.securityGroups", not an id: a security group belongs to a VPC, and each zone creates its own VPC and groups',
+  error: 'a name from "network.securityGroups", not an id: each zone creates its own security groups',
 });
 
 export const poolSecurityGroupsSchema = z
