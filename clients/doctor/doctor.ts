@@ -35,6 +35,7 @@ import { listObjects } from '../../connections/zone-store.ts';
 import { ATTACHED_CLUSTERS_PREFIX, type AttachedCluster } from '../../domain/attached-cluster.ts';
 import { listAttachedClusters } from '../../planning/etcd/attached-clusters.ts';
 import { findClusterAccessIssues, findClusterBackupIssues } from './attached-clusters.ts';
+import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 
 export interface DoctorIssue extends InputIssue {
   /** Name of the check that failed, e.g. `store`. */
@@ -169,16 +170,22 @@ function checksOf(examiner: DoctorContext, roles: readonly WorkerRole[], file: s
     ...replica,
     ...people,
     ...encryption,
-    ['quotas', () => quotaIssues(aws, context, MINIMUM_QUOTA_NEEDS)],
+    [
+      'quotas',
+      async () =>
+        quotaIssues(aws, context, {
+          ...MINIMUM_QUOTA_NEEDS,
+          ...((await validSpecOf(file))?.network.vpc && { vpcs: 0 }),
+        }),
+    ],
     ['availability zones', () => listAvailabilityZones(aws).then(noIssues)],
     ...delegation,
     [
       'volume keys',
       async (skip) => {
-        // Ignore an invalid file here: the file's own check reports it.
-        const read = file === undefined ? undefined : await readZoneSpec(file).catch(() => undefined);
+        const spec = await validSpecOf(file);
         const principals = () => temporalWorkerPrincipalArns(examiner, 'aws');
-        return findEbsKmsKeyIssues(aws, { accountId: caller.accountId, principals, spec: read?.spec }, skip);
+        return findEbsKmsKeyIssues(aws, { accountId: caller.accountId, principals, spec }, skip);
       },
     ],
     ...zone,
@@ -264,3 +271,7 @@ async function runCheck(context: ZonewrightContext, [check, run]: Check, maySkip
     return outcome([{ path: check, value, expected: awsErrorRemedy(name) ?? 'a successful response' }]);
   }
 }
+
+/** Ignores an invalid file, which its own check reports. */
+const validSpecOf = async (file: string | undefined): Promise<ZoneSpec | undefined> =>
+  file === undefined ? undefined : (await readZoneSpec(file).catch(() => undefined))?.spec;

@@ -9,6 +9,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { patternSchema } from '../../domain/zone/spec/fields.ts';
 import { zoneFileSchema } from '../../domain/zone/spec/spec.ts';
 import { TESTED_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
+import { existingVpcSchema, outboundGatewaySchema } from '../../domain/zone/spec/existing-vpc.ts';
 
 /** The flags of `zonewright init` for a project on AWS. */
 export interface ProjectOptions {
@@ -19,6 +20,10 @@ export interface ProjectOptions {
   readonly availabilityZones?: readonly string[];
   readonly sshFrom?: readonly string[];
   readonly small?: boolean;
+  readonly vpc?: string;
+  readonly cidr?: string;
+  readonly internetGateway?: string;
+  readonly outbound?: string;
   /** False with `--no-https`. */
   readonly https?: boolean;
   readonly contact?: string;
@@ -29,7 +34,7 @@ export interface ProjectOptions {
   readonly zoneProxy?: string;
 }
 
-export interface ZoneSettings {
+export interface ZoneSettings extends Pick<ProjectOptions, 'vpc' | 'cidr' | 'internetGateway' | 'outbound'> {
   /** Name of the environment, and of its context. */
   readonly name: string;
   readonly domain: string;
@@ -87,6 +92,10 @@ const RULES = {
   availabilityZones: zoneFields.availabilityZones,
   sshFrom: zoneFields.border.shape.sshFrom,
   small: z.boolean(),
+  vpc: existingVpcSchema.shape.id,
+  cidr: zoneFields.network.unwrap().shape.cidr,
+  internetGateway: existingVpcSchema.shape.internetGateway,
+  outbound: outboundGatewaySchema,
   https: z.boolean(),
   contact: zoneFields.https.unwrap().shape.contact,
   bucket: contextSchema.shape.store.shape.bucket,
@@ -116,9 +125,17 @@ export function projectOptionIssues(options: Partial<ProjectOptions>): InputIssu
   });
 }
 
+function missingVpcOptions(options: Partial<ProjectOptions>): InputIssue[] {
+  if ((options.vpc ?? options.cidr ?? options.internetGateway ?? options.outbound) === undefined) return [];
+  const expected = 'a value: a zone in an existing VPC needs --vpc, --cidr and --internet-gateway';
+  return (['vpc', 'cidr', 'internetGateway'] as const)
+    .filter((option) => options[option] === undefined)
+    .map((option) => ({ path: optionToFlag(option), value: undefined, expected }));
+}
+
 /** @throws {InvalidInput} naming every flag that is wrong */
 export function assertValidProjectOptions(options: Partial<ProjectOptions>): void {
-  const issues = projectOptionIssues(options);
+  const issues = [...projectOptionIssues(options), ...missingVpcOptions(options)];
   if (options.domain === false && options.contact !== undefined)
     issues.push({
       path: '--contact',
@@ -138,6 +155,7 @@ export function projectSettings(options: ProjectOptions): ProjectSettings {
   // Bucket names are global, and only a public domain is unique.
   const unique = publicDomain ? '' : `-${randomBytes(4).toString('hex')}`;
   return {
+    ...options,
     name: options.name ?? defaultName(domain),
     domain,
     publicDomain,

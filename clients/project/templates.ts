@@ -122,13 +122,25 @@ dns:
   public: false # no public names, HTTPS or promotion: clients use the address of the border
 `;
 
-export function renderZoneFile(settings: ZoneSettings): string {
-  const { name, domain, region, availabilityZones, kubernetesVersion, sshFrom, small, contact } = settings;
+function networkLines({ small, vpc, cidr, internetGateway, outbound }: ZoneSettings): string[] {
   const nat = small
     ? 'nat: none # each machine has a public address, and only the border has open ports; or: single'
     : 'nat: single # or: per-availability-zone, none';
+  if (vpc === undefined) return [nat];
+  return [
+    `cidr: ${cidr} # the zone's subnets take this range, instead of the /23 that "zone" selects`,
+    'vpc:',
+    `  id: ${vpc}`,
+    `  internetGateway: ${internetGateway}`,
+    '  # spareCidr: a second free range, for drills and "zone upgrade --image"',
+    outbound === undefined ? nat : `  outbound: ${outbound}`,
+  ];
+}
+
+export function renderZoneFile(settings: ZoneSettings): string {
+  const { name, domain, region, availabilityZones, kubernetesVersion, sshFrom, small, contact } = settings;
   const ssh = sshFrom.length > 0 ? `sshFrom: ${list(sshFrom)}` : '# sshFrom: [192.0.2.0/24]';
-  return `# A zone: one Kubernetes cluster with its own VPC, DNS names, certificate authorities and machines.
+  return `# A zone: one Kubernetes cluster with its own network, DNS names, certificate authorities and machines.
 # "zonewright zone plan zone.yaml" shows what it creates and what that costs.
 
 environment:
@@ -150,7 +162,7 @@ kubernetes:
   serviceCidr: 10.96.0.0/16
 
 network:
-  ${nat}
+  ${networkLines(settings).join('\n  ')}
   egress: # what pods may connect to; without this key, only ports 80 and 443 and NTP
     - cidr: 0.0.0.0/0 # or, for example: { cidr: 10.20.0.0/16, port: 5432 }
 ${contact === undefined ? '' : httpsSection(contact)}${settings.publicDomain ? '' : NO_DOMAIN_SECTION}

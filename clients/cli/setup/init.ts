@@ -45,6 +45,16 @@ export function addInitCommand(program: CliCommand): void {
     )
     .option('--contact <address>', "e-mail address for Let's Encrypt (default: hostmaster@<domain>)")
     .addOption(new Option('--no-https', "serve only HTTP, and do not use Let's Encrypt").conflicts('contact'))
+    .option(
+      '--vpc <id>',
+      'existing VPC for the zone; needs --cidr and --internet-gateway (default: a new VPC)',
+    )
+    .option('--cidr <range>', "free range of that VPC for the zone's subnets, /20 to /23")
+    .option('--internet-gateway <id>', 'internet gateway of that VPC')
+    .option(
+      '--outbound <id>',
+      'existing gateway for outgoing traffic: nat-…, tgw-… or eni-… (default: as in a new VPC)',
+    )
     .option('--bucket <name>', 'S3 bucket for zone state and backups (default: derived from the domain)')
     .option('--profile <name>', 'AWS profile (default: the credential chain of the AWS SDK)')
     .option(
@@ -138,6 +148,7 @@ async function forAws(output: Output, directory: string, given: InitOptions): Pr
   const steps = [
     ...(upSelectsContext ? [] : [select]),
     ...(hasControlPlane ? [] : controlPlaneSteps(project, settings)),
+    ...allowSteps(settings),
     ...zoneSteps(project),
     requestStep(project, settings),
   ];
@@ -186,7 +197,7 @@ async function awsNotes(settings: ProjectSettings): Promise<string[]> {
   const lines = [
     `Estimated cost in ${region}: ${estimateText(settings, prices)}.`,
     small
-      ? 'The small zone has one worker node, and public addresses instead of a NAT gateway (docs/zones/create.md).'
+      ? `The small zone has one worker node${settings.outbound ? '' : ', and public addresses instead of a NAT gateway'} (docs/zones/create.md).`
       : `With "init --small": ${estimateText({ ...settings, small: true }, prices)}.`,
     `The price list is from ${prices.asOf}. Traffic, requests, stored images and backups, and taxes are extra.`,
     '',
@@ -218,6 +229,11 @@ function controlPlaneSteps({ zoneFile }: Project, { selfHosted, publicDomain }: 
     [commandLine(['doctor', displayPath(zoneFile)]), 'list what is still missing'],
   ];
 }
+
+const allowSteps = ({ vpc }: ProjectSettings): Step[] =>
+  vpc === undefined
+    ? []
+    : [[commandLine(['aws', 'setup', '--allow', `in:${vpc}`]), 'allow subnets in the VPC']];
 
 const zoneSteps = ({ zoneFile, servicesFile, zone }: Project): Step[] => [
   [

@@ -481,3 +481,14 @@ test(
     );
   },
 );
+
+test('init writes a zone in an existing VPC, and names the options that are missing', async (t) => {
+  const { init, zoneFile } = newUser(t);
+  const some = [...AWS, '--small', '--vpc', 'vpc-11111111', '--outbound', 'nat-33333333'];
+  assert.match((await init(...some)).stderr, /--cidr.*\n.*--internet-gateway/);
+  const { stdout } = await init(...some, '--cidr', '10.20.8.0/23', '--internet-gateway', 'igw-22222222');
+  assert.match(stdout, /aws setup --allow in:vpc-11111111.*\n.*zone create/);
+  const { cidr, vpc } = (await readZoneSpec(zoneFile)).spec.network;
+  assert.equal(cidr, '10.20.8.0/23');
+  assert.deepEqual(vpc, { id: 'vpc-11111111', internetGateway: 'igw-22222222', outbound: 'nat-33333333' });
+});
