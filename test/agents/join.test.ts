@@ -258,3 +258,13 @@ test('an invalid configuration is rejected with its file path', async () => {
   writeFileSync(root.files.at('/etc/zonewright/machine.json'), '{"role": "border"}');
   await assert.rejects(joinZone(machine()), /machine\.json[\s\S]*zone: \(missing\)/);
 });
+
+test('in an existing VPC, a new machine finds the zone store without the DNS servers of DHCP', async () => {
+  const inVpc = { ...config, format: 3, cluster: { ...config.cluster, zoneCidr: '172.16.0.0/23' } };
+  root.files.write({ path: '/etc/zonewright/machine.json', text: JSON.stringify(inVpc) });
+  root.files.write({ path: '/etc/resolv.conf', text: 'nameserver 10.0.0.53\n' });
+  const openStore = () => Promise.reject(new Error(root.files.read('/etc/resolv.conf')));
+  await assert.rejects(joinZone({ ...machine(), openStore }), { message: 'nameserver 169.254.169.253\n' });
+  await joinSigned();
+  await assert.rejects(joinZone({ ...machine(), openStore }), /nameserver 172.16.0.10/);
+});

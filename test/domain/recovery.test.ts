@@ -202,6 +202,23 @@ suite('a drill', () => {
       nodeUserData,
     );
 
+  test('uses an existing VPC only if the zone has a spare range there now', async () => {
+    const vpc = { id: 'vpc-11111111', internetGateway: 'igw-11111111' };
+    const network = { cidr: '10.20.8.0/23', vpc };
+    const withSpare = { ...network, vpc: { ...vpc, spareCidr: '10.20.10.0/23' } };
+    const placeOf = async (backedUp: object, ...zones: KnownZone[]) => {
+      const source = await sourceIn(documentsOf({}, { network: backedUp }));
+      const planned = planDrill({ source, zones, image: {} }, { bucket }, nodeUserData).outline.spec.network;
+      return [planned.vpc?.id, planned.cidr];
+    };
+    const original = known(3, { spec: zoneSpec({ network: withSpare }) });
+    const upgraded = known(4, { spec: zoneSpec({ zone: 4, network: { vpc, cidr: '10.20.10.0/23' } }) });
+    assert.deepEqual(await placeOf(network), [undefined, undefined]);
+    assert.deepEqual(await placeOf(network, original), [vpc.id, '10.20.10.0/23']);
+    assert.deepEqual(await placeOf(withSpare, upgraded), [vpc.id, '10.20.8.0/23']);
+    await assert.rejects(placeOf(withSpare, original, upgraded), /zone04 uses its spare range/);
+  });
+
   test('maps registries, unless the border would ignore the map', async () => {
     const [documents, mapRegistry] = [documentsOf({ web: {} }), ['app=copies.test/app']];
     const { services } = await drill(documents, [], { mapRegistry });

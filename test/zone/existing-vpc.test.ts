@@ -69,7 +69,7 @@ async function startDatabase(
 }
 
 const urlOf = async (zone: string): Promise<string> =>
-  `http://${(await machinesOf(zone)).get('border-0').publicIp}/web`;
+  `http://${(await machinesOf(zone)).get('border-0').publicIp}/`;
 const answerOf = async (zone: string): Promise<string> => (await fetch(await urlOf(zone))).text();
 
 /** Connects from a pod to the database, and returns the address that the database saw. */
@@ -98,7 +98,7 @@ suite('a zone in an existing VPC, without a public domain', { timeout: 2_400_000
     zone.write(
       'services.yml',
       readFileSync(join(root, 'examples/services.yml'), 'utf8')
-        .replace('instances: 5', 'instances: 2\n  one_per_node: false')
+        .replace('instances: 5', 'instances: 2\n  one_per_node: false\n  router: { default: true }')
         .replace('available: 4', 'available: 1')
         .replace('web v1', `web ${version}`),
     );
@@ -108,7 +108,7 @@ suite('a zone in an existing VPC, without a public domain', { timeout: 2_400_000
     ec2 = new EC2.EC2Client(loadContext('sandbox').aws);
     team = await createTeamVpc(ec2);
     stopDatabase = await startDatabase(ec2, team);
-    await allow(team.vpc.id);
+    await allow(`in:${team.vpc.id}`);
     const effect = { kind: 'error', code: 'AccessDenied', status: 403 } as const;
     await awsProxy().fault([
       { match: { service: 'ec2', action: 'CreateVpc' }, effect },
@@ -212,7 +212,11 @@ suite('a zone in an existing VPC, without a public domain', { timeout: 2_400_000
       (await json('op', 'explain', id)).explanation.question !== undefined;
     await until('the question about the old zone', 600, hasEndedOrAsks, 10_000);
     assert.match(await answerOf(zone.name), /^web v2/);
+    const { question } = (await json('op', 'explain', id)).explanation;
     [{ to: current }] = await Promise.all([client.workflow.result(id), good('op', 'approve', id)]);
+    assert.ok(
+      JSON.stringify(question).includes(`Point your clients at ${new URL(await urlOf(current)).host}`),
+    );
     assert.equal((await machinesOf(zone.name)).size, 0);
     assert.match(await answerOf(current), /^web v2/);
     assert.match(await addressAtDatabase(current), /^10\.20\.10\./);
