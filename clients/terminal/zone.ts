@@ -17,6 +17,7 @@ import { questionLines } from './screen.ts';
 import { ingressText } from '../../domain/zone/layout/endpoints.ts';
 import { scalingPoolText } from '../../domain/plans/zone/scaling.ts';
 import { outboundText } from '../../domain/zone/spec/existing-vpc.ts';
+import { autoscalingStatusLines } from '../../domain/autoscaling/watch.ts';
 
 export function formatZoneOverview(manifest: ZoneManifest, overview: ZoneOverview): string {
   const { domain, state } = manifest;
@@ -39,7 +40,7 @@ const fact = (name: string, value: string): string => `${name.padEnd(10)} ${prin
 
 function factLines(
   manifest: ZoneManifest,
-  { versions, addresses, scalingPools = [], backups, retention, watched }: ZoneOverview,
+  { versions, addresses, scalingPools = [], backups, retention, autoscaling, watched }: ZoneOverview,
 ): string[] {
   const { region, accountId, imageId, operation, createdAt, updatedAt } = manifest;
   const { publicPorts, leavesBy, network } = addresses;
@@ -69,6 +70,7 @@ function factLines(
             `${retentionRulesText(retention.rules)}, and ${Object.keys(retention.pins).length} pinned`,
           ),
         ]),
+    ...(autoscaling ? autoscalingStatusLines(autoscaling) : []).map((line) => fact('scaling', line)),
     ...(watched === undefined || watched === null
       ? []
       : autoReplaceStatusLines(watched).map((line, at) => fact(at === 0 ? 'watched' : '', line))),

@@ -50,13 +50,13 @@ suite('autoscaling', () => {
     await until('the removal to end', 60, async () => (await operations()).length === 0, 2_000);
   }
 
-  /** Each instance requests 30% of a node, so a node has room for one version but not for two. */
+  /** Each instance requests 28% of a node, so a node has room for one version but not for two. */
   async function release(version) {
     const [{ status }] = await nodesOf('general');
     const { web } = parse(
       readFileSync(join(root, 'examples/services.yml'), 'utf8').replace('web v1', `web ${version}`),
     );
-    web.containers[0].resources = { cpu: `${Math.round(parseInt(status.allocatable.cpu) * 0.3)}m` };
+    web.containers[0].resources = { cpu: `${Math.round(parseInt(status.allocatable.cpu) * 0.28)}m` };
     const file = zone.write(
       'services.yml',
       JSON.stringify({ web: { ...web, num_instances: 2, min_available: 1 } }),
