@@ -5,6 +5,7 @@ import { isOlderRelease } from '../zone/state/border-activities.ts';
 import { type Tags, zonewrightVersionOfImage } from '../zone/state/releases.ts';
 import { componentsWithSettings, type ComponentSettings } from '../machines/component-settings.ts';
 import type { WorkerPool } from '../zone/spec/machine-fields.ts';
+import { poolScales } from '../zone/spec/pool-size.ts';
 
 /** Returns the "expected" text of a validation error if an image is too old to read the current `machine.json`. */
 export function outdatedImageProblem(imageId: string, tags: Tags): string | undefined {
@@ -53,7 +54,7 @@ export function imageComponentSettingsProblem(
   return imageProblem(key && `kubernetes.${key}`, imageId, tags);
 }
 
-/** The same for pools: older agents neither register taints nor report a spot interruption. */
+/** The same for pools: older agents neither register taints nor report a spot interruption, and older borders report no demand. */
 export function imagePoolsProblem(
   pools: readonly WorkerPool[],
   imageId: string,
@@ -62,7 +63,11 @@ export function imagePoolsProblem(
   const [key] = pools.flatMap(({ taints = [], spot }, at) =>
     taints.length > 0 || spot ? [`workers[${at}].${spot ? 'spot' : 'taints'}`] : [],
   );
-  return imageProblem(key, imageId, tags);
+  const scaling = pools.findIndex(poolScales);
+  return (
+    imageProblem(key, imageId, tags) ??
+    imageProblem(scaling < 0 ? undefined : `workers[${scaling}].max`, imageId, tags, '0.5.0')
+  );
 }
 
 /** Earlier agents do not masquerade traffic to the rest of an existing VPC. */

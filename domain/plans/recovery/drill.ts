@@ -16,6 +16,7 @@ import { planRecovery, type RecoveryOutline, type RecoveryPlan } from './recover
 import { refuseBackup, type RecoverySource } from '../../recovery/source.ts';
 import type { ClientRelease } from '../../compat/older-clients.ts';
 import type { RegistryMap } from '../../registry-map.ts';
+import { withLiveSizes } from '../../zone/layout/pool-changes.ts';
 
 export type KnownZone = Pick<ZoneManifest, 'zone' | 'state' | 'spec' | 'facts'>;
 
@@ -102,11 +103,8 @@ function temporaryZoneNumber(
 }
 
 /** The backup's zone file without everything that takes traffic, acts unattended or reaches outside the zone. */
-function temporarySpec(
-  { zone, spec, imageId }: ZoneManifest,
-  number: number,
-  zones: readonly KnownZone[],
-): ZoneSpec {
+function temporarySpec(manifest: ZoneManifest, number: number, zones: readonly KnownZone[]): ZoneSpec {
+  const { zone, spec, imageId } = manifest;
   const copy = {
     ...spec,
     zone: number,
@@ -118,9 +116,10 @@ function temporarySpec(
       routes: undefined,
       securityGroups: undefined,
     },
-    // The temporary zone has no watch that would replace an interrupted spot instance.
-    workers: spec.workers.map(({ securityGroups: _groups, spot, ...pool }) =>
-      spot === false ? { ...pool, spot } : pool,
+    // The temporary zone has no watch that would scale a pool or replace an interrupted spot instance.
+    workers: withLiveSizes(spec, manifest).workers.map(
+      ({ min: _min, max: _max, scaleDownAfterSeconds: _after, securityGroups: _groups, spot, ...pool }) =>
+        spot === false ? { ...pool, spot } : pool,
     ),
     border: { ...spec.border, loadBalancer: undefined },
     // Routers need this section to reach services over TLS. `facts.drill` stops the certificate orders.
