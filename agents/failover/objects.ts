@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { SERVICE_LABEL, SERVING_READINESS_GATE } from '../../domain/discovery/values.ts';
 import { TEMPLATE_HASH_LABEL } from '../../domain/discovery/deployment-pods.ts';
+import { isScratchPath } from '../../domain/zone/spec/host-paths.ts';
 
 const labels = z.record(z.string(), z.string()).default({});
 const conditions = z.array(z.object({ type: z.string(), status: z.string() })).default([]);
@@ -27,15 +28,12 @@ const specSchema = z.object({
     .default([]),
 });
 
-/** The instance store, whose content does not even outlast a stop of the machine. */
-const SCRATCH = /^\/srv\/scratch(\/|$)/;
-
 /** On another node, such a pod would start with an empty folder, and its data would be split between two nodes. */
 const keepsDataOnNode = ({ containers, volumes }: z.output<typeof specSchema>): boolean =>
   containers
     .flatMap(({ volumeMounts }) => volumeMounts.filter(({ readOnly }) => !readOnly))
     .some((mount) =>
-      volumes.some(({ name, hostPath }) => name === mount.name && hostPath && !SCRATCH.test(hostPath.path)),
+      volumes.some(({ name, hostPath }) => name === mount.name && hostPath && !isScratchPath(hostPath.path)),
     );
 
 export const podSchema = z

@@ -163,7 +163,7 @@ export interface NodeJoinResult {
   /** Why some of the planned nodes did not launch. */
   readonly shortfall?: string;
   /** With `shortfall`: the instance ids in `interrupted` that got no replacement. */
-  readonly notReplaced?: readonly string[];
+  readonly notReplaced?: readonly string[] | undefined;
   /** The response of the test pod on the new node. Only workers have one. */
   readonly answered?: { readonly pod: string; readonly node: string; readonly address: string };
 }

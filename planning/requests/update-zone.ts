@@ -219,7 +219,11 @@ async function drainedBy({ moves }: UpdatePlan, { zoneState }: PreparedSettings)
   if (removedWorkers.length === 0) return [];
   const { recorded } = await zoneState();
   return Object.entries(recorded).flatMap(([service, { placement }]) =>
-    placement === undefined || removedWorkers.some((machine) => machine in placement.nodes) ? [service] : [],
+    placement === undefined ||
+    placement.anyNode ||
+    removedWorkers.some((machine) => machine in placement.nodes)
+      ? [service]
+      : [],
   );
 }
 

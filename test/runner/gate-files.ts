@@ -80,6 +80,7 @@ export const GATE_FILES = {
     'test/services/application-faults.test.ts': 2.5,
     'test/services/stateful-set-manifests.test.ts': 1.5,
     'test/services/roll.test.ts': 1.5,
+    'test/services/room.test.ts': 1.5,
     'test/services/strategy.test.ts': 1.5,
     'test/services/traffic-table.test.ts': 1,
     'test/clients/slack/approvals.test.ts': 1.1,

@@ -184,6 +184,21 @@ suite('the zone lock manager', () => {
     assert.deepEqual(await Promise.all([api.result(), zone.result(), later.result()]), [1, 3, 5]);
   });
 
+  test('lets one join at a time pass a zone-wide operation that waits for a roll', async () => {
+    const roll = await stage.begin('room', 'roll', 'web');
+    await stage.waitUntilHolding(roll);
+    const zone = await stage.begin('room', 'zone');
+    await stage.waitUntilQueued('room', zone);
+    const join = await stage.begin('room', 'join', undefined, 'NodeJoin');
+    await stage.waitUntilHolding(join);
+    const later = await stage.begin('room', 'later', undefined, 'NodeJoin');
+    await stage.waitUntilQueued('room', later);
+    for (const one of [later, zone, roll]) stage.release(one);
+    assert.equal(await roll.result(), 1);
+    stage.release(join);
+    assert.deepEqual(await Promise.all([join.result(), zone.result(), later.result()]), [1, 3, 5]);
+  });
+
   test('waits for the in-flight requests of a terminated service operation without affecting other services', async () => {
     const [lost, other] = [await stage.begin('part', 'web', 'web'), await stage.begin('part', 'api', 'api')];
     await Promise.all([stage.waitUntilHolding(lost), stage.waitUntilHolding(other)]);

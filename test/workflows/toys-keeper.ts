@@ -8,8 +8,14 @@ import { toyDefinitionOf } from './toys-row.ts';
 
 export { zoneKeeper as ZoneKeeper } from '../../workflows/lock/zone-keeper.ts';
 
-const input = operationInput.extend({ zone: z.string(), service: z.string().optional() });
-const row = { ...toyDefinitionOf(input), conflicts: 'services' as const };
+const input = operationInput.extend({
+  zone: z.string(),
+  service: z.string().optional(),
+  role: z.string().optional(),
+});
+const row = { ...toyDefinitionOf(input), conflicts: 'zone' as const };
+const rowFor = ({ service }: z.input<typeof input>) =>
+  service ? { ...row, conflicts: 'services' as const } : row;
 
 /** Like `ToyHolder`, but waits for approval first. */
 export const ToyAsker = (raw: unknown): Promise<number> =>
@@ -23,8 +29,8 @@ export const ToyAsker = (raw: unknown): Promise<number> =>
   });
 
 /** Runs one mutation under its lease, and returns the fence number. */
-export const ToyHolder = (raw: unknown): Promise<number> =>
-  runOperation(row, raw, (operation) =>
+export const ToyHolder = (raw: z.input<typeof input>): Promise<number> =>
+  runOperation(rowFor(raw), raw, (operation) =>
     scheduleActivity<number>('toy.act', [{ lease: operation.lease }], {
       ...SHORT_ACTIVITY_OPTIONS,
       summary: 'acting',
@@ -44,12 +50,14 @@ export const ToyLast = (raw: unknown): Promise<number> =>
     });
   });
 
+export const NodeJoin = (raw: z.input<typeof input>): Promise<number> =>
+  ToyHolder({ ...raw, role: 'worker' });
 export const EtcdRestore = ToyHolder;
 export const RestoreObjects = ToyHolder;
 
 /** Asks a question whose default is the name of the zone. */
-export const ToyBlocked = (raw: unknown): Promise<string> =>
-  runOperation(row, raw, (operation, { zone }) =>
+export const ToyBlocked = (raw: z.input<typeof input>): Promise<string> =>
+  runOperation(rowFor(raw), raw, (operation, { zone }) =>
     operation.ask({ id: 'toy', text: '?', choices: ['retry', zone], default: zone }),
   );
 

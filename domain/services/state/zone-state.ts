@@ -29,7 +29,7 @@ export interface ZoneState {
   readonly zoneCreatedAt: string;
   readonly workers: readonly WorkerNode[];
   /** The zone's pools. Absent if none of them scales. */
-  readonly pools?: readonly WorkerPool[];
+  readonly pools?: readonly WorkerPool[] | undefined;
   /** The TCP ports of borders that are open to the internet. */
   readonly publicPorts: readonly number[];
   /** The container images that the zone allows. */
