@@ -168,6 +168,7 @@ export const createTemporalActivities = (
   settings: StoreSettings,
 ) => ({
   ...asReadOnlyActivities(automationQueries(clients, temporal, settings)),
+  ...asReadOnlyActivities(poolQueries(clients, temporal, settings)),
   ...asReadOnlyActivities(policyQueries(clients, temporal, settings)),
   ...guardMutationsWithZoneLock(
     {
@@ -217,6 +218,7 @@ export type QueryActivities = ReturnType<typeof createAwsQueries> &
   ReturnType<typeof keyQueries> &
   ReturnType<typeof automationQueries> &
   ReturnType<typeof policyQueries> &
+  ReturnType<typeof poolQueries> &
   ReturnType<typeof recoveryKeyQueries> &
   ReturnType<typeof storedResourceQueries>;
 /** Signatures of the mutations, without the lease that the operation runtime adds to their input. */
@@ -278,7 +280,6 @@ export const createAwsQueries = (
   ...instanceQueries(clients, settings),
   ...machineQueries(clients, settings),
   ...spotQueries(clients, settings),
-  ...poolQueries(clients, settings),
   ...manifestQueries(clients),
   ...objectSourceQueries(clients),
   ...recoveryQueries(clients),

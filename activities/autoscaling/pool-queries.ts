@@ -1,5 +1,6 @@
 import { DescribeInstanceTypesCommand, type _InstanceType, type EC2Client } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
+import type { Client } from '@temporalio/client';
 import type { ScalingPool } from '../../domain/autoscaling/cluster.ts';
 import { scalingPoolsOf, type InstanceTypeFacts } from '../../domain/autoscaling/pools.ts';
 import { isLockHeld } from '../../domain/lock/leases.ts';
@@ -16,7 +17,7 @@ export interface ZonePools {
   readonly environment: string;
   readonly bucket: string;
   readonly pools: readonly ScalingPool[];
-  /** The workflow id of an operation that holds the zone lock, and so keeps nodes from being removed. */
+  /** The workflow id of an operation that holds the zone lock, or upgrades or recovers the zone, and so keeps nodes from being removed. */
   readonly blocksRemovals?: string | undefined;
   /** The same for joins, which can run beside rolls. */
   readonly blocksJoins?: string | undefined;
@@ -24,6 +25,7 @@ export interface ZonePools {
 
 export const poolQueries = (
   { s3, ec2 }: Pick<WorkerAwsClients, 's3' | 'ec2'>,
+  temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => {
   const types = new Map<string, InstanceTypeFacts>();
@@ -45,13 +47,34 @@ export const poolQueries = (
           environment: manifest.environment,
           bucket,
           pools: scalingPoolsOf(manifest, (type) => types.get(type)!),
-          blocksRemovals: holders[0]?.workflowId,
+          blocksRemovals: holders[0]?.workflowId ?? (await runningUpgradeOrRecovery(temporal, zone)),
           blocksJoins: holders.find((holder) => scopesConflict(holder, WORKER_JOIN_SCOPE))?.workflowId,
         };
       },
     ),
   };
 };
+
+/**
+ * These operations hold no zone lock, but need the nodes: the new zone's for the services that are yet to start and for an
+ * undisturbed soak, and the old zone's for a rollback.
+ */
+export async function runningUpgradeOrRecovery(
+  { workflow }: Client,
+  zone: string,
+): Promise<string | undefined> {
+  const describe = (workflowId: string) =>
+    workflow
+      .getHandle(workflowId)
+      .describe()
+      .catch((error: Error) => {
+        if (error.name !== 'WorkflowNotFoundError') throw error;
+      });
+  const creator = (await describe(`create-${zone}`))?.parentExecution?.workflowId;
+  for (const workflowId of [`upgrade-${zone}`, ...(creator ? [creator] : [])])
+    if ((await describe(workflowId))?.status.name === 'RUNNING') return workflowId;
+  return undefined;
+}
 
 async function describeType(
   ec2: EC2Client,

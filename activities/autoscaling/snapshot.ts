@@ -91,6 +91,7 @@ export async function readClusterSnapshot(cluster: KubernetesApis): Promise<Clus
           (alone && `no other node serves ${alone.serves}`),
       };
     }),
+    nodeCount: nodes.items.length,
     pending: pods.flatMap((pod) => (pod.waits ? { ...pod, ...pod.waits } : [])),
     daemonSets: daemonSets.items.map(({ spec }) => podNeeds(spec?.template ?? {}, new Map())),
   };

@@ -41,6 +41,8 @@ export interface ClusterNode extends NodeShape {
 
 export interface ClusterSnapshot {
   readonly nodes: readonly ClusterNode[];
+  /** The number of all nodes, including those that are down. */
+  readonly nodeCount: number;
   readonly pending: readonly PendingPod[];
   /** The pod template of each DaemonSet. */
   readonly daemonSets: readonly PodNeeds[];

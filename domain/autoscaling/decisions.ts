@@ -18,7 +18,7 @@ export interface Demand extends ScaleUp, ScaleDown {
 export function assessDemand(query: DemandQuery, cluster: ClusterSnapshot): Demand {
   const demand = { ...planScaleUp(query, cluster), ...planScaleDown(query, cluster) };
   const nodes = cluster.nodes.map(({ instanceId }) => instanceId).toSorted();
-  return { ...demand, fingerprint: sha256Hex(canonicalJson({ demand, nodes })) };
+  return { ...demand, fingerprint: sha256Hex(canonicalJson({ demand, nodes, all: cluster.nodeCount })) };
 }
 
 const backoffsSchema = z
@@ -31,7 +31,13 @@ export const scalingMemorySchema = z.object({
   unneededSince: z.record(z.string(), z.number()).default({}),
   reportedAt: z.number().default(0),
   attempts: z
-    .array(z.object({ workloads: z.array(z.string()).readonly(), machines: z.array(z.string()).readonly() }))
+    .array(
+      z.object({
+        workloads: z.array(z.string()).readonly(),
+        machines: z.array(z.string()).readonly(),
+        isNew: z.boolean().optional(),
+      }),
+    )
     .readonly()
     .default([]),
   /** By pool. */
@@ -146,7 +152,7 @@ export function withJoined(
   machines: readonly string[],
 ): ScalingMemory {
   const { [pool]: _, ...failedJoins } = memory.failedJoins;
-  return { ...memory, failedJoins, attempts: [...memory.attempts, { workloads, machines }] };
+  return { ...memory, failedJoins, attempts: [...memory.attempts, { workloads, machines, isNew: true }] };
 }
 
 export function withFailure(

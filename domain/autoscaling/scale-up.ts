@@ -17,6 +17,8 @@ import {
 export interface Attempt {
   readonly workloads: readonly string[];
   readonly machines: readonly string[];
+  /** True until the attempt has been judged once. */
+  readonly isNew?: boolean | undefined;
 }
 
 export interface WantedNodes {
@@ -68,7 +70,7 @@ interface Template extends ScalingPool {
 export function planScaleUp({ pools, paused, ...input }: ScaleUpInput, cluster: ClusterSnapshot): ScaleUp {
   const pending = Map.groupBy(largestFirst(cluster.pending), ({ workload }) => workload);
   const attempts = input.attempts
-    .map((attempt) => ({ ...attempt, workloads: unhelpedWorkloads(attempt, cluster) }))
+    .map((attempt) => ({ machines: attempt.machines, workloads: unhelpedWorkloads(attempt, cluster) }))
     .filter(({ workloads }) => workloads.length > 0);
   const held = attempts.flatMap(({ workloads }) => workloads);
   const templates = pools.map((pool) => templateOf(pool, cluster));
@@ -93,8 +95,10 @@ export function planScaleUp({ pools, paused, ...input }: ScaleUpInput, cluster: 
 }
 
 /** New nodes have not helped if none of the pods that they were for got there, unless other pods have taken the room. */
-function unhelpedWorkloads({ workloads, machines }: Attempt, cluster: ClusterSnapshot): string[] {
+function unhelpedWorkloads({ workloads, machines, isNew }: Attempt, cluster: ClusterSnapshot): string[] {
   const nodes = cluster.nodes.filter(({ machine }) => machines.includes(machine));
+  // Nodes that died or were reclaimed at once say nothing about the pods.
+  if (isNew && nodes.length === 0) return [];
   if (nodes.some(({ pods }) => pods.some(({ workload }) => workloads.includes(workload)))) return [];
   return workloads.filter((workload) => {
     const pod = cluster.pending.find((one) => one.workload === workload);

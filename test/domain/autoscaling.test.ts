@@ -7,6 +7,7 @@ import {
   scalingMemorySchema,
   withDemand,
   withFailure,
+  withJoined,
 } from '../../domain/autoscaling/decisions.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { node, pod, pods, pool, simulateDemand, ZONE_LABEL } from './autoscaling-fixture.ts';
@@ -104,6 +105,18 @@ for (const [what, nodes, isHeld] of [
       isHeld ? [[], ['1 nodes-did-not-help'], attempts] : [['1 in pool 0 abc'], [], []],
     );
   });
+
+test('a workload gets another node if its new node was lost before the scheduler could refuse it', () => {
+  const joined = withJoined(scalingMemorySchema.parse({}), { pool: 0, workloads: ['web'] }, ['worker-0']);
+  const next = ({ attempts }, nodes) => assess([pool(0)], { nodes, pending: [pod(1)] }, { attempts });
+  assert.deepEqual(wantedOf(next(joined, [])), ['1 in pool 0 abc']);
+  assert.deepEqual(causesOf(next(next(joined, [node(0)]), [])), ['1 nodes-did-not-help']);
+});
+
+test('the removal of a dead node ends a poll, because its pool may be below the minimum', () => {
+  const [before, after] = [2, 1].map((nodeCount) => assess([pool(0)], { nodes: [node(0)], nodeCount }));
+  assert.notEqual(before.fingerprint, after.fingerprint);
+});
 
 const THREE = { machines: ['worker-0', 'worker-1', 'worker-2'] };
 

@@ -18,6 +18,7 @@ import { node, pod, pods, pool } from '../domain/autoscaling-fixture.ts';
 import { eventually } from '../waiting.ts';
 import { toyBundle } from './toy-bundle.ts';
 import { realServer } from './toy-runtime.ts';
+import { runningUpgradeOrRecovery } from '../../activities/autoscaling/pool-queries.ts';
 
 const ZONE = 'zone03';
 const over = Promise.withResolvers();
@@ -157,4 +158,17 @@ test('an idle zone costs the actions that the manual calculates', async () => {
       one.workflowExecutionStartedEventAttributes,
   );
   assert.equal(Math.round(((scheduled.length + others.length) * 30 * DAY) / runMs / 1_000), 19);
+});
+
+test('finds the upgrade that replaces a zone or has created it, until that ends', async () => {
+  await start({});
+  const options = { workflowId: 'upgrade-zone03', taskQueue: TASK_QUEUES.aws, args: ['zone04'] };
+  const upgrade = await env.client.workflow.start('UpgradeZone', options);
+  const found = () =>
+    Promise.all(['zone03', 'zone04', 'zone05'].map((zone) => runningUpgradeOrRecovery(env.client, zone)));
+  await eventually(async () =>
+    assert.deepEqual(await found(), ['upgrade-zone03', 'upgrade-zone03', undefined]),
+  );
+  await upgrade.terminate();
+  assert.deepEqual(await found(), [undefined, undefined, undefined]);
 });

@@ -1,5 +1,5 @@
 /** The real spot watch and pool watch. Each operation that they start is one activity of the test. */
-import { proxyActivities } from '@temporalio/workflow';
+import { condition, executeChild, proxyActivities } from '@temporalio/workflow';
 
 export { poolWatch as PoolWatch } from '../../workflows/zone/pool-watch.ts';
 export { spotInterruption as SpotInterruption } from '../../workflows/zone/spot-interruption.ts';
@@ -9,3 +9,7 @@ const { join, remove } = proxyActivities({ startToCloseTimeout: '1 minute', retr
 
 export const NodeJoin = (input) => join(input);
 export const NodeRemove = (input) => remove(input);
+
+export const CreateZone = async () => undefined;
+export const UpgradeZone = (to) =>
+  executeChild(CreateZone, { workflowId: `create-${to}` }).then(() => condition(() => false));
