@@ -217,8 +217,8 @@ const nodeLabels = (spec: ZoneSpec, machine: MachinePlan, poolLabels: Readonly<R
   ...labelsForTaints(machine.taints),
   'topology.kubernetes.io/region': spec.region,
   'topology.kubernetes.io/zone': machine.availabilityZone,
-  // The kubelet sets this label too, and only it knows which type a spot pool got.
-  ...(!machine.spot && { 'node.kubernetes.io/instance-type': machine.instanceType }),
+  // The kubelet sets this label too, and only it knows which of its pool's types the node got.
+  ...(!machine.spot && !machine.otherTypes && { 'node.kubernetes.io/instance-type': machine.instanceType }),
   'node-role.kubernetes.io/worker': '',
   'zonewright.dev/zone': zoneName(spec.zone),
   'zonewright.dev/slot': String(machine.slot),
