@@ -14,12 +14,17 @@ import { ConflictCounter, requestsToCheck } from '../../domain/lock/waiting-list
 
 const ZONE = {};
 const WEB = lockScopeOf({ service: 'web' });
-const MANY = lockScopeOf({ changes: [...'abcdefghijk'] });
+const MANY = lockScopeOf({ changes: 'abcdefghijk'.split('') });
 
 /** Queues the requests in this order, and decides as `keeper.settle` does. */
 function settle(scopes, lock = initialLockState('z'), ended = []) {
   const requests = Object.entries(scopes).map(([name, scope], at) => ({
-    ...{ operation: name, workflowId: name, firstRunId: name, type: 'Toy', zone: 'z', wait: true },
+    operation: name,
+    workflowId: name,
+    firstRunId: name,
+    type: 'Toy',
+    zone: 'z',
+    wait: true,
     askedAt: new Date(at).toISOString(),
     ...scope,
   }));
