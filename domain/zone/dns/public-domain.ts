@@ -1,5 +1,4 @@
 /** A zone with `dns.public: false` has no public hosted zone. Its domain only names it, and clients use its addresses. */
-import type { CrossFieldError } from '../spec/spec.ts';
 
 export interface PublicDomainFields {
   readonly dns: { readonly public?: boolean | undefined };
@@ -12,7 +11,7 @@ export const hasPublicDomain = ({ dns }: Pick<PublicDomainFields, 'dns'>): boole
 export const NO_PUBLIC_DOMAIN = 'no public domain ("dns.public: false")';
 
 /** Refuses the settings that need public DNS records. */
-export function publicDomainProblems(spec: PublicDomainFields): CrossFieldError[] {
+export function publicDomainProblems(spec: PublicDomainFields): { path: string[]; message: string }[] {
   if (hasPublicDomain(spec)) return [];
   const https = `no value: a public certificate needs a public name, and the zone has ${NO_PUBLIC_DOMAIN}`;
   const api = `"load-balancer": "dns" publishes a name, and the zone has ${NO_PUBLIC_DOMAIN}`;
