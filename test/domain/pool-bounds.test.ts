@@ -87,7 +87,7 @@ for (const [what, pools, expected] of [
   ['a new first pool', [{ min: 1, max: 2, ...LARGE }, FIXED, SCALING], '+'],
   ['no fixed pool', [{ min: 1, max: 4 }], '-0'],
   ['a count instead of bounds', [FIXED, { count: 2 }], '-3'],
-])
+] as const)
   test(`updates a pool that has grown to three nodes to ${what}`, () => {
     const manifest = zone([FIXED, SCALING], 1, 1, 1);
     assert.equal(moved(update(manifest, ...pools)), expected);

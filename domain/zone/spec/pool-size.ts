@@ -1,5 +1,4 @@
 /** The size of a pool: a fixed `count`, or any number of nodes from `min` to `max`. */
-import type { WorkerPool } from './machine-fields.ts';
 
 interface PoolSize {
   readonly count: number;
@@ -29,7 +28,7 @@ export function sizeWithinBounds(pool: PoolSize, size: number): number {
 }
 
 /** Sets the `count` of each pool that scales to the allowed size nearest to `sizeOf`, unless that is `undefined`. */
-export const withPoolSizes = <Spec extends { readonly workers: readonly WorkerPool[] }>(
+export const withPoolSizes = <Spec extends { readonly workers: readonly PoolSize[] }>(
   spec: Spec,
   sizeOf: (pool: number) => number | undefined,
 ): Spec => ({

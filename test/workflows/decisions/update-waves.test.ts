@@ -238,7 +238,7 @@ for (const [closedAt, what, meanwhile, size] of [
   [3, 'grown', (world) => joinNodes(world, 0, 0), 5],
   [1, 'shrunk', (world) => removeNode(world, 'worker-2'), 2],
   [3, 'shrunk', (world) => removeNode(world, 'worker-2'), 2],
-])
+] as const)
   test(`keeps the size of a pool that scales and has ${what} while it waited at check ${closedAt}`, async () => {
     const end = await updateInWindows(closedAt, meanwhile, 3, 1, { min: 1, max: 9 });
     assert.equal(end.type, 'done', end.message);
