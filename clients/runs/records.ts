@@ -180,6 +180,7 @@ export function operationSummaryFromRecord(record: OperationRecord): OperationSu
     type,
     ...(input.zone === undefined ? {} : { zone: input.zone }),
     actor: input.actor,
+    ...(input.reason ? { reason: input.reason } : {}),
     ...actorsOf(record),
     state: stateOf(record),
     startedAt,

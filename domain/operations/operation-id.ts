@@ -5,10 +5,14 @@
 export const operationIdOf = (workflowId: string, firstRunId: string): string =>
   `${workflowId}.${firstRunId.slice(-8)}`;
 
-/** A run from Temporal's list or describe API. The two put the first run's id in different fields. */
+/** Temporal's list API leaves out the id of a workflow's first run, so an operation keeps that id in its memo. */
+export const FIRST_RUN_MEMO = 'firstRunId';
+
+/** A run from Temporal's list or describe API. */
 export interface WorkflowRunInfo {
   readonly workflowId: string;
   readonly runId: string;
+  readonly memo?: Readonly<Record<string, unknown>> | undefined;
   readonly raw: { readonly firstRunId?: string | null; readonly workflowExecutionInfo?: FirstRun | null };
 }
 interface FirstRun {
@@ -16,8 +20,12 @@ interface FirstRun {
 }
 
 /** The id of the first run in a continue-as-new chain. */
-export const firstRunIdOf = ({ runId, raw }: WorkflowRunInfo): string =>
-  raw.firstRunId || raw.workflowExecutionInfo?.firstRunId || runId;
+export function firstRunIdOf({ runId, raw, memo }: WorkflowRunInfo): string {
+  const noted = memo?.[FIRST_RUN_MEMO];
+  return (
+    raw.firstRunId || raw.workflowExecutionInfo?.firstRunId || (typeof noted === 'string' ? noted : runId)
+  );
+}
 
 /** The id of the operation that a run belongs to: `roll-zone03-web.c2ca84dc`. */
 export const operationIdOfRun = (run: WorkflowRunInfo): string =>

@@ -15,6 +15,7 @@ import {
   type Run,
 } from './toy-runtime.ts';
 import { untilValue } from '../waiting.ts';
+import { listOperations } from '../../planning/runs/operations.ts';
 
 const TASK_FAILED = 9;
 let frame: ToyRuntime;
@@ -57,6 +58,16 @@ test('an operation can be listed by its current state', async () => {
   const { searchAttributes } = await run.handle.describe();
   assert.deepEqual(searchAttributes[SEARCH_ATTRIBUTES.zone], ['zone07']);
   assert.deepEqual(searchAttributes[SEARCH_ATTRIBUTES.actor], ['alice']);
+});
+
+test('an operation that has continued as new is listed with the id of its first run, and its reason', async () => {
+  const { handle } = await frame.start('ToyContinued', { reason: 'long' });
+  await handle.result();
+  const list = () => listOperations(frame.env.client, { type: 'ToyContinued', outcome: 'done', limit: 9 });
+  const [{ operation, runId, reason }] = await untilValue(list, ({ length }) => length === 1);
+  const { firstRunId } = (await handle.describe()).raw.workflowExecutionInfo;
+  assert.notEqual(runId, firstRunId);
+  assert.deepEqual([operation, reason], [`${handle.workflowId}.${firstRunId.slice(-8)}`, 'long']);
 });
 
 test("a deprecated input field is noted once in the worker's log", async (t) => {

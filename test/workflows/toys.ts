@@ -254,6 +254,13 @@ export function ToySeries(raw: unknown): Promise<void> {
   });
 }
 
+/** Ends in its second run. */
+export function ToyContinued(raw: unknown): Promise<void> {
+  return runOperation(toyDefinition, raw, async (operation) => {
+    if (!operation.checkpoint) await continueAsNewIfHistoryIsLong(operation, {}, 1);
+  });
+}
+
 /** Runs five waits in sequence. */
 export function ToyWaits(raw: unknown): Promise<void> {
   return runOperation(toyDefinition, raw, async (operation) => {

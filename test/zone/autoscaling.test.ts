@@ -59,7 +59,7 @@ suite('autoscaling', () => {
     web.containers[0].resources = { cpu: `${Math.round(parseInt(status.allocatable.cpu) * 0.28)}m` };
     const file = zone.write(
       'services.yml',
-      JSON.stringify({ web: { ...web, num_instances: 2, min_available: 1 } }),
+      JSON.stringify({ web: { ...web, num_instances: 2, min_available: 1, secrets: ['token'] } }),
     );
     await good(
       'service',
@@ -88,6 +88,7 @@ suite('autoscaling', () => {
     });
     border = await zone.machine('border-0');
     void runFleet(border, ending.signal);
+    await good('secret', 'set', 'token', '--file', zone.write('token', 'open sesame'));
     await release('v1');
   });
   beforeEach(() => {
@@ -146,6 +147,11 @@ suite('autoscaling', () => {
     );
     await shrinks('general', 1);
     await decided(['NodeJoin done', 'NodeRemove done']);
+    for (const { metadata } of await get('pods', 'zonewright.dev/service=web'))
+      assert.match(
+        await kubectl(border, 'exec', metadata.name, '--', 'cat', '/run/secrets/token'),
+        /open sesame/,
+      );
     assert.match(await (await fetch(`http://${border.publicIp}/web`)).text(), /web v2/);
   });
 

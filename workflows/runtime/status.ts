@@ -30,6 +30,7 @@ import { currentDetailsMarkdown } from '../../domain/operations/current-details.
 import type { OperationInput } from '../../domain/operations/definition.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { hasEnded, type OperationState } from '../../domain/operations/states.ts';
+import { FIRST_RUN_MEMO } from '../../domain/operations/operation-id.ts';
 
 /**
  * Publishes the status where it can be read even if no worker is running: memo and search attributes.
@@ -53,8 +54,9 @@ class StatusPublisher {
     const { verified, approvedBy } = explanation;
     const text = operationStatusMarkdown(explanation, String) + JSON.stringify({ verified, approvedBy });
     if (text === this.#text) return;
+    const once = this.#text === '' && { [FIRST_RUN_MEMO]: workflowInfo().firstExecutionRunId };
     this.#text = text;
-    upsertMemo({ explain: explanation });
+    upsertMemo({ explain: explanation, ...once });
     if (explanation.state === this.#state) return;
     this.#state = explanation.state;
     upsertSearchAttributes({ [SEARCH_ATTRIBUTES.state]: [explanation.state] });
