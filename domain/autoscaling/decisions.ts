@@ -35,6 +35,7 @@ export const scalingMemorySchema = z.object({
       z.object({
         workloads: z.array(z.string()).readonly(),
         machines: z.array(z.string()).readonly(),
+        at: z.number(),
         isNew: z.boolean().optional(),
       }),
     )
@@ -62,6 +63,8 @@ export type ScalingDecision = JoinDecision | RemovalDecision;
 
 /** After a longer time without a report, nodes may have been needed unnoticed. */
 const LONGEST_GAP_MS = 10 * MINUTE;
+/** A workload that new nodes did not help gets another attempt after this time, because the cause may have gone. */
+const HOLD_MS = 3 * HOUR;
 const MAX_BACKOFFS = 20;
 const JOIN_BACKOFF = { firstMs: MINUTE, longestMs: 30 * MINUTE };
 /** Each attempt can evict pods for nothing, so attempts are rare. */
@@ -76,7 +79,7 @@ export const demandQuery = (
   now: number,
 ): DemandQuery => ({
   pools,
-  attempts: memory.attempts,
+  attempts: memory.attempts.filter(({ at }) => now < at + HOLD_MS),
   paused: activeBackoffs(memory.failedJoins, now).map(Number),
   preferred: Object.keys(memory.unneededSince),
   spared: activeBackoffs(memory.failedRemovals, now),
@@ -150,9 +153,10 @@ export function withJoined(
   memory: ScalingMemory,
   { pool, workloads }: JoinDecision,
   machines: readonly string[],
+  at: number,
 ): ScalingMemory {
   const { [pool]: _, ...failedJoins } = memory.failedJoins;
-  return { ...memory, failedJoins, attempts: [...memory.attempts, { workloads, machines, isNew: true }] };
+  return { ...memory, failedJoins, attempts: [...memory.attempts, { workloads, machines, at, isNew: true }] };
 }
 
 export function withFailure(

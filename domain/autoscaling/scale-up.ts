@@ -17,6 +17,8 @@ import {
 export interface Attempt {
   readonly workloads: readonly string[];
   readonly machines: readonly string[];
+  /** When the nodes joined, in milliseconds since the epoch. */
+  readonly at: number;
   /** True until the attempt has been judged once. */
   readonly isNew?: boolean | undefined;
 }
@@ -70,7 +72,11 @@ interface Template extends ScalingPool {
 export function planScaleUp({ pools, paused, ...input }: ScaleUpInput, cluster: ClusterSnapshot): ScaleUp {
   const pending = Map.groupBy(largestFirst(cluster.pending), ({ workload }) => workload);
   const attempts = input.attempts
-    .map((attempt) => ({ machines: attempt.machines, workloads: unhelpedWorkloads(attempt, cluster) }))
+    .map((attempt) => ({
+      at: attempt.at,
+      machines: attempt.machines,
+      workloads: unhelpedWorkloads(attempt, cluster),
+    }))
     .filter(({ workloads }) => workloads.length > 0);
   const held = attempts.flatMap(({ workloads }) => workloads);
   const templates = pools.map((pool) => templateOf(pool, cluster));

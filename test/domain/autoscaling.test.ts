@@ -98,7 +98,7 @@ for (const [what, nodes, isHeld] of [
   ['was filled by other pods', [node(0, [pod(4, { workload: 'other' })])], false],
 ] as const)
   test(`a workload gets ${isHeld ? 'no' : 'one'} more node if its last new node ${what}`, () => {
-    const attempts = [{ workloads: ['web'], machines: ['worker-0'] }];
+    const attempts = [{ workloads: ['web'], machines: ['worker-0'], at: 0 }];
     const demand = assess([pool(0)], { nodes, pending: [pod(1)] }, { attempts });
     assert.deepEqual(
       [wantedOf(demand), causesOf(demand), demand.attempts],
@@ -107,7 +107,7 @@ for (const [what, nodes, isHeld] of [
   });
 
 test('a workload gets another node if its new node was lost before the scheduler could refuse it', () => {
-  const joined = withJoined(scalingMemorySchema.parse({}), { pool: 0, workloads: ['web'] }, ['worker-0']);
+  const joined = withJoined(scalingMemorySchema.parse({}), { pool: 0, workloads: ['web'] }, ['worker-0'], 0);
   const next = ({ attempts }, nodes) => assess([pool(0)], { nodes, pending: [pod(1)] }, { attempts });
   assert.deepEqual(wantedOf(next(joined, [])), ['1 in pool 0 abc']);
   assert.deepEqual(causesOf(next(next(joined, [node(0)]), [])), ['1 nodes-did-not-help']);
@@ -116,6 +116,12 @@ test('a workload gets another node if its new node was lost before the scheduler
 test('the removal of a dead node ends a poll, because its pool may be below the minimum', () => {
   const [before, after] = [2, 1].map((nodeCount) => assess([pool(0)], { nodes: [node(0)], nodeCount }));
   assert.notEqual(before.fingerprint, after.fingerprint);
+});
+
+test('a workload that a node did not help gets another after three hours', () => {
+  const memory = scalingMemorySchema.parse({ attempts: [{ workloads: ['web'], machines: [], at: 0 }] });
+  const wantedAt = (now) => wantedOf(assess([], { pending: [pod(1)] }, demandQuery([pool(0)], memory, now)));
+  assert.deepEqual([wantedAt(3 * HOUR - 1), wantedAt(3 * HOUR)], [[], ['1 in pool 0 abc']]);
 });
 
 const THREE = { machines: ['worker-0', 'worker-1', 'worker-2'] };

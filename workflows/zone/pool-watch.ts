@@ -152,7 +152,7 @@ async function carryOut(state: State, zone: ZonePools, decision: ScalingDecision
       await sleep(RETRY_MS, { summary: 'retry delay: the zone is locked' });
     else state.memory = withFailure(state.memory, decision, result, Date.now());
   } else if (decision.cause !== 'underused') {
-    state.memory = withJoined(state.memory, decision, (result as NodeJoinResult).machines ?? []);
+    state.memory = withJoined(state.memory, decision, (result as NodeJoinResult).machines ?? [], Date.now());
     await sleep(SCHEDULING_MS, { summary: 'waiting for the scheduler to use the new nodes' });
   }
 }
