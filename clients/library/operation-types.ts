@@ -13,6 +13,12 @@ export interface OperationInputs {
     readonly instanceType?: string | undefined;
     /** The availability zone of the EC2 instance that builds the image. */
     readonly availabilityZone?: string | undefined;
+    /** An existing VPC to bake in (default: a temporary VPC). Needs "cidr" and "outbound". */
+    readonly vpc?: string | undefined;
+    /** A free range of that VPC for a temporary subnet, /28 or larger. */
+    readonly cidr?: string | undefined;
+    /** The gateway or network interface through which that subnet reaches the internet. */
+    readonly outbound?: string | undefined;
     /** Apply the distribution's security updates, even if the image is already baked. */
     readonly securityUpdates?: boolean | undefined;
   };
@@ -332,8 +338,23 @@ export interface ZoneFile {
     | {
         /** One NAT gateway for the whole zone, or one in each availability zone. With "none", each director and worker node has a public IP address instead, and its security group admits nothing from the internet. Default: "single". */
         readonly nat?: 'single' | 'per-availability-zone' | 'none' | (string & {}) | undefined;
-        /** CIDR block of the VPC, /20 to /23. Default: a /23 derived from "environment.index" and "zone", which has room for 129 worker nodes. */
+        /** CIDR block of the zone’s VPC, or the zone’s free range in "vpc", /20 to /23. Default without "vpc": a /23 derived from "environment.index" and "zone", which has room for 129 worker nodes. */
         readonly cidr?: string | undefined;
+        /** An existing VPC, in which the zone creates its own subnets, route tables and security groups. Requires "cidr". Default: the zone creates a VPC. */
+        readonly vpc?:
+          | {
+              /** Id of a VPC that this account owns. */
+              readonly id: string;
+              /** Id of the internet gateway of that VPC, which the borders use. */
+              readonly internetGateway: string;
+              /** Id of the NAT gateway, transit gateway or network interface through which directors, worker nodes and image builders reach the internet, or three ids in the order of "availabilityZones". Default: "network.nat" applies. */
+              readonly outbound?: string | readonly string[] | undefined;
+              /** A second free range of the VPC, as large as "network.cidr", for drills and "zone upgrade --image". Default: a drill creates a temporary VPC, and an upgrade needs a zone file. */
+              readonly spareCidr?: string | undefined;
+            }
+          | null
+          | false
+          | undefined;
         /** Network ACL of the public subnets. The first matching rule applies, also to response traffic. Traffic within the zone and traffic that matches no rule is allowed. Default: no restrictions. */
         readonly acl?:
           | {
@@ -388,7 +409,7 @@ export interface ZoneFile {
           | readonly {
               /** Destination CIDR block. */
               readonly cidr: string;
-              /** Id of a transit gateway, to which the zone attaches its VPC. */
+              /** Id of a transit gateway, to which the zone attaches its VPC. An existing VPC must already be attached. */
               readonly transitGateway?: string | undefined;
               /** Id of a VPC in the same account and region, to peer with the VPC of the zone. */
               readonly peerVpc?: string | undefined;
@@ -559,6 +580,8 @@ export interface ZoneFile {
     readonly tenancy?: ('dedicated' | (string & {})) | false | undefined;
     /** Mount the NVMe instance store disks at /srv/scratch/0, /srv/scratch/1 and so on. They are empty after each stop. Default: false. */
     readonly ephemeral?: true | ('true' | 'false') | false | undefined;
+    /** Types to try, in order, if EC2 has no capacity for "instanceType". Changing them replaces the nodes. Default: none. */
+    readonly instanceTypes?: readonly string[] | undefined;
     /** Run the pool on spot instances: true, or { instanceTypes, onDemandFallback }. Changing it replaces the nodes. Default: false. */
     readonly spot?:
       | boolean
@@ -1175,6 +1198,10 @@ export interface OperationResults {
     readonly privateIp: string;
     /** Every node that joined. Set only for `scaleUp` and `interrupted`, where the other fields describe the first node. */
     readonly machines?: readonly string[];
+    /** Why some of the planned nodes did not launch. */
+    readonly shortfall?: string;
+    /** With `shortfall`: the instance ids in `interrupted` that got no replacement. */
+    readonly notReplaced?: readonly string[];
     /** The response of the test pod on the new node. Only workers have one. */
     readonly answered?: {
       readonly pod: string;
@@ -1203,6 +1230,10 @@ export interface OperationResults {
       readonly privateIp: string;
       /** Every node that joined. Set only for `scaleUp` and `interrupted`, where the other fields describe the first node. */
       readonly machines?: readonly string[];
+      /** Why some of the planned nodes did not launch. */
+      readonly shortfall?: string;
+      /** With `shortfall`: the instance ids in `interrupted` that got no replacement. */
+      readonly notReplaced?: readonly string[];
       /** The response of the test pod on the new node. Only workers have one. */
       readonly answered?: {
         readonly pod: string;
