@@ -25,7 +25,7 @@ import { runInstancesEmulation } from './run-instances.ts';
 import { serviceQuotasApiEmulation } from './service-quotas.ts';
 import { securityGroupEmulation } from './security-group-rules.ts';
 import { ebsSnapshotEmulation } from './snapshots.ts';
-import { subnetEmulation } from './subnets.ts';
+import { aclAssociationEmulation, subnetEmulation } from './subnets.ts';
 import { ebsVolumeEmulation } from './volumes.ts';
 import { vpcEndpointEmulation } from './vpc-endpoints.ts';
 import { vpcConnectionEmulation } from './vpc-connections.ts';
@@ -57,6 +57,7 @@ export const createAwsProxyMiddlewares = (world: SimulatedAccount): AwsBehaviorM
   dependencyViolationEmulation(world),
   securityGroupEmulation(world),
   subnetEmulation(world),
+  aclAssociationEmulation(world),
   vpcEndpointEmulation(world),
   vpcConnectionEmulation(world),
   ebsVolumeEmulation(world),

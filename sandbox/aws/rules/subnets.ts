@@ -1,10 +1,26 @@
 /**
- * Removes a subnet's route table association when the subnet is deleted.
+ * Removes a subnet's associations with its route table and network ACL when the subnet is deleted.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteSubnet.html
  */
 import type { AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText } from '../proxy/xml.ts';
+
+/** No call deletes an ACL association, so those that the emulator keeps for deleted subnets are hidden. */
+export const aclAssociationEmulation = (world: SimulatedAccount): AwsBehaviorMiddleware => ({
+  name: 'acl-associations',
+  actions: ['ec2:DescribeNetworkAcls'],
+  async apply(call, next) {
+    const answer = await next(call);
+    const subnets = xmlItems(await world.emulator.ec2('DescribeSubnets'), 'subnetSet');
+    const existing = new Set(subnets.map(({ subnetId }) => subnetId));
+    for (const acl of xmlItems(answer.document?.fields, 'networkAclSet'))
+      acl['associationSet'] = {
+        item: xmlItems(acl, 'associationSet').filter(({ subnetId }) => existing.has(subnetId)),
+      };
+    return answer;
+  },
+});
 
 export function subnetEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
