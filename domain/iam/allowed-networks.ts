@@ -82,7 +82,11 @@ export function allowedNetworksPolicy(ids: readonly string[], place: AccountRegi
       Condition: IS_OWN_RESOURCE,
     },
     { Effect: 'Allow', Action: ['ec2:AcceptVpcPeeringConnection'], Resource: vpcs },
-    { Effect: 'Allow', Action: CREATE_IN_VPC, Resource: arnsOf('in:', 'vpc') },
+    {
+      Effect: 'Allow',
+      Action: [...CREATE_IN_VPC, 'ec2:DescribeVpcAttribute'],
+      Resource: arnsOf('in:', 'vpc'),
+    },
     {
       Effect: 'Allow',
       Action: ['ec2:CreateVpcPeeringConnection'],

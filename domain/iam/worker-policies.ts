@@ -178,7 +178,6 @@ const EXTRA_ACTIONS: Readonly<Record<IamPolicyName, readonly string[]>> = {
     'ec2:DescribeInstanceTypeOfferings',
     'ec2:DescribeInstanceTypes',
     'ec2:DescribeTransitGateways',
-    'ec2:DescribeVpcAttribute',
     's3:GetBucketPolicy',
     's3:GetBucketPublicAccessBlock',
     's3:GetBucketVersioning',
