@@ -46,7 +46,7 @@ for (const [bad, reason] of [
   [{ availabilityZones: ['mars-1a'] }, /one of the zone's/],
   [{ availabilityZones: [] }, /at least one/],
   [{ availabilityZones: [A], count: 44 }, /at most 43 worker nodes in each/],
-  [{ securityGroups: ['sg-0123456789abcdef0'] }, /its own VPC/],
+  [{ securityGroups: ['sg-0123456789abcdef0'] }, /its own security groups/],
   [{ securityGroups: ['db'] }, /it has none/],
   [{ spot: { instanceTypes: ['large'] } }, /an instance type/],
   [{ spot: 'yes' }, /true, false, or options/],

@@ -32,6 +32,8 @@ import { createTeamVpc, describeVpc, type TeamVpc } from '../activities/team-vpc
 import { planOf, zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
+import { until } from '../waiting.ts';
+import { findFreeLocalPort } from '../../connections/free-port.ts';
 
 const bucket = 'existing-vpc-store';
 const place = { region: REGION, accountId: ACCOUNT, bucket };
@@ -58,7 +60,7 @@ before(async () => {
   await setAllowedNetworks(cloud.aws, place, [`in:${team.vpc.id}`]);
   const context = {
     name: 'cloud',
-    temporal: { address: new URL(cloud.front.url).host, namespace: 'dev' },
+    temporal: { address: `127.0.0.1:${await findFreeLocalPort()}`, namespace: 'dev' },
     aws: { region: REGION, endpoint: cloud.front.url, credentials: ADMIN, roles: workerRoleArns(place) },
     store: { bucket },
     environment: { name: 'prod', domain: 'prod.example.com' },
@@ -67,6 +69,7 @@ before(async () => {
   sources = {
     context,
     temporal: () => Promise.reject(new Error('no Temporal server')),
+    tool: Object.assign(() => assert.fail('no tool is needed'), { names: [] }),
     progress: () => undefined,
   };
 });
@@ -95,7 +98,7 @@ async function createNetwork(steps: readonly PlannedStep[]): Promise<() => Promi
     const runner = handlerRunner(one.kind, handlers()[one.kind]);
     const input = { owner: uniqueOwner(one.step), plan: resolveOutputs(one.plan, refs) };
     const known = await runner.create(input);
-    await runner.ready({ ...input, known });
+    await until(`${one.step} to be ready`, 60, () => runner.ready({ ...input, known }).then(() => true));
     refs.set(one.step, known);
     undos.unshift(() => deleteUntilGone(runner.delete, { ...input, known }));
   }
@@ -230,7 +233,7 @@ test('two zones share the VPC, a sweep finds nothing of its owner, and it ends a
   ];
   const swept = await findLeftovers(handlers(), { scope, kinds }, new AbortController().signal);
   assert.equal(swept.filter(({ kind }) => kind === 'subnet').length, 12);
-  for (const { id } of swept) assert.ok(id && !JSON.stringify(found).includes(id), id);
+  for (const { leftover } of swept) assert.ok(!JSON.stringify(found).includes(leftover.id), leftover.id);
   await removeFirst();
   await removeSecond();
   assert.deepEqual(await describeVpc(ec2, team.vpc.id), found);
@@ -266,7 +269,7 @@ test("bakes and the probe take separate parts of the zone's range, and only the 
 test('"image bake" checks the subnet that the user names', async () => {
   writeFileSync(
     join(folder, 'recipe.yaml'),
-    'name: plain\narchitecture: x86_64\ninstanceType: t3.small\ntest:\n  - command: ["true"]\n',
+    'name: plain\narchitecture: x86_64\ninstanceType: t3.small\ntest:\n  commands: [{ run: "true" }]\n',
   );
   const network = { vpc: team.vpc.id, cidr: '10.20.4.0/28', outbound: team.vpc.outbound };
   const bake = (changes = {}) =>
