@@ -1,4 +1,4 @@
-/** The life of a zone that has no public domain, in a team's VPC, in an account that forbids new VPCs and hosted zones. */
+/** The life of a zone with a scaling pool and no public domain, in a team's VPC. The account forbids new VPCs and hosted zones. */
 import assert from 'node:assert/strict';
 import { readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -14,6 +14,7 @@ import { awsProxy, good, inventory, json, OUTLIVES_ZONE, root, sandbox, until } 
 import { kubectl, machinesOf } from '../system/machines.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
+import { eventually } from '../waiting.ts';
 
 const NO_QUESTIONS = ['--yes', '--on-failure', 'roll-back'];
 const DATABASE = '10.20.1.50';
@@ -84,6 +85,16 @@ async function addressAtDatabase(zone: string): Promise<string> {
   ).trim();
 }
 
+const assertPoolIsWatched = (zone: string) =>
+  eventually(
+    async () =>
+      assert.deepEqual((await json('zone', 'show', zone)).autoscaling?.pools, [
+        { pool: 0, nodes: 1, min: 1, max: 2 },
+      ]),
+    60,
+    5_000,
+  );
+
 suite('a zone in an existing VPC, without a public domain', { timeout: 2_400_000 }, () => {
   const zone = new OwnZone(6);
   let ec2: EC2.EC2Client;
@@ -121,6 +132,7 @@ suite('a zone in an existing VPC, without a public domain', { timeout: 2_400_000
     const file = zone.file({
       'image.recipe': '.',
       dns: { public: false },
+      workers: [{ instanceType: 't3.medium', min: 1, max: 2 }],
       network: {
         cidr: '10.20.8.0/23',
         vpc: { ...team.vpc, spareCidr: '10.20.10.0/23' },
@@ -220,6 +232,7 @@ suite('a zone in an existing VPC, without a public domain', { timeout: 2_400_000
     assert.equal((await machinesOf(zone.name)).size, 0);
     assert.match(await answerOf(current), /^web v2/);
     assert.match(await addressAtDatabase(current), /^10\.20\.10\./);
+    await assertPoolIsWatched(current);
   });
 
   test('a destroyed zone is recovered in the VPC', async () => {
@@ -228,6 +241,7 @@ suite('a zone in an existing VPC, without a public domain', { timeout: 2_400_000
     await good('zone', 'create', zone.file({ zone: 7 }), '--from-backup', zone.name, ...NO_QUESTIONS);
     assert.match(await answerOf(current), /^web v2/);
     assert.match(await addressAtDatabase(current), /^10\.20\.8\./);
+    await assertPoolIsWatched(current);
   });
 
   test('destroying the last zone leaves the VPC as it was found', async () => {
