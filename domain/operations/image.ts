@@ -3,7 +3,7 @@ import { bakeInputsSchema, type BakeResult } from '../image/bake.ts';
 import { operationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
 import { proxyEndpointSchema } from '../zone/layout/facts.ts';
-import { bakeNetworkSchema } from '../image/bake-network.ts';
+import { bakeNetworkSchema } from '../zone/spec/bake-network.ts';
 
 export const imageOperations = {
   BakeAmi: {

@@ -1,6 +1,6 @@
 /** Places a bake's temporary subnet in an existing VPC. */
 import { InvalidInput } from '../../domain/errors.ts';
-import type { BakeNetwork } from '../../domain/image/bake-network.ts';
+import type { BakeNetwork } from '../../domain/zone/spec/bake-network.ts';
 import { workflowIdOf } from '../../domain/operations/operation-id.ts';
 import { bakeSubnetCidrs } from '../../domain/zone/layout/addresses.ts';
 import { zoneAddressesFromSpec } from '../../domain/zone/layout/layout.ts';

@@ -19,7 +19,7 @@ import { packRecipe, type PackedRecipe } from '../recipes/pack.ts';
 import { uploadRecipe } from '../recipes/upload.ts';
 import { listVerifiedImages, type BakedImage } from './catalog.ts';
 import { debianImagePattern, findSourceImage, type SourceImage } from './source-image.ts';
-import type { BakeNetwork } from '../../domain/image/bake-network.ts';
+import type { BakeNetwork } from '../../domain/zone/spec/bake-network.ts';
 import type { BakePlacement } from './bake-network.ts';
 
 export interface BakeRequest {

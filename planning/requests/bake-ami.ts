@@ -8,7 +8,7 @@ import { prepareBakeRequest, uploadBakeRecipe, type BakeRequest } from '../image
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { withDeprecatedBakeFields } from '../compat/json-fields.ts';
-import { bakeNetworkSchema } from '../../domain/image/bake-network.ts';
+import { bakeNetworkSchema } from '../../domain/zone/spec/bake-network.ts';
 import { assertIdsAllowed } from '../account/allowed-networks.ts';
 import { namedPlacement } from '../images/bake-network.ts';
 import { insideVpcEntry } from '../../domain/iam/allowed-networks.ts';

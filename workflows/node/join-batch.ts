@@ -115,7 +115,9 @@ async function launchNode(
       return { refused, launched: { join, refs: await applyPlan(operation, steps, options) } };
     } catch (error) {
       if (!(error instanceof TemporalFailure)) throw error;
-      if (!isCapacityError(reasonOf(error))) throw operation.end(error);
+      // The failure policy ends the operation, which also stops the other launches.
+      if (!isCapacityError(reasonOf(error)))
+        return operation.askOnFailure(instanceStep(join.machine.name), () => Promise.reject(error));
       refused.push(...steps.map(({ step }) => step));
       refusal ??= error;
     }

@@ -20,7 +20,7 @@ import {
   ENCRYPTION_TAG,
   HARDENING_TAG,
 } from '../../image/tags.ts';
-import type { BakeNetwork } from '../../image/bake-network.ts';
+import type { BakeNetwork } from '../../zone/spec/bake-network.ts';
 import { routeTargetOf } from '../../resources/route.ts';
 
 export const BUILDER_STEP: StepName<'instance'> = 'builder';

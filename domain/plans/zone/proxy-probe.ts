@@ -11,7 +11,7 @@ import { bakeId, type BakeInputs } from '../../image/bake.ts';
 import { initialZoneLayout } from '../../zone/layout/layout.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
-import type { BakeNetwork } from '../../image/bake-network.ts';
+import type { BakeNetwork } from '../../zone/spec/bake-network.ts';
 import { probeSubnetCidr } from '../../zone/layout/addresses.ts';
 
 const STEP_GROUP = 'probe/';

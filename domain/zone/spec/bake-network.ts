@@ -1,7 +1,7 @@
 /** The temporary subnet of a bake, or of a probe of the zone proxy, in an existing VPC. */
 import { z } from 'zod';
-import { patternSchema, privateCidrSchema } from '../zone/spec/fields.ts';
-import { awsId } from '../zone/spec/outside-networks.ts';
+import { patternSchema, privateCidrSchema } from './fields.ts';
+import { awsId } from './outside-networks.ts';
 
 export const bakeNetworkSchema = z.strictObject({
   vpc: awsId('vpc', 'VPC'),
