@@ -158,7 +158,7 @@ export const GATE_FILES = {
     'test/zone/service-options.test.ts': 3.6,
     'test/zone/monitoring.test.ts': 5.5,
     'test/zone/settings.test.ts': 11.6,
-    'test/zone/existing-vpc.test.ts': 13.6,
+    'test/zone/existing-vpc.test.ts': 10.8,
     'test/zone/small-zone.test.ts': 8,
     'test/zone/examples.test.ts': 3.9,
     'test/zone/application.test.ts': 9,
@@ -167,7 +167,7 @@ export const GATE_FILES = {
     'test/zone/upgrade.test.ts': 6.7,
     'test/zone/public-domain.test.ts': 5,
     'test/zone/hollow-nodes.test.ts': 6.2,
-    'test/zone/autoscaling.test.ts': 10,
+    'test/zone/autoscaling.test.ts': 11.5,
     'test/zone/adopted.test.ts': 7.6,
   },
   // Last, because the hostile account removes the baked images.
