@@ -87,12 +87,10 @@ export const awsId = (prefix: string, noun: string) =>
 const route = z
   .strictObject({
     cidr: cidrSchema.meta({ description: 'Destination CIDR block.' }),
-    transitGateway: awsId('tgw', 'transit gateway')
-      .optional()
-      .meta({
-        description:
-          'Id of a transit gateway, to which the zone attaches its VPC. An existing VPC must already be attached.',
-      }),
+    transitGateway: awsId('tgw', 'transit gateway').optional().meta({
+      description:
+        'Id of a transit gateway, to which the zone attaches its VPC. An existing VPC must already be attached.',
+    }),
     peerVpc: awsId('vpc', 'VPC').optional().meta({
       description: 'Id of a VPC in the same account and region, to peer with the VPC of the zone.',
     }),
