@@ -6,15 +6,15 @@ import { ClientError } from '../../connections/errors.ts';
 import { deleteObject, readDocument, writeTextIfUnchanged } from '../../connections/zone-store.ts';
 import { zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
 
-const KEY = 'self-test.json';
+export const SELF_TEST_KEY = 'self-test.json';
 
-const recordSchema = z.object({
+export const selfTestRecordSchema = z.object({
   zone: zoneNameSchema,
   bakeId: z.string().regex(/^[0-9a-f]{32}$/),
   /** The deadline. It also identifies the self-test, in the zone manifest and as the request id of its operations. */
   expiresAt: z.iso.datetime(),
 });
-export type SelfTestRecord = z.output<typeof recordSchema>;
+export type SelfTestRecord = z.output<typeof selfTestRecordSchema>;
 
 export const WIPE_COMMAND = 'zonewright aws self-test --wipe';
 
@@ -25,12 +25,17 @@ export const anotherSelfTestError = (): ClientError =>
 
 export const readRecord = (context: ZonewrightContext): Promise<SelfTestRecord | undefined> =>
   withAws(context, (aws) =>
-    readDocument(aws, { bucket: context.store.bucket, key: KEY }, recordSchema, 'self-test record'),
+    readDocument(
+      aws,
+      { bucket: context.store.bucket, key: SELF_TEST_KEY },
+      selfTestRecordSchema,
+      'self-test record',
+    ),
   );
 
 /** @throws {ClientError} if another self-test has a record */
 export async function createRecord(context: ZonewrightContext, record: SelfTestRecord): Promise<void> {
-  const object = { bucket: context.store.bucket, key: KEY };
+  const object = { bucket: context.store.bucket, key: SELF_TEST_KEY };
   const text = JSON.stringify({ format: 1, ...record });
   const isWritten = await withAws(context, (aws) => writeTextIfUnchanged(aws, object, text, undefined));
   if (!isWritten) throw anotherSelfTestError();
@@ -38,5 +43,5 @@ export async function createRecord(context: ZonewrightContext, record: SelfTestR
 
 export async function deleteRecord(context: ZonewrightContext, { expiresAt }: SelfTestRecord): Promise<void> {
   if ((await readRecord(context))?.expiresAt !== expiresAt) return;
-  await withAws(context, (aws) => deleteObject(aws, context.store.bucket, KEY));
+  await withAws(context, (aws) => deleteObject(aws, context.store.bucket, SELF_TEST_KEY));
 }

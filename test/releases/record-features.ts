@@ -70,6 +70,11 @@ import { initialLockState, type LockRequest, nextLockState } from '../../domain/
 import { urgencyOf } from '../../domain/lock/urgency.ts';
 import { MACHINE_ROLES } from '../../domain/pki/facts.ts';
 import { readServices } from '../../planning/services/read-services.ts';
+import { bundleReceiptKey } from '../../connections/state/bundle-receipts.ts';
+import { servicesRecordMutations } from '../../activities/service/record-mutations.ts';
+import { read as readApplication } from '../services/read-manifests.ts';
+import { beginSelfTest, installControlPlane } from './record-control-plane.ts';
+import { readRecordedRun } from './recorded-run.ts';
 
 const { signal } = new AbortController();
 
@@ -87,10 +92,16 @@ const FEATURES: Record<string, (recording: Recording) => Promise<MemoryCloud | v
   pools: planPools,
   'token-issuer': publishKeys,
   attached: attachCluster,
-  'zone-settings': planZoneSettings,
+  'zone-settings': (recording) => planZoneSettings(recording, 'zone-settings.yaml'),
+  'existing-vpc': (recording) => planZoneSettings(recording, 'existing-vpc.yaml'),
   'service-settings': applyServiceSettings,
   'manifests-roll': beginRollOfManifests,
   'urgent-lease': grantUrgentLease,
+  'application-bundle': uploadApplication,
+  'application-trial': (recording) => releaseApplication(recording, 1),
+  'application-committed': (recording) => releaseApplication(recording, Infinity),
+  'control-plane': installControlPlane,
+  'self-test': beginSelfTest,
   genesis: async ({ cloud }) => {
     const { manifest = assert.fail() } = activeZone({ hosts: HOSTS }, { genesis: GENESIS });
     cloud.put(manifestKey(manifest.zone), JSON.stringify(manifest));
@@ -246,6 +257,24 @@ async function applyManifests(recording: Recording): Promise<void> {
   for (const [digest, text] of texts) await uploadSealed(cloud.clients, bucket, bundleKey(digest), text);
 }
 
+/** Leaves an application's sealed manifests, and their receipt for the zone. */
+async function uploadApplication({ cloud, bucket, manifest, write }: Recording): Promise<void> {
+  const [objects, texts] = [application('shop'), new Map()];
+  await write('shop.yml', asYaml(objects));
+  await readApplication(objects, { texts });
+  for (const [digest, text] of texts) {
+    await uploadSealed(cloud.clients, bucket, bundleKey(digest), text);
+    cloud.put(bundleReceiptKey(manifest.zone, text), '{}');
+  }
+}
+
+/** Repeats the first writes of a recorded release to the record of services. */
+async function releaseApplication({ cloud, bucket, manifest }: Recording, writes: number): Promise<void> {
+  const history = join(import.meta.dirname, '../fixtures/histories/0.5.0/ApplyServices-application.json');
+  for (const input of readRecordedRun(history).inputsOf<object>('services.note').slice(0, writes))
+    await servicesRecordMutations(cloud.clients)['services.note']({ ...input, bucket, zone: manifest.zone });
+}
+
 async function planPools({ cloud, write }: Recording): Promise<void> {
   const egress = [{ cidr: '10.20.0.0/16', port: 5432 }];
   const taints = [{ key: 'dedicated', value: 'batch', effect: 'NoSchedule' }];
@@ -307,8 +336,8 @@ async function attachCluster(recording: Recording): Promise<void> {
 }
 
 /** A zone file with the optional keys that the other samples leave out. */
-async function planZoneSettings({ cloud, write }: Recording): Promise<void> {
-  const settings = parseYaml(readFileSync(join(import.meta.dirname, 'zone-settings.yaml'), 'utf8'));
+async function planZoneSettings({ cloud, write }: Recording, file: string): Promise<void> {
+  const settings = parseYaml(readFileSync(join(import.meta.dirname, file), 'utf8'));
   const { manifest } = activeZone(settings);
   const { zone, spec, facts } = manifest;
   cloud.put(manifestKey(zone), JSON.stringify(manifest));

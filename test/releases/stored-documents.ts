@@ -34,6 +34,13 @@ import { zoneManifestSchema } from '../../domain/zone/state/zone-manifest.ts';
 import { storedZoneWatchInputSchema } from '../../domain/zone/automation/watch.ts';
 import { attachedClusterSchema, attachmentSchema } from '../../domain/attached-cluster.ts';
 import { kmsEncryptedTextSchema } from '../../connections/backups/sealed-text.ts';
+import { selfTestRecordSchema } from '../../clients/self-test/record.ts';
+import {
+  installationSchema,
+  machineReportSchema,
+  serverSettingsSchema,
+} from '../../domain/control-plane/installation.ts';
+import { loginSettingsSchema } from '../../domain/users/login-settings.ts';
 
 /** By the name of the format: the paths of its samples, and its schema. */
 export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.ZodType]>> = {
@@ -61,9 +68,14 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   "a machine's secrets": [/\/machines\/.*\/secrets\//, encryptedForMachineSchema],
   'OAuth client': [/\/secrets\/clients\//, kmsEncryptedTextSchema],
   'Secrets of resources': [/\/objects\.sealed$/, kmsEncryptedTextSchema],
-  "a service's manifests": [/\/secrets\/manifests\//, kmsEncryptedTextSchema],
+  "a service's manifests": [/\/secrets\/manifests\/.*\.sealed$/, kmsEncryptedTextSchema],
   'attached cluster': [/\/attached\/prod\.json$/, attachedClusterSchema],
   attachment: [/\/attachment\.json$/, attachmentSchema],
+  "the control plane's record": [/\/installation\.json$/, installationSchema],
+  "the control plane's settings": [/\/decrypted\/settings\.json$/, serverSettingsSchema],
+  "the control plane's report": [/\/decrypted\/report\.json$/, machineReportSchema],
+  'login settings': [/\/login\.json$/, loginSettingsSchema],
+  'self-test': [/\/self-test\.json$/, selfTestRecordSchema],
   invitation: [/\/invitation$/, externalHostInvitationSchema],
   'bake result': [/\/result\.json$/, bakeResultSchema],
   outbox: [/\/outbox\.json$/, outboxSchema],

@@ -1,10 +1,11 @@
 /** Today's code uses what the optional features of each release stored. `stored.test.ts` checks that no value is lost. */
 import assert from 'node:assert/strict';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { createReadStream, globSync } from 'node:fs';
+import { createReadStream, globSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { text as textOf } from 'node:stream/consumers';
-import { describe, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { parseAllDocuments } from 'yaml';
 import { readRecoverySet } from '../../activities/cloud/store/recovery-sets.ts';
 import { decryptWithKmsDataKey } from '../../activities/cloud/store/sealing.ts';
@@ -36,21 +37,40 @@ import { readLockRecord } from '../../activities/cloud/store/locks.ts';
 import { nextLockState } from '../../domain/lock/leases.ts';
 import { zoneManifestSchema } from '../../domain/zone/state/zone-manifest.ts';
 import { readServices } from '../../planning/services/read-services.ts';
+import { MockActivityEnvironment } from '@temporalio/testing';
+import { bundleQueries } from '../../activities/pki/bundle-queries.ts';
+import { readInstallation, readReport, readSettings } from '../../clients/control-plane/state/documents.ts';
+import { InstallationLock } from '../../clients/control-plane/state/lock.ts';
+import { read as readApplication } from '../services/read-manifests.ts';
+import { bucketOfSealedObjects } from './record-control-plane.ts';
+import { recordStoredSamples } from './record-stored.ts';
 
 const RELEASES = join(import.meta.dirname, '../fixtures/releases');
 const [bucket, zone] = ['zonewright-dev', 'zone03'];
 const { signal } = new AbortController();
 
-for (const folder of globSync('*/stored/features', { cwd: RELEASES })) {
+// A release's samples cannot be corrected afterwards, so those that the next release would record are tested too.
+const unreleased = mkdtempSync(join(tmpdir(), 'zonewright-stored-'));
+after(() => rmSync(unreleased, { recursive: true, force: true }));
+await recordStoredSamples(unreleased);
+const folders = [
+  ...globSync('*/stored/features', { cwd: RELEASES }).map((path) => [
+    path.split('/')[0],
+    join(RELEASES, path),
+  ]),
+  ['this checkout', join(unreleased, 'features')],
+];
+
+for (const [release, folder] of folders) {
   const open = (feature: string) => {
-    const samples = [...readSamples(join(RELEASES, folder, feature))];
+    const samples = [...readSamples(join(folder, feature))];
     const { clients, put } = memoryCloud();
     for (const [key, text] of samples) put(key, text);
     const find = (part: string) => samples.find(([key]) => key.includes(part)) ?? assert.fail(part);
     return { clients, samples, find };
   };
 
-  describe(folder, () => {
+  describe(`the features of ${release}`, () => {
     test('a copy in the replica is proven', () => {
       const { samples, find } = open('replica');
       const [key, text] = find('copy.json');
@@ -111,7 +131,7 @@ for (const folder of globSync('*/stored/features', { cwd: RELEASES })) {
       assert.deepEqual([cronExpressions?.[0]?.slice(0, 5), timezone], ['30 2 ', 'Europe/Berlin']);
     });
 
-    if (folder.startsWith('0.3.0')) return;
+    if (release === '0.3.0') return;
 
     test("a service's manifests decrypt, and their unchanged file gives the recorded service", async () => {
       const { clients, find } = open('manifests');
@@ -153,7 +173,7 @@ for (const folder of globSync('*/stored/features', { cwd: RELEASES })) {
 
     test('the unchanged file of a gRPC service with a strategy gives the recorded service', async () => {
       const { spec } = JSON.parse(open('service-settings').find('services.json')[1]).services.orders;
-      const { orders } = await readServices(join(RELEASES, folder, 'service-settings/services.yml'));
+      const { orders } = await readServices(join(folder, 'service-settings/services.yml'));
       assert.deepEqual(JSON.parse(JSON.stringify(orders)), spec);
     });
 
@@ -166,7 +186,7 @@ for (const folder of globSync('*/stored/features', { cwd: RELEASES })) {
 
     test("the token issuer's key set has the zone's key", async () => {
       const { clients, put } = memoryCloud();
-      for (const [key, text] of readSamples(join(RELEASES, folder, '../store'))) put(key, text);
+      for (const [key, text] of readSamples(join(folder, '../store'))) put(key, text);
       put(...open('token-issuer').find('keys.json'));
       const found = await issuerKeysHandler(clients, { bucket }).describe({ zone }, { signal });
       assert.deepEqual(found, [{ ref: { id: zone }, owned: true, attempt: 0, mismatch: [] }]);
@@ -175,10 +195,49 @@ for (const folder of globSync('*/stored/features', { cwd: RELEASES })) {
     test('an attached cluster is found, and its snapshot decrypts', async () => {
       const cluster = await readAttachedCluster(open('attached').clients.s3, bucket, 'prod', signal);
       assert.equal(cluster?.snapshotsEncrypted, true);
-      const file = (name) => join(RELEASES, folder, 'attached', name);
+      const file = (name) => join(folder, 'attached', name);
       const decrypt = (keys) => textOf(decryptIfEncrypted(createReadStream(file('snapshot.db')), keys));
       assert.match(await decrypt(await readSnapshotKeys(file('backup.key'))), /^a placeholder/);
       await assert.rejects(decrypt([]), NoMatchingKey);
+    });
+
+    if (release === '0.4.0') return;
+
+    test('a zone in an existing VPC, without a public domain and with pools that scale, needs no change', () => {
+      const stored = JSON.parse(open('existing-vpc').find('manifest.json')[1]);
+      const manifest = parseStoredDocument(zoneManifestSchema, stored, 'it');
+      const { spec, facts } = manifest;
+      assert.deepEqual(planUpdate(manifest, { spec, imageId: facts.imageId }, nodeUserData).moves, []);
+    });
+
+    test("an application's unchanged file names the stored manifests, which only their receipt admits", async () => {
+      const { samples, find } = open('application-bundle');
+      const { shop } = await readApplication(parseAllDocuments(find('shop.yml')[1]).map((one) => one.toJS()));
+      const { clients, objects, put } = memoryCloud();
+      for (const [key, text] of [...readSamples(join(folder, '../store')), ...samples]) put(key, text);
+      const use = { zone, services: ['shop'], bundle: shop.from.bundle };
+      const inspect = () =>
+        new MockActivityEnvironment().run(bundleQueries(clients, { bucket })['manifests.inspect'], use);
+      assert.deepEqual(await inspect(), {});
+      objects.delete(find('.receipt')[0]);
+      await assert.rejects(inspect(), /not uploaded for this zone/);
+    });
+
+    test("the control plane's record leads to its settings and report, which decrypt", async () => {
+      const { clients, find } = open('control-plane');
+      const sample = (name) => JSON.parse(find(name)[1]);
+      const { wanted } = await readInstallation({ aws: clients, bucket });
+      const store = bucketOfSealedObjects(bucket, sample('sealed-objects.json'));
+      assert.deepEqual(await readSettings(store, wanted), sample('decrypted/settings.json'));
+      assert.deepEqual(await readReport(store), sample('decrypted/report.json'));
+    });
+
+    test("a command waits for the holder of the control plane's lock, and then takes over", async () => {
+      const lock = new InstallationLock({ aws: open('control-plane').clients, bucket }, 'another command', 5);
+      const lines = [];
+      await lock.acquire((line) => lines.push(line));
+      await lock.release();
+      assert.deepEqual(lines, ["checking whether alice's update is still running"]);
     });
   });
 }
