@@ -8,7 +8,13 @@ import { test } from 'node:test';
 import { isOlderRelease } from '../../../domain/zone/state/border-activities.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
-const releases = readdirSync(join(ROOT, 'test/fixtures/releases'));
+/** Each recorded release needs a program, and the next release may have one already. */
+const releases = [
+  ...new Set([
+    ...readdirSync(join(ROOT, 'test/fixtures/releases')),
+    ...readdirSync(join(import.meta.dirname, 'programs')),
+  ]),
+];
 
 for (const release of releases.filter((one) => !isOlderRelease(one, '0.3.0')))
   test(`the programs of ${release} compile`, (t) => {
