@@ -1,7 +1,7 @@
 /**
  * DestroyZone: destroys a zone, using only its manifest.
  *
- * 1. Mark the zone as destroying. Undo: restore its state, as long as nothing has been deleted.
+ * 1. Mark the zone as destroying. Undo: restore its state and its watches, as long as nothing has been deleted.
  * 2. Have the cluster delete the load balancers and volumes that its controllers created. No undo.
  * 3. Delete the zone's schedules, then the manifest's resources in reverse dependency order. No undo.
  * 4. Verify that no resource tagged for the zone remains, and mark the zone destroyed.
@@ -28,6 +28,8 @@ const BATCH = 20;
 
 /** Patch id. Older runs leave the zone's schedules in place. */
 const DELETES_SCHEDULES = 'destroy-deletes-schedules';
+/** Patch id. When older runs are undone, the zone's watches can stay stopped. */
+const RESTARTS_WATCHES = 'undone-destroy-restarts-watches';
 
 type Input = InputOf<'DestroyZone'>;
 
@@ -104,6 +106,12 @@ async function begin(operation: Operation, input: Input, found: Checkpoint): Pro
     if (operation.hasCommitted) return;
     const before = { ...manifestChange(operation, input), made: [], state: found.state };
     await operation.mutateNonCancellable['manifest.note'](before, `marking the zone as ${found.state} again`);
+    // Each watch ends when it finds the zone marked as destroying.
+    if (found.state === 'active' && patched(RESTARTS_WATCHES))
+      await operation.mutateNonCancellable['zone.revive'](
+        { zone: found.zone, environment: found.environment },
+        "starting the zone's watches again",
+      );
   });
   const left = await deleteClusterResources(operation, found);
   return { ...found, ...(left === undefined ? {} : { left }) };

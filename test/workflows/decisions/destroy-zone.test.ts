@@ -7,7 +7,11 @@ import { activeZone } from './zones.ts';
 const world = activeZone();
 const PARTS = world.stepsBelow('').filter((step) => world.manifest?.shared.includes(step) !== true);
 /** The manifest is restored to its previous state. */
-const RESTORED = { then: 'Aborted', changes: ['manifest.hold', 'manifest.note'], zone: 'active' } as const;
+const RESTORED = {
+  then: 'Aborted',
+  changes: ['manifest.hold', 'manifest.note', 'zone.revive'],
+  zone: 'active',
+} as const;
 
 decisionTable({ type: 'DestroyZone', world, input: {} }, [
   {
