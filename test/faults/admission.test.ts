@@ -13,6 +13,7 @@ import { TASK_QUEUES } from '../../domain/queues.ts';
 import { startToyOperation, ToyWorkers, type LoggedMutation } from './admission/toy-workers.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from './harness/laboratory.ts';
 import { untilValue } from '../waiting.ts';
+import { isLockRefusal } from '../../workflows/runtime/failure-types.ts';
 
 const TIMEOUT_MS = 120_000;
 
@@ -90,9 +91,9 @@ suite('admission to a zone', () => {
       TIMEOUT_MS / 1_000,
       50,
     );
-    const { type, message } = await failureOf(
-      await startToyOperation(lab, zone, 'second', { whenHeld: 'refuse' }),
-    );
+    const second = await startToyOperation(lab, zone, 'second', { whenHeld: 'refuse' });
+    await assert.rejects(second.result(), isLockRefusal);
+    const { type, message } = await failureOf(second);
     assert.equal(type, 'Conflict');
     assert.match(
       message,

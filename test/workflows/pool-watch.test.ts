@@ -135,8 +135,13 @@ test('removes a node only once no roll runs, and without force', async () => {
 test("ignores a client's claim that a node has long been unneeded", async () => {
   await start({ nodes: [node(0)] }, { memory: { unneededSince: { 'i-0': 1 }, reportedAt: Date.now() } });
   await reports(/"nodes":1/);
-  await reports(/"decisions":\{\},.*"notes":\[\]/);
-  assert.deepEqual(started, []);
+  // The watch runs one operation at a time, so a removal would come before this join.
+  Object.assign(world, { pending: [pod(1)], failure: 'InsufficientInstanceCapacity' });
+  await reports(/join-failed/);
+  assert.deepEqual(
+    started.map(({ instanceId }) => instanceId),
+    [undefined],
+  );
 });
 
 test('an idle zone costs the actions that the manual calculates', async () => {

@@ -65,6 +65,15 @@ export const markFailureAsNoRollback = (cause: TemporalFailure): TemporalFailure
 export const isChildFailure = (error: unknown): boolean =>
   error instanceof ChildWorkflowFailure || (error instanceof Error && isChildFailure(error.cause));
 
+/** True if an operation was refused the zone lock. Other conflicts name no holder. */
+export function isLockRefusal(error: unknown): boolean {
+  if (error instanceof ApplicationFailure && error.type === 'Conflict') {
+    const [details] = (error.details ?? []) as readonly { readonly holder?: string }[];
+    if (details?.holder !== undefined) return true;
+  }
+  return error instanceof Error && isLockRefusal(error.cause);
+}
+
 /** True if no worker picked up the activity in time. */
 export const isScheduleToStartTimeout = (error: unknown): boolean => timedOut(error, 'SCHEDULE_TO_START');
 

@@ -46,6 +46,7 @@ import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts'
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
+import { isLockRefusal } from '../runtime/failure-types.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { activityFailureReason } from './watch-checks.ts';
 import { parseWatchInput } from './watch-state.ts';
@@ -143,16 +144,19 @@ const pollDemand = (
 async function carryOut(state: State, zone: ZonePools, decision: ScalingDecision): Promise<undefined> {
   const { type, workflowId, input } = operationFor(state.zone, zone, decision);
   const options = { workflowId, args: [input], parentClosePolicy: ParentClosePolicy.ABANDON };
-  const result: unknown = await executeChild(type, options).catch(activityFailureReason);
-  const key = `${decision.pool} ${decision.cause} ${typeof result === 'string' ? 'failed' : 'done'}`;
+  const outcome = await executeChild(type, options).then(
+    (result: unknown) => ({ result }),
+    (error: unknown) => ({ error }),
+  );
+  const key = `${decision.pool} ${decision.cause} ${'error' in outcome ? 'failed' : 'done'}`;
   state.decisions = { ...state.decisions, [key]: (state.decisions[key] ?? 0) + 1 };
-  if (typeof result === 'string') {
+  if ('error' in outcome) {
     // Another operation has taken the lock first, which says nothing about the node.
-    if (result.includes('Cannot lock zone'))
-      await sleep(RETRY_MS, { summary: 'retry delay: the zone is locked' });
-    else state.memory = withFailure(state.memory, decision, result, Date.now());
+    if (isLockRefusal(outcome.error)) await sleep(RETRY_MS, { summary: 'retry delay: the zone is locked' });
+    else state.memory = withFailure(state.memory, decision, activityFailureReason(outcome.error), Date.now());
   } else if (decision.cause !== 'underused') {
-    state.memory = withJoined(state.memory, decision, (result as NodeJoinResult).machines ?? [], Date.now());
+    const { machines = [] } = outcome.result as NodeJoinResult;
+    state.memory = withJoined(state.memory, decision, machines, Date.now());
     await sleep(SCHEDULING_MS, { summary: 'waiting for the scheduler to use the new nodes' });
   }
 }
