@@ -12,6 +12,7 @@ import { waves } from './benches/waves.ts';
 import type { Bench } from './bench.ts';
 import { attachedBackup } from './benches/attached-backup.ts';
 import { application } from './benches/application.ts';
+import { autoscaling } from './benches/autoscaling.ts';
 
 export const BENCHES: readonly Bench[] = [
   start,
@@ -20,6 +21,7 @@ export const BENCHES: readonly Bench[] = [
   hollowRoll,
   largeRoll,
   waves,
+  autoscaling,
   badRelease,
   application,
   backup,

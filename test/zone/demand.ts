@@ -1,8 +1,8 @@
 /** Pools and Deployments for the tests of autoscaling. */
-import { adminKubeconfig, inside } from '../system/machines.ts';
+import { adminKubeconfig, inside, type Machine } from '../system/machines.ts';
 
 /** A pool from zero that runs only the pods that ask for it by name. */
-export const dedicatedPool = (name, settings) => ({
+export const dedicatedPool = (name: string, settings: object) => ({
   min: 0,
   scaleDownAfterSeconds: 15,
   labels: { pool: name },
@@ -11,7 +11,11 @@ export const dedicatedPool = (name, settings) => ({
 });
 
 /** The manifest of a Deployment for such a pool. */
-export function deploymentFor(pool, name, { replicas = 1, cpu = '100m', nodeSelector, ...spec } = {}) {
+export function deploymentFor(
+  pool: string,
+  name: string,
+  { replicas = 1, cpu = '100m', nodeSelector = {}, ...spec } = {},
+) {
   const labels = { app: name };
   const container = {
     name,
@@ -35,13 +39,13 @@ export function deploymentFor(pool, name, { replicas = 1, cpu = '100m', nodeSele
 }
 
 /** An affinity or anti-affinity to the nodes of a Deployment. */
-export const nodesOfApp = (app) => ({
+export const nodesOfApp = (app: string) => ({
   requiredDuringSchedulingIgnoredDuringExecution: [
     { topologyKey: 'kubernetes.io/hostname', labelSelector: { matchLabels: { app } } },
   ],
 });
 
-export const applyOn = async (border, manifest) =>
+export const applyOn = async (border: Machine, manifest: string) =>
   inside(
     border,
     'sh',
