@@ -154,7 +154,11 @@ export class RunningZone {
       await this.setReady(node, 'True');
       const [, number = ''] = machine.split('-');
       const labels = { [SERVICE_LABEL]: 'web', [INSTANCE_NUMBER_LABEL]: String(Number(number) + 1) };
-      await addPod(this.api, { namespace: 'default', node, name: `web-${number}` }, { labels });
+      await addPod(
+        this.api,
+        { namespace: 'default', node, name: `web-${number}` },
+        { labels, controller: 'StatefulSet' },
+      );
     }
     await holdLeaderLeases(this.api);
     await withDiscoveryEtcd(this.#plane.access.discovery, async (client) => {
