@@ -1,10 +1,21 @@
 /** Tells whether one human could be behind two AWS identities. */
 import { canonicalJson } from '../hash.ts';
+import type { ApprovalPolicy } from './policy.ts';
 
 /** Returns `<account>/<role>` for the session of a role. Identity Center's roles are exempt: it sets session names itself. */
 export function roleWithChosenSessionNames(arn: string): string | undefined {
   const [, account, role] = /:(\d+):assumed-role\/(?!AWSReservedSSO_)([^/]+)\//.exec(arn) ?? [];
   return role && `${account}/${role}`;
+}
+
+/** True if a session of this role can sign as the actor. For a Slack user only the bots sign, and not the user's own role. */
+export function canRoleSignFor(
+  { slack, identities = {} }: ApprovalPolicy,
+  role: string,
+  actor: string,
+): boolean {
+  const signers = actor.startsWith('slack:') ? (slack?.bots ?? []) : [actor];
+  return signers.some((signer) => roleWithChosenSessionNames(identities[signer] ?? '') === role);
 }
 
 /** The name of an IAM or Identity Center user. */

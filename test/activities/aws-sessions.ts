@@ -1,4 +1,4 @@
-import { CreateRoleCommand } from '@aws-sdk/client-iam';
+import { CreateRoleCommand, UpdateAssumeRolePolicyCommand } from '@aws-sdk/client-iam';
 import { AssumeRoleCommand } from '@aws-sdk/client-sts';
 import { ACCOUNT, TRUSTS_ACCOUNT } from '../sandbox/aws-proxy-fixture.ts';
 import type { Cloud } from './emulator.ts';
@@ -24,4 +24,12 @@ export async function signIn({ clients }: Cloud, name: string, seconds = 900): P
     secretAccessKey: Credentials?.SecretAccessKey ?? '',
     sessionToken: Credentials?.SessionToken ?? '',
   };
+}
+
+/** All users share one role. They count as different people only while its trust policy fixes their session names. */
+export async function trustSessionName(cloud: Cloud, name = '${aws:username}'): Promise<void> {
+  const { Version, Statement } = JSON.parse(TRUSTS_ACCOUNT);
+  const Condition = { StringLike: { 'sts:RoleSessionName': name } };
+  const PolicyDocument = JSON.stringify({ Version, Statement: [{ ...Statement[0], Condition }] });
+  await cloud.clients.iam.send(new UpdateAssumeRolePolicyCommand({ RoleName: 'platform', PolicyDocument }));
 }

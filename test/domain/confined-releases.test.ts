@@ -7,7 +7,11 @@ import { inspectRelease, widestReach } from '../../domain/approvals/confined-rel
 import { controlRefusal, mayApproveOwnPlan, startRefusal } from '../../domain/approvals/decisions.ts';
 import { approvalPolicyIssues } from '../../domain/approvals/policy-issues.ts';
 import { approvalPolicySchema } from '../../domain/approvals/policy.ts';
-import { isSameUser, letsCallerChooseSessionName } from '../../domain/approvals/same-person.ts';
+import {
+  canRoleSignFor,
+  isSameUser,
+  letsCallerChooseSessionName,
+} from '../../domain/approvals/same-person.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { application, hook, job, object, read } from '../services/manifest-fixtures.ts';
 
@@ -195,4 +199,18 @@ test('one person is recognized behind two identities', () => {
   const chooses = (...Statement) => letsCallerChooseSessionName(JSON.stringify({ Statement }));
   assert.ok(chooses(trusting('root', 'alice'), trusting('root', 'bob')));
   assert.ok(!chooses(trusting('user/alice', 'alice'), trusting('user/bob', 'bob')));
+});
+
+test("a shared role can sign for a Slack user only if it is also a bot's role", () => {
+  const session = (name) => `arn:aws:sts::123456789012:assumed-role/${name}`;
+  const slack = { bots: ['bot'], users: { UBOB: 'bob' } };
+  const signsFor = (actor, bot) =>
+    canRoleSignFor(
+      { slack, identities: { bob: session('team/bob'), bot: session(bot) } },
+      '123456789012/team',
+      actor,
+    );
+  assert.ok(signsFor('bob', 'slack/bot'));
+  assert.ok(!signsFor('slack:UBOB', 'slack/bot'));
+  assert.ok(signsFor('slack:UBOB', 'team/bot'));
 });

@@ -1,7 +1,11 @@
 import { ActivityFailure } from '@temporalio/workflow';
 import { userOf } from '../../domain/approvals/permissions.ts';
 import type { ApprovalPolicy } from '../../domain/approvals/policy.ts';
-import { isSameUser, roleWithChosenSessionNames } from '../../domain/approvals/same-person.ts';
+import {
+  canRoleSignFor,
+  isSameUser,
+  roleWithChosenSessionNames,
+} from '../../domain/approvals/same-person.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { scheduleReadOnlyActivity } from './activities.ts';
 import { CHECK_ACTIVITY_OPTIONS } from './proofs.ts';
@@ -18,6 +22,7 @@ export async function samePersonRefusal(
   if (isSameUser(one, other)) return `${refusal}: "${one}" and "${other}" are the same AWS user`;
   const role = roleWithChosenSessionNames(one);
   if (role === undefined || role !== roleWithChosenSessionNames(other)) return undefined;
+  if (![starter, approver].some((actor) => canRoleSignFor(policy, role, actor))) return undefined;
   const options = {
     ...CHECK_ACTIVITY_OPTIONS,
     scheduleToCloseTimeout: 15_000,

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { CreateVpcCommand, DescribeVpcsCommand } from '@aws-sdk/client-ec2';
-import { PutRolePolicyCommand, UpdateAssumeRolePolicyCommand } from '@aws-sdk/client-iam';
+import { PutRolePolicyCommand } from '@aws-sdk/client-iam';
 import { STSClient } from '@aws-sdk/client-sts';
 import { WorkflowFailedError, type WorkflowHandle, type WorkflowStartOptions } from '@temporalio/client';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
@@ -33,9 +33,14 @@ import { scheduleOf } from '../../../domain/scheduled-operation.ts';
 import { scheduleKey, scheduleOptions } from '../../../domain/schedules.ts';
 import { serializeZoneWatch, zoneWatchStoreKey } from '../../../domain/zone/automation/watch.ts';
 import { workflowWorkerActivities } from '../../../workers/workflow-activities.ts';
-import { sessionArn, signIn, type SessionCredentials } from '../../activities/aws-sessions.ts';
+import {
+  sessionArn,
+  signIn,
+  trustSessionName,
+  type SessionCredentials,
+} from '../../activities/aws-sessions.ts';
 import { startCloud, type Cloud } from '../../activities/emulator.ts';
-import { REGION, TRUSTS_ACCOUNT } from '../../sandbox/aws-proxy-fixture.ts';
+import { REGION } from '../../sandbox/aws-proxy-fixture.ts';
 import { toyBundle } from '../../workflows/toy-bundle.ts';
 import {
   explain,
@@ -106,19 +111,11 @@ async function kill(worker: ChildProcess | undefined): Promise<void> {
   if (worker?.kill('SIGKILL')) await once(worker, 'exit');
 }
 
-/** All users share one role. They count as different people only while its trust policy fixes their session names. */
-async function trustSessionName(name = '${aws:username}'): Promise<void> {
-  const { Version, Statement } = JSON.parse(TRUSTS_ACCOUNT);
-  const Condition = { StringLike: { 'sts:RoleSessionName': name } };
-  const PolicyDocument = JSON.stringify({ Version, Statement: [{ ...Statement[0], Condition }] });
-  await cloud.clients.iam.send(new UpdateAssumeRolePolicyCommand({ RoleName: 'platform', PolicyDocument }));
-}
-
 before(async () => {
   [cloud, temporal] = await Promise.all([startCloud(), realServer()]);
   await cloud.bucket(bucket);
   for (const name of [...NAMES, 'eve'] as const) credentials[name] = await signIn(cloud, name);
-  await trustSessionName();
+  await trustSessionName(cloud);
   const Statement = [{ Effect: 'Allow', Action: '*', Resource: '*' }];
   const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
   await cloud.clients.iam.send(
@@ -245,12 +242,12 @@ async function scheduledActivities(handle: WorkflowHandle): Promise<string[]> {
 test('two sessions of a role whose users choose their session names are one person', async (t) => {
   await createVpc('zone03');
   const handle = await wipe('zone03', {}, { by: 'alice' });
-  await trustSessionName('*');
-  t.after(() => trustSessionName());
+  await trustSessionName(cloud, '*');
+  t.after(() => trustSessionName(cloud));
   const expected = /does not count as a second person beside alice: .*can choose their session name/;
   assert.match(await refusal(sendAs(handle, 'bob', 'approve')), expected);
   assert.match(await refusal(sendAs(handle, 'bot', 'approve', 'slack:UBOB')), expected);
-  await trustSessionName();
+  await trustSessionName(cloud);
   await sendAs(handle, 'bob', 'approve');
   await handle.result();
 });

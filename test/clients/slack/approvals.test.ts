@@ -11,7 +11,7 @@ import { PutRolePolicyCommand } from '@aws-sdk/client-iam';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { findOperationRecord } from '../../../clients/runs/records.ts';
 import { TAG_PREFIX } from '../../../domain/resources/resource.ts';
-import { sessionArn, signIn } from '../../activities/aws-sessions.ts';
+import { sessionArn, signIn, trustSessionName } from '../../activities/aws-sessions.ts';
 import { startCloud, type Cloud } from '../../activities/emulator.ts';
 import { REGION } from '../../sandbox/aws-proxy-fixture.ts';
 import { realServer } from '../../workflows/toy-runtime.ts';
@@ -157,8 +157,11 @@ test("a second person's button approves an operation, and the starter's own butt
     /^:no_entry: .* started this operation, and WipeZone in zone03 needs a second person/,
   );
   assert.match(refusals[1] ?? '', /^:no_entry: .*does not let .*U0CAROL.* approve WipeZone in zone03/);
+  // Alice could take the bot's session name, and vouch for Bob.
+  assert.match(await approve(BOB), /does not count as a second person .* can choose their session name/);
   assert.equal(await countVpcs(), 1);
 
+  await trustSessionName(cloud);
   assert.equal(await approve(BOB), 'decided: approve');
   await temporal.client.workflow.getHandle('wipe-zone03').result();
   assert.equal(await countVpcs(), 0);
