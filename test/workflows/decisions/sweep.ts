@@ -7,7 +7,7 @@ import { assertManifestMatches, outagesOf, stepsOf, without } from './invariants
 import { IF_OFFERED_RETRY } from './run.ts';
 import { surviving } from './world.ts';
 
-/** These get a sample in every run. `test/faults/sweeps.test.ts` runs everything, for all operations. */
+/** These get a sample in every run. `test/faults/sweeps/` runs everything, for all operations. */
 const SAMPLED_TYPES = [
   'BakeAmi',
   'CreateZone',

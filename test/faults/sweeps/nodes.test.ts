@@ -1,0 +1,3 @@
+import { sweepPart } from './tables.ts';
+
+sweepPart('nodes');
