@@ -5,8 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
-import { until, deadlineMs } from '../waiting.ts';
-import { control, waitForQuestion } from '../workflows/toy-runtime.ts';
+import { until, untilValue, deadlineMs } from '../waiting.ts';
+import { control } from '../workflows/toy-runtime.ts';
 import { ServiceHarness } from './harness.ts';
 import { HollowService, untilSoaking } from './hollow-service.ts';
 
@@ -39,6 +39,12 @@ function underLoad(t, service) {
   const load = service.load(25);
   t.after(() => load.stop());
   return load;
+}
+
+/** Polls slowly, because the queries of five concurrent cases share one Temporal worker with their rolls. */
+async function waitForQuestion({ handle }) {
+  const isAsking = ({ question }) => question !== undefined;
+  return (await untilValue(() => handle.query('explain'), isAsking, 60, 500)).question;
 }
 
 const decide = (handle, { id }, choice) => control({ handle }, 'decide', { question: id, choice });
