@@ -1,5 +1,6 @@
 /** Tells whether one human could be behind two AWS identities. */
 import { canonicalJson } from '../hash.ts';
+import { userOf } from './permissions.ts';
 import type { ApprovalPolicy } from './policy.ts';
 
 /** Returns `<account>/<role>` for the session of a role. Identity Center's roles are exempt: it sets session names itself. */
@@ -9,13 +10,26 @@ export function roleWithChosenSessionNames(arn: string): string | undefined {
 }
 
 /** True if a session of this role can sign as the actor. For a Slack user only the bots sign, and not the user's own role. */
-export function canRoleSignFor(
-  { slack, identities = {} }: ApprovalPolicy,
-  role: string,
-  actor: string,
-): boolean {
+function canRoleSignFor({ slack, identities = {} }: ApprovalPolicy, role: string, actor: string): boolean {
   const signers = actor.startsWith('slack:') ? (slack?.bots ?? []) : [actor];
   return signers.some((signer) => roleWithChosenSessionNames(identities[signer] ?? '') === role);
+}
+
+/** The ARN of the person behind an actor. A Slack user who is tied to no person has none. */
+export const identityOf = (policy: ApprovalPolicy, actor: string): string | undefined =>
+  policy.identities?.[userOf(policy, actor)];
+
+/** The roles with which either actor could sign as the other, if the role lets its users choose their session name. */
+export function rolesThatCouldImpersonate(
+  policy: ApprovalPolicy,
+  starter: string,
+  approver: string,
+): string[] {
+  const roleOf = (actor: string, other: string): string[] => {
+    const role = roleWithChosenSessionNames(identityOf(policy, actor) ?? '');
+    return role !== undefined && canRoleSignFor(policy, role, other) ? [role] : [];
+  };
+  return [...new Set([...roleOf(starter, approver), ...roleOf(approver, starter)])];
 }
 
 /** The name of an IAM or Identity Center user. */

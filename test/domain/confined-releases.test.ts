@@ -8,9 +8,9 @@ import { controlRefusal, mayApproveOwnPlan, startRefusal } from '../../domain/ap
 import { approvalPolicyIssues } from '../../domain/approvals/policy-issues.ts';
 import { approvalPolicySchema } from '../../domain/approvals/policy.ts';
 import {
-  canRoleSignFor,
   isSameUser,
   letsCallerChooseSessionName,
+  rolesThatCouldImpersonate,
 } from '../../domain/approvals/same-person.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import { application, hook, job, object, read } from '../services/manifest-fixtures.ts';
@@ -201,16 +201,30 @@ test('one person is recognized behind two identities', () => {
   assert.ok(!chooses(trusting('user/alice', 'alice'), trusting('user/bob', 'bob')));
 });
 
-test("a shared role can sign for a Slack user only if it is also a bot's role", () => {
-  const session = (name) => `arn:aws:sts::123456789012:assumed-role/${name}`;
-  const slack = { bots: ['bot'], users: { UBOB: 'bob' } };
-  const signsFor = (actor, bot) =>
-    canRoleSignFor(
-      { slack, identities: { bob: session('team/bob'), bot: session(bot) } },
-      '123456789012/team',
-      actor,
-    );
-  assert.ok(signsFor('bob', 'slack/bot'));
-  assert.ok(!signsFor('slack:UBOB', 'slack/bot'));
-  assert.ok(signsFor('slack:UBOB', 'team/bot'));
+test("a person could sign for another with that person's role, and for a Slack user with the bot's role", () => {
+  const session = (role, name) => `arn:aws:sts::123456789012:assumed-role/${role}/${name}`;
+  const slack = { bots: ['bot'], users: { UALICE: 'alice', UBOB: 'bob' } };
+  const cases = [
+    { actors: ['alice', 'bob'], bob: 'team', bot: 'slack', isSuspect: true },
+    { actors: ['alice', 'bob'], bob: 'other', bot: 'team', isSuspect: false },
+    { actors: ['alice', 'slack:UBOB'], bob: 'team', bot: 'slack', isSuspect: true },
+    { actors: ['alice', 'slack:UBOB'], bob: 'other', bot: 'team', isSuspect: true },
+    { actors: ['alice', 'slack:UBOB'], bob: 'other', bot: 'slack', isSuspect: false },
+    { actors: ['alice', 'slack:UGUEST'], bob: 'other', bot: 'team', isSuspect: true },
+    { actors: ['slack:UALICE', 'slack:UBOB'], bob: 'team', bot: 'slack', isSuspect: false },
+    { actors: ['slack:UALICE', 'slack:UBOB'], bob: 'team', bot: 'team', isSuspect: true },
+  ];
+  for (const { actors, bob, bot, isSuspect } of cases) {
+    const identities = {
+      alice: session('team', 'alice'),
+      bob: session(bob, 'bob'),
+      bot: session(bot, 'bot'),
+    };
+    for (const order of [actors, actors.toReversed()])
+      assert.deepEqual(
+        rolesThatCouldImpersonate({ slack, identities }, ...order),
+        isSuspect ? ['123456789012/team'] : [],
+        JSON.stringify({ order, bob, bot }),
+      );
+  }
 });

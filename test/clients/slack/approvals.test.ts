@@ -19,19 +19,19 @@ import { killBots, startBot } from './bot-process.ts';
 import { buttonOf, CHANNEL, labelsOf, SlackStandIn, type PostedMessage } from './stand-in.ts';
 import { untilValue } from '../../waiting.ts';
 
-const [ALICE, BOB, CAROL] = ['U0ALICE', 'U0BOB', 'U0CAROL'];
+const [ALICE, BOB, CAROL, DAVE] = ['U0ALICE', 'U0BOB', 'U0CAROL', 'U0DAVE'];
 const people = Object.fromEntries(
   ['alice', 'bob', 'bot'].map((name) => [name, { aws: sessionArn(name), may: 'view' }]),
 );
 const approvals = {
-  rules: [{ who: ['alice', 'bob'], start: ['*'], approve: ['*'] }],
+  rules: [{ who: ['alice', 'bob', `slack:${DAVE}`], start: ['*'], approve: ['*'] }],
   secondPerson: [{ operations: ['*'] }],
   slack: { bots: ['bot'], users: { [ALICE]: 'alice', [BOB]: 'bob' } },
 };
 /** The bot's own policy allows everything, so every refusal comes from the operation. */
 const botPolicy = {
   channel: CHANNEL,
-  rules: [{ users: [ALICE, BOB, CAROL], start: ['*'], decide: ['*'], allowDestructive: true }],
+  rules: [{ users: [ALICE, BOB, CAROL, DAVE], start: ['*'], decide: ['*'], allowDestructive: true }],
 };
 const bucket = 'slack-approvals-store';
 const environment = { name: 'prod', domain: 'prod.example.com' };
@@ -157,8 +157,9 @@ test("a second person's button approves an operation, and the starter's own butt
     /^:no_entry: .* started this operation, and WipeZone in zone03 needs a second person/,
   );
   assert.match(refusals[1] ?? '', /^:no_entry: .*does not let .*U0CAROL.* approve WipeZone in zone03/);
-  // Alice could take the bot's session name, and vouch for Bob.
-  assert.match(await approve(BOB), /does not count as a second person .* can choose their session name/);
+  // Alice could take the bot's session name, and vouch for Bob, or for Dave, who has no AWS identity.
+  for (const user of [BOB, DAVE])
+    assert.match(await approve(user), /does not count as a second person .* can choose their session name/);
   assert.equal(await countVpcs(), 1);
 
   await trustSessionName(cloud);
