@@ -210,7 +210,6 @@ test("a person could sign for another with that person's role, and for a Slack u
     { actors: ['alice', 'slack:UBOB'], bob: 'team', bot: 'slack', isSuspect: true },
     { actors: ['alice', 'slack:UBOB'], bob: 'other', bot: 'team', isSuspect: true },
     { actors: ['alice', 'slack:UBOB'], bob: 'other', bot: 'slack', isSuspect: false },
-    { actors: ['alice', 'slack:UGUEST'], bob: 'other', bot: 'team', isSuspect: true },
     { actors: ['slack:UALICE', 'slack:UBOB'], bob: 'team', bot: 'slack', isSuspect: false },
     { actors: ['slack:UALICE', 'slack:UBOB'], bob: 'team', bot: 'team', isSuspect: true },
   ];

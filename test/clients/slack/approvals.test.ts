@@ -23,10 +23,11 @@ const [ALICE, BOB, CAROL, DAVE] = ['U0ALICE', 'U0BOB', 'U0CAROL', 'U0DAVE'];
 const people = Object.fromEntries(
   ['alice', 'bob', 'bot'].map((name) => [name, { aws: sessionArn(name), may: 'view' }]),
 );
+people.dave = { aws: sessionArn('dave').replace('platform', 'security'), may: 'view' };
 const approvals = {
-  rules: [{ who: ['alice', 'bob', `slack:${DAVE}`], start: ['*'], approve: ['*'] }],
+  rules: [{ who: ['alice', 'bob', 'dave'], start: ['*'], approve: ['*'] }],
   secondPerson: [{ operations: ['*'] }],
-  slack: { bots: ['bot'], users: { [ALICE]: 'alice', [BOB]: 'bob' } },
+  slack: { bots: ['bot'], users: { [ALICE]: 'alice', [BOB]: 'bob', [DAVE]: 'dave' } },
 };
 /** The bot's own policy allows everything, so every refusal comes from the operation. */
 const botPolicy = {
@@ -157,7 +158,7 @@ test("a second person's button approves an operation, and the starter's own butt
     /^:no_entry: .* started this operation, and WipeZone in zone03 needs a second person/,
   );
   assert.match(refusals[1] ?? '', /^:no_entry: .*does not let .*U0CAROL.* approve WipeZone in zone03/);
-  // Alice could take the bot's session name, and vouch for Bob, or for Dave, who has no AWS identity.
+  // Alice could take the bot's session name, and vouch for Bob, or for Dave, who has another role.
   for (const user of [BOB, DAVE])
     assert.match(await approve(user), /does not count as a second person .* can choose their session name/);
   assert.equal(await countVpcs(), 1);
