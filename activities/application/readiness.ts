@@ -1,11 +1,14 @@
 /** Waits for all workloads of a release, and distinguishes a slow start from a failure. */
+import type { V1Pod } from '@kubernetes/client-node';
 import pMap from 'p-map';
 import { rollingUpdateLimits, isTrial } from '../../domain/applications/deployment.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { startsNewPods } from '../../domain/applications/release.ts';
+import { availabilityZonesThatAccept } from '../../domain/autoscaling/fit.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { whyPodIsNotReady, lastExitText } from '../../domain/failures/pod.ts';
 import { hasReadinessCheck, notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
+import { podNeeds } from '../autoscaling/pod-needs.ts';
 import { unreadyObjects } from '../cloud/kubernetes/installer.ts';
 import { whyPodIsDown, statusWithLastOutput } from '../cloud/kubernetes/pods.ts';
 import { activityAgeMs, temporalNow } from '../runtime/clock.ts';
@@ -172,7 +175,7 @@ export class ReleaseReadiness {
     const [{ service, numbered }, { noRoomSince, shrunk }] = [deployment, this.#progress];
     const placed = pods.filter((pod) => !isUnschedulable(pod)).length;
     const isOverQuota = trial.status?.conditions?.some(({ message }) => message?.includes('exceeded quota'));
-    if (!isOverQuota && activityAgeMs() < (this.#running.release.waitForNodesMs ?? 0)) return;
+    if (!isOverQuota && (await this.#mayGetNewNode(pods.find(isUnschedulable)))) return;
     noRoomSince[service] =
       placed < pods.length || isOverQuota ? (noRoomSince[service] ?? temporalNow()) : undefined;
     if (temporalNow() - (noRoomSince[service] ?? Infinity) < NO_ROOM_MS) return;
@@ -183,6 +186,19 @@ export class ReleaseReadiness {
         await this.#stopNumberedInstance(deployment, placed + unavailable);
     } else if (placed > 0) shrunk[service] = placed;
     else if (unavailable > 0) await this.#running.handOver(deployment);
+  }
+
+  /** True if a pool that can grow accepts the pod, and the time for new nodes has not run out. */
+  async #mayGetNewNode(pending: InstancePod | undefined): Promise<boolean> {
+    const { pools = [], waitMs = 0 } = this.#running.release.newNodes ?? {};
+    if (pending === undefined || pools.length === 0 || activityAgeMs() >= waitMs) return false;
+    // Admission can add tolerations and selectors that the pod template lacks.
+    const { name, namespace } = pending;
+    const pod = await this.#running.cluster.read({ apiVersion: 'v1', kind: 'Pod', name, namespace });
+    // The next check judges the replacement of a pod that has just been deleted.
+    if (pod === undefined) return true;
+    const needs = podNeeds(pod as V1Pod, new Map());
+    return pools.some((pool) => availabilityZonesThatAccept(pool, needs).length > 0);
   }
 
   /** Kubernetes cannot make room for a Deployment by stopping the pods of a StatefulSet. */

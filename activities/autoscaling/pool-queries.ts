@@ -2,13 +2,16 @@ import { DescribeInstanceTypesCommand, type _InstanceType, type EC2Client } from
 import { Context } from '@temporalio/activity';
 import type { Client } from '@temporalio/client';
 import type { ScalingPool } from '../../domain/autoscaling/cluster.ts';
+import type { PoolPlacement } from '../../domain/autoscaling/fit.ts';
 import { scalingPoolsOf, type InstanceTypeFacts } from '../../domain/autoscaling/pools.ts';
 import { isLockHeld } from '../../domain/lock/leases.ts';
 import { scopesConflict, WORKER_JOIN_SCOPE } from '../../domain/lock/scope.ts';
+import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { hasScalingPool, poolScales } from '../../domain/zone/spec/pool-size.ts';
-import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
+import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { createFencingTokenReader } from '../cloud/fences.ts';
+import { readZoneServices, type ZoneServicesLocation } from '../cloud/store/services.ts';
 import { readManifest } from '../cloud/store/zone-manifests.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
@@ -28,7 +31,7 @@ export const poolQueries = (
   temporal: Client,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => {
-  const types = new Map<string, InstanceTypeFacts>();
+  const poolsOf = createPoolReader(ec2);
   return {
     /** Returns null unless the zone is active and has a pool that scales. */
     'pools.look': asActivity(
@@ -39,21 +42,43 @@ export const poolQueries = (
         const lock = await createFencingTokenReader(s3, bucket)(zone, signal);
         const { manifest } = (await readManifest(s3, { bucket, key: manifestKey(zone) }, signal)) ?? {};
         if (manifest?.state !== 'active' || !hasScalingPool(manifest.spec)) return null;
-        for (const { instanceType } of manifest.spec.workers.filter(poolScales))
-          if (!types.has(instanceType))
-            types.set(instanceType, await describeType(ec2, instanceType, signal));
         const holders = lock && isLockHeld(lock) ? (lock.holders ?? []) : [];
         return {
           environment: manifest.environment,
           bucket,
-          pools: scalingPoolsOf(manifest, (type) => types.get(type)!),
+          pools: await poolsOf(manifest, signal),
           blocksRemovals: holders[0]?.workflowId ?? (await runningUpgradeOrRecovery(temporal, zone)),
           blocksJoins: holders.find((holder) => scopesConflict(holder, WORKER_JOIN_SCOPE))?.workflowId,
         };
       },
     ),
+
+    /** Returns the pools that have fewer schedulable nodes than their maximum. */
+    'pools.belowMaximum': asActivity(
+      'read the sizes of the pools',
+      async (name: ZoneServicesLocation): Promise<PoolPlacement[]> => {
+        const signal = Context.current().cancellationSignal;
+        const { manifest } = await readZoneServices(s3, name, signal);
+        const joined = new Set(zoneStateOf(manifest, undefined).workers.map(({ machine }) => machine));
+        return (await poolsOf(manifest, signal))
+          .filter(({ machines, max }) => machines.filter((one) => joined.has(one)).length < max)
+          .map(({ shape, availabilityZones }) => ({ shape, availabilityZones }));
+      },
+    ),
   };
 };
+
+/** Asks EC2 only once about each instance type. */
+function createPoolReader(
+  ec2: EC2Client,
+): (manifest: ZoneManifest, signal: AbortSignal) => Promise<ScalingPool[]> {
+  const types = new Map<string, InstanceTypeFacts>();
+  return async (manifest, signal) => {
+    for (const { instanceType } of manifest.spec.workers.filter(poolScales))
+      if (!types.has(instanceType)) types.set(instanceType, await describeType(ec2, instanceType, signal));
+    return scalingPoolsOf(manifest, (type) => types.get(type)!);
+  };
+}
 
 /**
  * These operations hold no zone lock, but need the nodes: the new zone's for the services that are yet to start and for an

@@ -10,7 +10,6 @@ import {
 } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { servicesWithoutSurge } from '../../domain/services/kubernetes/surge-pods.ts';
-import { poolMembers } from '../../domain/zone/layout/pools.ts';
 
 type Aws = Pick<WorkerAwsClients, 'ec2' | 's3'>;
 
@@ -39,19 +38,6 @@ export const servicesRecordQueries = ({ ec2, s3 }: Aws) => ({
       await checkBorders({ ec2, s3 }, name);
       const recorded = Object.entries(state.recorded).filter(([service]) => services.includes(service));
       return { recorded: Object.fromEntries(recorded) };
-    },
-  ),
-
-  /** True if a pool that scales has fewer schedulable nodes than its maximum. */
-  'services.poolsCanGrow': asActivity(
-    'read the sizes of the pools',
-    async (name: ZoneServicesLocation): Promise<boolean> => {
-      const { manifest } = await readZoneServices(s3, name, Context.current().cancellationSignal);
-      const joined = new Set(zoneStateOf(manifest, undefined).workers.map(({ machine }) => machine));
-      return poolMembers(manifest).some(
-        (members, pool) =>
-          members.filter((one) => joined.has(one)).length < (manifest.spec.workers[pool]?.max ?? 0),
-      );
     },
   ),
 

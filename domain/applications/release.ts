@@ -1,4 +1,5 @@
 /** The request that a release sends to a border, and the plan that the border returns after comparing it with the cluster. */
+import type { PoolPlacement } from '../autoscaling/fit.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import type { ListedObject } from '../resources/service-objects.ts';
 import type { ZoneRules } from '../services/spec/zone-rules.ts';
@@ -119,8 +120,8 @@ export interface LivePlan {
 export interface Release extends ReleaseRequest {
   readonly operation: string;
   readonly startedAt: string;
-  /** How long the unschedulable pods of a trial wait for new nodes. Absent if no pool can grow. */
-  readonly waitForNodesMs?: number;
+  /** The pools that can grow, and how long a trial's unschedulable pods wait for their nodes. Absent if no pool scales. */
+  readonly newNodes?: { readonly pools: readonly PoolPlacement[]; readonly waitMs: number };
   readonly live: Pick<LivePlan, 'changes' | 'deployments' | 'deletions' | 'isUnfinished'>;
 }
 

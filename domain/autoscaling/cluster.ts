@@ -1,16 +1,13 @@
 /** What autoscaling knows about a zone: its pools from the zone manifest, and its nodes and pods from Kubernetes. */
-import type { NodeShape, PodNeeds } from './fit.ts';
+import type { NodeShape, PodNeeds, PoolPlacement } from './fit.ts';
 
 /** A pool with `min` and `max`. */
-export interface ScalingPool {
+export interface ScalingPool extends PoolPlacement {
   /** The index in the zone file's `workers`. */
   readonly pool: number;
   readonly min: number;
   readonly max: number;
   readonly machines: readonly string[];
-  readonly availabilityZones: readonly string[];
-  /** What a new node is expected to look like, in any availability zone. */
-  readonly shape: NodeShape;
   readonly scaleDownAfterMs: number;
   readonly hasDataVolume: boolean;
 }

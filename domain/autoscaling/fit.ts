@@ -30,6 +30,13 @@ export interface NodeShape {
   readonly allocatable: Resources;
 }
 
+/** Where a pool adds nodes, and of what kind. */
+export interface PoolPlacement {
+  readonly availabilityZones: readonly string[];
+  /** What a new node is expected to look like, in any availability zone. */
+  readonly shape: NodeShape;
+}
+
 /** What is left of a node. */
 export interface Room {
   readonly free: Resources;
@@ -59,6 +66,18 @@ const tolerates = ({ key, operator, value = '', effect }: Toleration, taint: Tai
 export const acceptsPod = ({ labels, taints }: NodeShape, { selectors, tolerations }: PodNeeds): boolean =>
   selectors.every((choices) => choices.some((selector) => selectorMatches(selector, labels))) &&
   taints.filter(repelsPods).every((taint) => tolerations.some((one) => tolerates(one, taint)));
+
+/** The volumes of older EBS drivers select their availability zone by the driver's own label. */
+const inAvailabilityZone = (shape: NodeShape, name: string): NodeShape => ({
+  ...shape,
+  labels: { ...shape.labels, [AVAILABILITY_ZONE_LABEL]: name, 'topology.ebs.csi.aws.com/zone': name },
+});
+
+/** The availability zones in which the pod may run on a new node of the pool, if there is room. */
+export const availabilityZonesThatAccept = (
+  { shape, availabilityZones }: PoolPlacement,
+  pod: PodNeeds,
+): string[] => availabilityZones.filter((name) => acceptsPod(inAvailabilityZone(shape, name), pod));
 
 export const hasRoomFor = ({ free, exclusive }: Room, pod: PodNeeds): boolean =>
   Object.entries(pod.requests).every(([name, amount]) => !amount || amount <= (free[name] ?? 0) + ROUNDING) &&

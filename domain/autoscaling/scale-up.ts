@@ -4,12 +4,12 @@ import type { ClusterSnapshot, PendingPod, ScalingPool } from './cluster.ts';
 import {
   acceptsPod,
   AVAILABILITY_ZONE_LABEL,
+  availabilityZonesThatAccept,
   combineResources,
   hasRoomFor,
   largestFirst,
   roomOf,
   withPod,
-  type NodeShape,
   type Room,
 } from './fit.ts';
 
@@ -133,12 +133,6 @@ function templateOf(pool: ScalingPool, { nodes, daemonSets }: ClusterSnapshot): 
   return { ...pool, shape, room: roomOf(shape, daemons) };
 }
 
-/** The volumes of older EBS drivers select their availability zone by the driver's own label. */
-const inAvailabilityZone = (shape: NodeShape, name: string): NodeShape => ({
-  ...shape,
-  labels: { ...shape.labels, [AVAILABILITY_ZONE_LABEL]: name, 'topology.ebs.csi.aws.com/zone': name },
-});
-
 const availabilityZonesOfPods = (workload: string, { nodes }: ClusterSnapshot): string[] =>
   nodes.flatMap(({ labels, pods }) =>
     pods.filter((pod) => pod.workload === workload).map(() => labels[AVAILABILITY_ZONE_LABEL] ?? ''),
@@ -157,9 +151,7 @@ function suitableZones(
   waiting: number,
 ): string[] {
   if (!hasRoomFor(pool.room, pod)) return [];
-  const names = pool.availabilityZones.filter((name) =>
-    acceptsPod(inAvailabilityZone(pool.shape, name), pod),
-  );
+  const names = availabilityZonesThatAccept(pool, pod);
   const share = (placed.length + waiting) / names.length;
   return names.filter((name) => !pod.spreads || placed.filter((one) => one === name).length < share);
 }

@@ -41,6 +41,7 @@ export function everyActivity(clients: WorkerAwsClients, settings: ActivitySetti
       'border.grantAdmin',
       'manifests.inspect',
       'objects.plan',
+      'pools.belowMaximum',
       'pools.look',
       'recovery.keyOpens',
       'restores.open',

@@ -231,7 +231,13 @@ export class ServiceHarness<Z extends TestZone> {
           else delete recorded[name];
         }
       },
-      'services.poolsCanGrow': async () => true,
+      'pools.belowMaximum': async () =>
+        this.pools
+          .filter(({ count, max }) => count < max)
+          .map(({ taints = [] }) => ({
+            availabilityZones: ['a'],
+            shape: { labels: {}, taints, allocatable: {} },
+          })),
       'manifest.hold': async () => undefined,
       'record.write': async () => ({ key: '' }),
       sweep: async () => ({ left: [], againAfterMs: 1 }),

@@ -101,6 +101,17 @@ test("an application's trial waits for a node instead of stopping an old pod", a
   assert.deepEqual([await app.serving(), await nodesOf(app)], [['2'], [node]]);
 });
 
+test('a trial does not wait for a pool whose taint its pods do not tolerate', async (t) => {
+  lab.pools[0].max = 1;
+  t.after(() => (lab.pools[0].max = 2));
+  const app = new TestApplication(lab, 'repelled');
+  await app.apply(alone('repelled', '1'));
+  // Waiting for the tainted pool would take half an hour.
+  const release = await app.start(alone('repelled', '2'), { options: { giveUpSeconds: 3_600 } });
+  await until('the new version to serve', 45, async () => (await app.serving()).includes('2'));
+  await release.result();
+});
+
 test('if no node comes, Kubernetes makes room before the release gives up', async () => {
   const app = new TestApplication(lab, 'none');
   await app.apply(alone('none', '1'));

@@ -77,7 +77,7 @@ export const defaultResponses: Responses = {
   'node.ready': ({ node = '', instanceId }) => ({ node, uid: `uid-of-${instanceId}` }),
   'node.look': ({ instanceId }) => ({ uid: `uid-of-${instanceId}`, ready: true, ...NO_PODS }),
   'node.labels': ({ keys }) => Object.fromEntries(keys.map((key) => [key, null])),
-  'services.poolsCanGrow': () => false,
+  'pools.belowMaximum': () => [],
   'services.withoutSurge': () => [],
   'node.drain': () => ({ state: 'empty', ready: true, blocked: [] }),
   'node.empty': nothing,

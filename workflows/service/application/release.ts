@@ -96,7 +96,7 @@ export async function releaseApplication(
     live,
     operation: operation.id,
     startedAt: new Date().toISOString(),
-    ...(request.poolsScale && (await timeForNewNodes(operation, plan, bucket))),
+    ...(request.poolsScale && { newNodes: await possibleNewNodes(operation, plan, bucket) }),
   };
   const names = [
     ...services.map(({ service }) => service),
@@ -145,17 +145,17 @@ export async function releaseApplication(
   return resultOf(plan, live, rollout.cut);
 }
 
-/** Half of `--give-up`, which leaves the other half for releasing without new nodes. */
-async function timeForNewNodes(
+/** A trial waits for half of `--give-up`, which leaves the other half for releasing without new nodes. */
+async function possibleNewNodes(
   operation: Operation,
   { zone, options }: ReleasePlan,
   bucket: string,
-): Promise<Pick<Release, 'waitForNodesMs'>> {
-  const canGrow = await operation.read['services.poolsCanGrow'](
+): Promise<NonNullable<Release['newNodes']>> {
+  const pools = await operation.read['pools.belowMaximum'](
     { bucket, zone },
     'checking whether a pool can grow',
   );
-  return canGrow ? { waitForNodesMs: (options.giveUpSeconds * 1_000) / 2 } : {};
+  return { pools, waitMs: (options.giveUpSeconds * 1_000) / 2 };
 }
 
 function releaseStep(
