@@ -194,10 +194,10 @@ export class ReleaseReadiness {
     if (pending === undefined || pools.length === 0 || activityAgeMs() >= waitMs) return false;
     // Admission can add tolerations and selectors that the pod template lacks.
     const { name, namespace } = pending;
-    const pod = await this.#running.cluster.read({ apiVersion: 'v1', kind: 'Pod', name, namespace });
+    const pod = await this.#running.cluster.read<V1Pod>({ apiVersion: 'v1', kind: 'Pod', name, namespace });
     // The next check judges the replacement of a pod that has just been deleted.
     if (pod === undefined) return true;
-    const needs = podNeeds(pod as V1Pod, new Map());
+    const needs = podNeeds(pod, new Map());
     return pools.some((pool) => availabilityZonesThatAccept(pool, needs).length > 0);
   }
 

@@ -232,8 +232,8 @@ export class ServiceHarness<Z extends TestZone> {
         }
       },
       'pools.belowMaximum': async () =>
-        this.pools
-          .filter(({ count, max }) => count < max)
+        (this.pools ?? [])
+          .filter(({ count, max = count }) => count < max)
           .map(({ taints = [] }) => ({
             availabilityZones: ['a'],
             shape: { labels: {}, taints, allocatable: {} },
