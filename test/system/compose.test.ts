@@ -200,7 +200,12 @@ suite('docker-compose.yml', { skip }, () => {
     engine.podman('run', '--rm', '--pull=never', '--network=none', qualified(image), '--eval', script);
 
   test('every module of the CLI loads inside the image, with all that it imports on demand', async () => {
-    const scripts = ['clients/cli/main.ts', 'clients/worker-health.ts'];
+    // Importing one of these programs would run it.
+    const scripts = [
+      'clients/cli/main.ts',
+      'clients/control-plane/instance/main.ts',
+      'clients/worker-health.ts',
+    ];
     const files = globSync('clients/**/*.ts', { cwd: ROOT }).filter((file) => !scripts.includes(file));
     const onDemand = files.flatMap((file) =>
       [...readFileSync(join(ROOT, file), 'utf8').matchAll(/\bimport\(\s*'([^']+)'/g)].map(([, name = '']) =>
