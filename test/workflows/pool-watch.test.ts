@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ApplicationFailure } from '@temporalio/activity';
 import { Worker } from '@temporalio/worker';
 import { AutoscalingMetrics } from '../../clients/metrics/autoscaling.ts';
 import { assessDemand } from '../../domain/autoscaling/decisions.ts';
@@ -38,6 +39,8 @@ const activities = {
   },
   async remove(input) {
     started.push(operations.NodeRemove.input.parse(input));
+    if (world.refusals-- > 0)
+      throw ApplicationFailure.nonRetryable('the zone is locked', 'Conflict', { holder: 'roll-zone03-web' });
     world.nodes = [];
   },
 };
@@ -129,6 +132,15 @@ test('removes a node only once no roll runs, and without force', async () => {
   assert.deepEqual(
     started.map(({ instanceId, scaleDown, force, whenHeld }) => [instanceId, scaleDown, force, whenHeld]),
     [['i-0', true, false, 'refuse']],
+  );
+});
+
+test('repeats a removal soon if another operation took the zone lock first', async () => {
+  await start({ nodes: [node(0)], settings: { scaleDownAfterMs: 1_000 }, refusals: 1 });
+  await reports(/"0 underused done":1/);
+  assert.deepEqual(
+    started.map(({ instanceId }) => instanceId),
+    ['i-0', 'i-0'],
   );
 });
 
