@@ -28,15 +28,20 @@ export class StrandedRuns {
   readonly #replay: () => ReplayWorkerOptions;
   /** When the last replay failed, by run id. */
   readonly #refusedAt = new Map<string, number>();
+  readonly #requiredChecks: number;
+  /** By version, how many checks in a row have found no worker. */
+  #missedChecks = new Map<string, number>();
 
   /**
    * @param version this worker's version
    * @param replay returns this worker's workflow bundle and data converter
+   * @param requiredChecks how many checks in a row must find a version without workers before its runs are moved
    */
-  constructor(client: Client, version: string, replay: () => ReplayWorkerOptions) {
+  constructor(client: Client, version: string, replay: () => ReplayWorkerOptions, requiredChecks: number) {
     this.#client = client;
     this.#version = version;
     this.#replay = replay;
+    this.#requiredChecks = requiredChecks;
   }
 
   /** Moves each stranded run that replays to this worker's version, which must be the current one. */
@@ -56,8 +61,12 @@ export class StrandedRuns {
   /** Returns the runs by workflow id. */
   async #list(): Promise<Map<string, StrandedRun>> {
     const runs = new Map<string, StrandedRun>();
-    for (const { version } of await versionsWithoutWorkers(this.#client, TASK_QUEUES.workflows)) {
-      if (version === this.#version) continue;
+    const unserved = await versionsWithoutWorkers(this.#client, TASK_QUEUES.workflows);
+    this.#missedChecks = new Map(
+      unserved.map(({ version }) => [version, (this.#missedChecks.get(version) ?? 0) + 1]),
+    );
+    for (const [version, missed] of this.#missedChecks) {
+      if (version === this.#version || missed < this.#requiredChecks) continue;
       for await (const { workflowId, runId } of this.#client.workflow.list({ query: openRunsQuery(version) }))
         if (performance.now() - (this.#refusedAt.get(runId) ?? -Infinity) > RETRY_MS)
           runs.set(workflowId, { workflowId, runId, version });

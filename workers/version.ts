@@ -67,6 +67,11 @@ export async function registerTemporalWorkerVersion(
 
 /** How often to check that Temporal still has a current version, and that every version in use has workers. */
 const RECHECK_MS = 10_000;
+/**
+ * Temporal forgets its pollers when it restarts, so the workers of another version get half a minute to poll again.
+ * A setup that runs one release at a time has no such workers to wait for.
+ */
+const CHECKS_BEFORE_TAKEOVER = 4;
 
 interface MaintainedVersion {
   readonly version: string;
@@ -75,7 +80,7 @@ interface MaintainedVersion {
   readonly replay: () => ReplayWorkerOptions;
 }
 
-/** A worker's start waits this long for the first takeover, so that a worker that is ready serves all operations. */
+/** A worker's start waits this long for the first check, so that `serve` has taken over all operations when it is ready. */
 const FIRST_CHECK_MS = 60_000;
 
 /**
@@ -87,7 +92,7 @@ export async function maintainWorkerVersion(
   { version, takesOver, replay }: MaintainedVersion,
   ended: AbortSignal,
 ): Promise<void> {
-  const stranded = new StrandedRuns(client, version, replay);
+  const stranded = new StrandedRuns(client, version, replay, takesOver ? 1 : CHECKS_BEFORE_TAKEOVER);
   const logFailure = (error: unknown): void => {
     const message = 'cannot take over the operations of other worker versions';
     if (!ended.aborted) writeLog({ level: 'WARN', message, error: reasonOf(error) });

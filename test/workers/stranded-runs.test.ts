@@ -76,7 +76,10 @@ function run(worker: Worker, ended = new AbortController()): () => Promise<void>
 }
 
 /** Starts a `workflows` worker as `serve` does, and returns the function that stops it. */
-async function serve(bundle: { readonly codePath: string }): Promise<() => Promise<void>> {
+async function serve(
+  bundle: { readonly codePath: string },
+  { takesOver = true } = {},
+): Promise<() => Promise<void>> {
   const [version, ended] = [workflowBundleVersion(bundle), new AbortController()];
   const worker = await Worker.create({
     connection,
@@ -86,9 +89,9 @@ async function serve(bundle: { readonly codePath: string }): Promise<() => Promi
     ...workflowWorkerActivities(),
   });
   const stop = run(worker, ended);
-  await registerTemporalWorkerVersion(client, version, true);
+  await registerTemporalWorkerVersion(client, version, takesOver);
   const replay = () => ({ workflowBundle: bundle });
-  await maintainWorkerVersion(client, { version, takesOver: true, replay }, ended.signal);
+  await maintainWorkerVersion(client, { version, takesOver, replay }, ended.signal);
   return stop;
 }
 
@@ -197,28 +200,43 @@ test("waiting operations of 0.4.0 continue on today's worker, and an abort reach
   await stop();
 });
 
-test('a run stays on a version that has workers, or that alone can replay it, and can move twice', async () => {
-  const [first, second] = await Promise.all(
-    ['old', 'new'].map((name) => toyBundle(`test/workflows/toys-release-${name}.ts`)),
+const toyReleases = () =>
+  Promise.all(['old', 'new'].map((name) => toyBundle(`test/workflows/toys-release-${name}.ts`)));
+const start = async (type: string, workflowId = type): Promise<WorkflowHandle> => {
+  const handle = await client.workflow.start(type, { workflowId, taskQueue: TASK_QUEUES.workflows });
+  const query = `WorkflowId = '${workflowId}' AND TemporalWorkflowVersioningBehavior = 'Pinned'`;
+  await untilValue(
+    () => client.workflow.count(query),
+    ({ count }) => count === 1,
   );
-  assert.ok(first && second);
-  const start = async (type: string, workflowId = type): Promise<WorkflowHandle> => {
-    const handle = await client.workflow.start(type, { workflowId, taskQueue: TASK_QUEUES.workflows });
-    const query = `WorkflowId = '${workflowId}' AND TemporalWorkflowVersioningBehavior = 'Pinned'`;
-    await untilValue(
-      () => client.workflow.count(query),
-      ({ count }) => count === 1,
-    );
-    return handle;
-  };
-  const endOf = (handle: WorkflowHandle) => handle.signal('go-on').then(() => handle.result());
-  const waitForMove = (handle: WorkflowHandle, bundle: typeof first) =>
-    untilValue(
-      async () => (await handle.describe()).raw.workflowExecutionInfo?.versioningInfo?.versioningOverride,
-      (override) => override?.pinned?.version?.buildId === workflowBundleVersion(bundle),
-      60,
-    );
+  return handle;
+};
+const endOf = (handle: WorkflowHandle) => handle.signal('go-on').then(() => handle.result());
+const waitForMove = (handle: WorkflowHandle, bundle) =>
+  untilValue(
+    async () => (await handle.describe()).raw.workflowExecutionInfo?.versioningInfo?.versioningOverride,
+    (override) => override?.pinned?.version?.buildId === workflowBundleVersion(bundle),
+    60,
+  );
 
+test('a version that Temporal does not list as polling gets time to return before its runs move', async () => {
+  const [first, second] = await toyReleases();
+  const stopFirst = await serve(first);
+  const waiting = await start('ToyOperation', 'waiting');
+  await stopFirst();
+  await untilValue(
+    () => versionsWithoutWorkers(client, TASK_QUEUES.workflows),
+    (found) => found.some(({ version }) => version === workflowBundleVersion(first)),
+  );
+  const stopSecond = await serve(second, { takesOver: false });
+  assert.ok(!(await waiting.describe()).raw.workflowExecutionInfo.versioningInfo.versioningOverride);
+  await waitForMove(waiting, second);
+  assert.equal(await endOf(waiting), 'new');
+  await stopSecond();
+});
+
+test('a run stays on a version that has workers, or that alone can replay it, and can move twice', async () => {
+  const [first, second] = await toyReleases();
   const stopFirst = await serve(first);
   const [beside, moved] = [await start('ToyOperation', 'beside'), await start('ToyOperation', 'moved')];
   const stopSecond = await serve(second);
