@@ -4,7 +4,7 @@ import pMap from 'p-map';
 import { rollingUpdateLimits, isTrial } from '../../domain/applications/deployment.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { startsNewPods } from '../../domain/applications/release.ts';
-import { availabilityZonesThatAccept } from '../../domain/autoscaling/fit.ts';
+import { availabilityZonesThatAccept } from '../../domain/zone/kubernetes/pod-fit.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { whyPodIsNotReady, lastExitText } from '../../domain/failures/pod.ts';
 import { hasReadinessCheck, notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';

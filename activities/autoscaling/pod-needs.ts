@@ -11,7 +11,7 @@ import {
   combineResources,
   type PodNeeds,
   type Resources,
-} from '../../domain/autoscaling/fit.ts';
+} from '../../domain/zone/kubernetes/pod-fit.ts';
 import { quantityValue } from '../../domain/quantities.ts';
 import { selectorMatches, type LabelSelector } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 

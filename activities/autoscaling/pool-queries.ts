@@ -2,7 +2,7 @@ import { DescribeInstanceTypesCommand, type _InstanceType, type EC2Client } from
 import { Context } from '@temporalio/activity';
 import type { Client } from '@temporalio/client';
 import type { ScalingPool } from '../../domain/autoscaling/cluster.ts';
-import type { PoolPlacement } from '../../domain/autoscaling/fit.ts';
+import type { PoolPlacement } from '../../domain/zone/kubernetes/pod-fit.ts';
 import { scalingPoolsOf, type InstanceTypeFacts } from '../../domain/autoscaling/pools.ts';
 import { isLockHeld } from '../../domain/lock/leases.ts';
 import { scopesConflict, WORKER_JOIN_SCOPE } from '../../domain/lock/scope.ts';

@@ -1,5 +1,5 @@
 /** The request that a release sends to a border, and the plan that the border returns after comparing it with the cluster. */
-import type { PoolPlacement } from '../autoscaling/fit.ts';
+import type { PoolPlacement } from '../zone/kubernetes/pod-fit.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
 import type { ListedObject } from '../resources/service-objects.ts';
 import type { ZoneRules } from '../services/spec/zone-rules.ts';

@@ -1,5 +1,5 @@
 /** What autoscaling knows about a zone: its pools from the zone manifest, and its nodes and pods from Kubernetes. */
-import type { NodeShape, PodNeeds, PoolPlacement } from './fit.ts';
+import type { NodeShape, PodNeeds, PoolPlacement } from '../zone/kubernetes/pod-fit.ts';
 
 /** A pool with `min` and `max`. */
 export interface ScalingPool extends PoolPlacement {

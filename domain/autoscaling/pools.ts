@@ -7,7 +7,7 @@ import { DEFAULT_SCALE_DOWN_AFTER_SECONDS, poolBounds, poolScales } from '../zon
 import type { ZoneSpec } from '../zone/spec/spec.ts';
 import type { ZoneManifest } from '../zone/state/zone-manifest.ts';
 import type { ScalingPool } from './cluster.ts';
-import type { NodeShape } from './fit.ts';
+import type { NodeShape } from '../zone/kubernetes/pod-fit.ts';
 
 export interface InstanceTypeFacts extends Hardware {
   readonly architecture: 'amd64' | 'arm64';

@@ -1,7 +1,14 @@
 /** Finds the nodes that the zone could do without at this moment. */
 import { truncate } from '../text/truncate.ts';
 import type { ClusterNode, ClusterSnapshot, ScalingPool } from './cluster.ts';
-import { acceptsPod, hasRoomFor, largestFirst, roomOf, withPod, type Room } from './fit.ts';
+import {
+  acceptsPod,
+  hasRoomFor,
+  largestFirst,
+  roomOf,
+  withPod,
+  type Room,
+} from '../zone/kubernetes/pod-fit.ts';
 
 export interface UnneededNode {
   readonly pool: number;

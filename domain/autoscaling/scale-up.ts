@@ -11,7 +11,7 @@ import {
   roomOf,
   withPod,
   type Room,
-} from './fit.ts';
+} from '../zone/kubernetes/pod-fit.ts';
 
 /** Nodes that were added for the pods of some workloads. */
 export interface Attempt {

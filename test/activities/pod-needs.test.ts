@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { podNeeds } from '../../activities/autoscaling/pod-needs.ts';
 import { whyNodeItselfStays, whyPodKeepsNode } from '../../activities/autoscaling/removal-checks.ts';
-import { acceptsPod } from '../../domain/autoscaling/fit.ts';
+import { acceptsPod } from '../../domain/zone/kubernetes/pod-fit.ts';
 
 const using = (cpu, more = {}) => ({ resources: { requests: { cpu } }, ...more });
 const SIDECAR = { restartPolicy: 'Always' };

@@ -2,8 +2,8 @@
  * Estimates whether a pod fits a node, by requests, selectors and taints. It only proposes a change of a pool's size:
  * the Kubernetes scheduler places the pods, and has the last word.
  */
-import { repelsPods, type Taint } from '../machines/taints.ts';
-import { selectorMatches, type LabelSelector } from '../zone/kubernetes/disruption-budgets.ts';
+import { repelsPods, type Taint } from '../../machines/taints.ts';
+import { selectorMatches, type LabelSelector } from './disruption-budgets.ts';
 
 /** Amounts by Kubernetes' resource name, in cores, bytes or units. */
 export type Resources = Readonly<Record<string, number>>;
