@@ -133,6 +133,39 @@ test('refuses a maximum beyond the quota of vCPUs, without counting the zone tha
   await planOperation(sources, 'UpgradeZone', { zone: 'zone03', image: imageId });
 });
 
+const createWith = (pool) =>
+  planOperation(sources, 'CreateZone', {
+    spec: zoneSpec({ ...keys(), zone: 5, workers: [POOL, { min: 0, max: 2, ...pool }] }),
+  });
+
+// The codes and the numbers of vCPUs are those of EC2's documentation.
+for (const [instanceType, vCpus, onDemand, spot] of [
+  ['g4dn.xlarge', 4, 'L-DB2E81BA', 'L-3819A6DF'],
+  ['p5.4xlarge', 16, 'L-417A185B', 'L-7212CCBC'],
+  ['inf1.xlarge', 4, 'L-1945791B', 'L-B5D1601B'],
+  ['x1e.xlarge', 4, 'L-7295265B', 'L-E3A00192'],
+]) {
+  test(`counts a pool of ${instanceType} against the quotas of its own family`, async (t) => {
+    const refusal = (code) => new RegExp(`"workers\\[1\\].max" is 2.*at least ${2 * vCpus}.*${code}`, 's');
+    await limit(t, 'vCpus', 16);
+    await limit(t, 'otherVCpus', vCpus);
+    await limit(t, 'otherSpotVCpus', vCpus);
+    await createWith({ instanceType, max: 1 });
+    await assert.rejects(createWith({ instanceType }), refusal(onDemand));
+    await createWith({ instanceType, spot: true });
+    await assert.rejects(createWith({ instanceType, spot: { onDemandFallback: false } }), refusal(spot));
+  });
+}
+
+test('accepts a pool that can fall back on a type with another quota', async (t) => {
+  await limit(t, 'otherVCpus', 0);
+  await assert.rejects(
+    createWith({ instanceType: 'x1e.xlarge', instanceTypes: ['x1e.2xlarge'] }),
+    /quota of vCPUs/,
+  );
+  await createWith({ instanceType: 'x1e.xlarge', instanceTypes: ['r5.4xlarge'] });
+});
+
 test('refuses a maximum beyond the default quota of 50 TiB of gp3 volumes', async () => {
   await create({ max: 49, rootVolume: { sizeGib: 1024 } });
   await assert.rejects(

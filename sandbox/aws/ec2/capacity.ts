@@ -3,6 +3,11 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html
  */
 import { z } from 'zod';
+import {
+  quotaFamilyOf,
+  STANDARD_FAMILIES,
+  type QuotaFamily,
+} from '../../../domain/machines/quota-families.ts';
 import { AwsError } from '../proxy/call.ts';
 import type { Quotas } from '../proxy/profiles.ts';
 import type { InstanceRecord } from './instance-record.ts';
@@ -31,13 +36,21 @@ interface Launch {
   readonly vCpus: number;
 }
 
+export function vCpuQuotaName(family: QuotaFamily | undefined, isSpot: boolean): keyof Quotas {
+  if (family === STANDARD_FAMILIES) return isSpot ? 'spotVCpus' : 'vCpus';
+  return isSpot ? 'otherSpotVCpus' : 'otherVCpus';
+}
+
 export function checkVCpuQuota(quotas: Quotas, instances: readonly InstanceRecord[], launch: Launch): void {
+  const family = quotaFamilyOf(launch.type);
+  const limit = quotas[vCpuQuotaName(family, launch.isSpot)];
   const used = instances
     .filter(({ state, isSpot = false }) => isSpot === launch.isSpot && ['pending', 'running'].includes(state))
+    .filter(({ type }) => (type === undefined ? STANDARD_FAMILIES : quotaFamilyOf(type)) === family)
     .reduce((sum, { vCpus }) => sum + vCpus, 0);
-  if (used + launch.vCpus <= (launch.isSpot ? quotas.spotVCpus : quotas.vCpus)) return;
+  if (used + launch.vCpus <= limit) return;
   if (launch.isSpot) throw new AwsError('MaxSpotInstanceCountExceeded', 'Max spot instance count exceeded');
-  const message = `You have requested more vCPU capacity than your current vCPU limit of ${quotas.vCpus} allows for the instance bucket that the specified instance type belongs to.`;
+  const message = `You have requested more vCPU capacity than your current vCPU limit of ${limit} allows for the instance bucket that the specified instance type belongs to.`;
   throw new AwsError('VcpuLimitExceeded', message);
 }
 

@@ -18,6 +18,8 @@ export interface InstanceRecord {
   layers: readonly string[];
   readonly rootDeviceName: string;
   readonly encrypted: boolean;
+  /** The instance type. The records of release 0.4.0 lack it. */
+  readonly type?: string;
   readonly vCpus: number;
   readonly tenancy: string;
   /** True for the instance of a one-time spot request. */

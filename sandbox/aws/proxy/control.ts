@@ -38,6 +38,8 @@ const quotasSchema = z
   .strictObject({
     vCpus: z.number(),
     spotVCpus: z.number(),
+    otherVCpus: z.number(),
+    otherSpotVCpus: z.number(),
     addresses: z.number(),
     vpcs: z.number(),
     routes: z.number(),

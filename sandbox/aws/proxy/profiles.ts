@@ -21,8 +21,12 @@ export interface AwsDelays {
 
 /** The account's regional service quotas. `POST /_sandbox/quotas` simulates a quota increase. */
 export interface Quotas {
+  /** Of the standard instance families. */
   vCpus: number;
   spotVCpus: number;
+  /** Of each other group of families, such as G and VT. */
+  otherVCpus: number;
+  otherSpotVCpus: number;
   addresses: number;
   vpcs: number;
   /** Routes per route table, excluding the local route. */
@@ -63,7 +67,15 @@ const usual: AwsProfile = {
   },
   windowMs: 2_000,
   copyBytes: 5 * 1024 ** 3,
-  quotas: { vCpus: Infinity, spotVCpus: Infinity, addresses: Infinity, vpcs: Infinity, routes: Infinity },
+  quotas: {
+    vCpus: Infinity,
+    spotVCpus: Infinity,
+    otherVCpus: Infinity,
+    otherSpotVCpus: Infinity,
+    addresses: Infinity,
+    vpcs: Infinity,
+    routes: Infinity,
+  },
   closedZones: '',
   notOffered: {},
 };
@@ -84,7 +96,7 @@ const hostile = {
     volumeMs: 10_000,
   },
   windowMs: 60_000,
-  quotas: { vCpus: 5, spotVCpus: 5, addresses: 5, vpcs: 5, routes: 500 },
+  quotas: { vCpus: 5, spotVCpus: 5, otherVCpus: 0, otherSpotVCpus: 0, addresses: 5, vpcs: 5, routes: 500 },
   unseenSeconds: [1, 20] as const,
   requestRates: 1,
   closedZones: 'a',

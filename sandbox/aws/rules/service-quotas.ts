@@ -2,13 +2,19 @@
  * Reports the account's quotas through the Service Quotas API.
  * https://docs.aws.amazon.com/servicequotas/2019-06-24/apireference/API_GetServiceQuota.html
  */
+import { QUOTA_FAMILIES } from '../../../domain/machines/quota-families.ts';
+import { vCpuQuotaName } from '../ec2/capacity.ts';
 import { AwsError, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 import { UNLIMITED_QUOTA, type Quotas } from '../proxy/profiles.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 
 const CODES: Readonly<Record<string, keyof Quotas>> = {
-  'L-1216C47A': 'vCpus',
-  'L-34B43A08': 'spotVCpus',
+  ...Object.fromEntries(
+    QUOTA_FAMILIES.flatMap((family) => [
+      [family.onDemand, vCpuQuotaName(family, false)] as const,
+      ...(family.spot ? [[family.spot, vCpuQuotaName(family, true)] as const] : []),
+    ]),
+  ),
   'L-0263D0A3': 'addresses',
   'L-F678F1CE': 'vpcs',
   'L-93826ACB': 'routes',
