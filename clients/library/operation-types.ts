@@ -1198,7 +1198,7 @@ export interface OperationResults {
     readonly privateIp: string;
     /** Every node that joined. Set only for `scaleUp` and `interrupted`, where the other fields describe the first node. */
     readonly machines?: readonly string[];
-    /** Why some of the planned nodes did not launch. */
+    /** Why some of the planned nodes did not join. */
     readonly shortfall?: string;
     /** With `shortfall`: the instance ids in `interrupted` that got no replacement. */
     readonly notReplaced?: readonly string[];
@@ -1230,7 +1230,7 @@ export interface OperationResults {
       readonly privateIp: string;
       /** Every node that joined. Set only for `scaleUp` and `interrupted`, where the other fields describe the first node. */
       readonly machines?: readonly string[];
-      /** Why some of the planned nodes did not launch. */
+      /** Why some of the planned nodes did not join. */
       readonly shortfall?: string;
       /** With `shortfall`: the instance ids in `interrupted` that got no replacement. */
       readonly notReplaced?: readonly string[];

@@ -160,7 +160,7 @@ export interface NodeJoinResult {
   readonly privateIp: string;
   /** Every node that joined. Set only for `scaleUp` and `interrupted`, where the other fields describe the first node. */
   readonly machines?: readonly string[];
-  /** Why some of the planned nodes did not launch. */
+  /** Why some of the planned nodes did not join. */
   readonly shortfall?: string;
   /** With `shortfall`: the instance ids in `interrupted` that got no replacement. */
   readonly notReplaced?: readonly string[] | undefined;

@@ -167,7 +167,7 @@ export const GATE_FILES = {
     'test/zone/upgrade.test.ts': 6.7,
     'test/zone/public-domain.test.ts': 5,
     'test/zone/hollow-nodes.test.ts': 6.2,
-    'test/zone/autoscaling.test.ts': 11.5,
+    'test/zone/autoscaling.test.ts': 16.5,
     'test/zone/adopted.test.ts': 7.6,
   },
   // Last, because the hostile account removes the baked images.

@@ -139,6 +139,21 @@ suite('autoscaling', () => {
     );
   });
 
+  test('a batch goes on without a node that has no network, and a second join replaces that node', async () => {
+    const before = await machinesOf(zone.name);
+    await deploy('batch', 'pair', { replicas: 2, affinity: { podAntiAffinity: nodesOfApp('pair') } });
+    const launched = async () => [...(await machinesOf(zone.name))].find(([name]) => !before.has(name));
+    const [, broken] = await until('a new machine', 90, launched, 300);
+    await awsProxy().links([broken.id], false);
+    await kubectl(border, 'rollout', 'status', 'deployment/pair', '--timeout=420s');
+    await decided(['NodeJoin done', 'NodeJoin done']);
+    const ids = [...(await machinesOf(zone.name)).values()].map(({ id }) => id);
+    assert.deepEqual([ids.length, ids.includes(broken.id)], [before.size + 2, false]);
+    assert.equal((await nodesOf('batch')).length, 2);
+    assert.deepEqual((await json('zone', 'drift', zone.name)).result.differences, []);
+    await shrinks('batch', 0);
+  });
+
   test('a roll that needs room gets a node, and a node that serves is drained afterwards', async () => {
     await release('v2');
     assert.equal(

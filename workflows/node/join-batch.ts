@@ -7,7 +7,8 @@
  * 4. Run a test pod on each node.
  * 5. Make the nodes schedulable.
  *
- * Any other failure rolls back the whole batch.
+ * A node that fails or falls behind in steps 3 to 5 is deleted, and the others go on. Any other failure rolls back the
+ * whole batch.
  */
 import { TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
@@ -20,26 +21,31 @@ import { dependenciesOf, requireOutput, type PlannedStep, type StepOutputs } fro
 import type { JoinsPlan } from '../../domain/plans/node/join-batch.ts';
 import type { JoinPlan } from '../../domain/plans/node/join.ts';
 import type { Kind } from '../../domain/resources/index.ts';
+import { truncate } from '../../domain/text/truncate.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { checkWorkerNodeHealth, waitForApiServer } from '../shared/joins.ts';
+import { checkWorkerNodeHealth, testPodOf, waitForApiServer } from '../shared/joins.ts';
 import { createManifestEditor, type ManifestEditor } from '../shared/zone-manifest.ts';
+import { findFailedNodes, NODE_FAILURES, type FailedNode } from './failed-nodes.ts';
 
 type Input = InputOf<'NodeJoin'>;
 type Refs = Readonly<Record<string, NonNullable<ReturnType<StepOutputs['get']>>>>;
 
 export interface BatchProgress {
-  /** The nodes whose instances have launched. */
+  /** The nodes whose instances have launched, and which have not failed since. */
   readonly joins: readonly JoinPlan[];
   /** The steps of the launches that EC2 has refused. */
   readonly refused: readonly string[];
   readonly refs: Refs;
   readonly finishedStages: number;
-  readonly lacking: Pick<NodeJoinResult, 'shortfall' | 'notReplaced'>;
+  /** Why planned nodes are missing from `joins`. */
+  readonly shortfalls: readonly string[];
+  /** For each planned node, the name under which it has launched. */
+  readonly names: readonly (string | null)[];
 }
 
 /** A run must have room for one more stage of 20 nodes, and for their rollback. */
@@ -58,7 +64,7 @@ export const joinBatch = (
     await waitForApiServer(operation, input.zone);
     const ledger = await holdManifest(operation, input, nodes.flat());
     const launches = await Promise.all(nodes.map((choices) => launchNode(operation, ledger, choices)));
-    return runStages(operation, input, ledger, progressAfter(launches, input));
+    return runStages(operation, input, ledger, progressAfter(launches));
   });
 
 export const resumeBatch = (
@@ -132,71 +138,120 @@ function launchSteps({ steps }: JoinPlan): PlannedStep[] {
 }
 
 /** Throws EC2's refusal if no node has launched. */
-function progressAfter(launches: readonly Launch[], { interrupted }: Input): BatchProgress {
+function progressAfter(launches: readonly Launch[]): BatchProgress {
   const launched = launches.flatMap((one) => one.launched ?? []);
   const refusals = launches.flatMap(({ refusal }) => refusal ?? []);
   if (launched.length === 0) throw refusals[0]!;
-  const lacking = refusals[0] && {
-    shortfall: `${refusals.length} of ${launches.length} nodes did not launch: ${reasonOf(refusals[0])}`,
-    notReplaced: interrupted?.filter((_, at) => launches[at]?.refusal).map(({ instanceId }) => instanceId),
-  };
   return {
     joins: launched.map(({ join }) => join),
     refused: launches.flatMap(({ refused }) => refused),
     refs: Object.fromEntries(launched.flatMap(({ refs }) => [...refs])),
     finishedStages: 0,
-    lacking: lacking ?? {},
+    shortfalls: refusals
+      .slice(0, 1)
+      .map((first) => `${refusals.length} of ${launches.length} nodes did not launch: ${reasonOf(first)}`),
+    names: launches.map((one) => one.launched?.join.machine.name ?? null),
   };
 }
 
 async function runStages(
   operation: Operation<BatchProgress>,
-  { zone }: Input,
+  input: Input,
   ledger: ManifestEditor,
-  progress: BatchProgress,
+  start: BatchProgress,
 ): Promise<NodeJoinResult> {
-  const { joins, refused, lacking } = progress;
-  let refs: StepOutputs = new Map(Object.entries(progress.refs));
-  const createAllBut = async (...later: readonly Kind[]): Promise<void> => {
+  let progress = start;
+  const refs = new Map(Object.entries(start.refs));
+  const createAllBut = async (
+    later: readonly Kind[],
+    joins: readonly JoinPlan[],
+    rethrown: readonly FailureType[] = [],
+  ): Promise<void> => {
     const steps = joins.flatMap((join) => join.steps).filter(({ kind }) => !later.includes(kind));
-    refs = await applyPlan(operation, steps, { ledger, refs, continuesPlan: true });
+    const made = await applyPlan(operation, steps, { ledger, refs, rethrown, continuesPlan: true });
+    for (const [step, ref] of made) refs.set(step, ref);
+  };
+  const forEachNode = async (task: (join: JoinPlan) => Promise<unknown>): Promise<void> => {
+    const failed = await findFailedNodes(operation, progress.joins, task);
+    await deleteFailedNodes(operation, input, ledger, failed);
+    progress = progressWithout(failed, progress);
   };
   const stages = [
-    () => createAllBut('machine-certificates', 'node', 'node-admission'),
-    () => inParallel(createAllBut('node-admission'), undoRefusedLaunches(operation, ledger, refused)),
+    () => createAllBut(['machine-certificates', 'node', 'node-admission'], progress.joins),
     () =>
-      operation.runConcurrently(...joins.map((join) => () => checkWorkerNodeHealth(operation, join, refs))),
-    () => createAllBut(),
+      inParallel(
+        forEachNode((join) => createAllBut(['node-admission'], [join], NODE_FAILURES)),
+        undoAndForget(operation, ledger, start.refused),
+      ),
+    () => forEachNode((join) => checkWorkerNodeHealth(operation, join, refs, operation.waitOrThrow)),
+    () => forEachNode((join) => createAllBut([], [join], NODE_FAILURES)),
   ];
-  for (const [at, stage] of [...stages.entries()].slice(progress.finishedStages)) {
+  for (const [at, stage] of [...stages.entries()].slice(start.finishedStages)) {
     const checkpoint = { ...progress, refs: Object.fromEntries(refs), finishedStages: at };
     if (operation.checkpoint?.finishedStages !== at)
       await continueAsNewIfHistoryIsLong(operation, checkpoint, MAX_EVENTS_BEFORE_STAGE);
     await stage();
   }
+  operation.commit(`${namesOf(progress.joins).join(', ')} joined`);
+  return resultOf(input, progress, refs);
+}
+
+const namesOf = (joins: readonly JoinPlan[]): string[] => joins.map(({ machine }) => machine.name);
+
+function progressWithout(failed: readonly FailedNode[], progress: BatchProgress): BatchProgress {
+  if (failed[0] === undefined) return progress;
+  const gone = failed.map(({ join }) => join);
+  const reason = truncate(reasonOf(failed[0].failure), 500);
+  return {
+    ...progress,
+    joins: progress.joins.filter((join) => !gone.includes(join)),
+    shortfalls: [...progress.shortfalls, `${namesOf(gone).join(', ')} did not become healthy: ${reason}`],
+  };
+}
+
+function resultOf(
+  { zone, interrupted }: Input,
+  { joins, shortfalls, names }: BatchProgress,
+  refs: StepOutputs,
+): NodeJoinResult {
   const { name: machine, privateIp } = joins[0]!.machine;
-  const machines = joins.map((join) => join.machine.name);
-  operation.commit(`${machines.join(', ')} joined`);
+  const machines = namesOf(joins);
+  const notReplaced = interrupted?.filter((_, at) => !machines.includes(names[at] ?? ''));
   return {
     zone,
     machine,
     privateIp,
     instanceId: requireOutput(refs, instanceStep(machine)),
     machines,
-    ...lacking,
+    ...(shortfalls.length > 0 && {
+      shortfall: shortfalls.join('; '),
+      notReplaced: notReplaced?.map(({ instanceId }) => instanceId),
+    }),
   };
 }
 
-async function undoRefusedLaunches(
+async function deleteFailedNodes(
+  operation: Operation,
+  { zone }: Input,
+  ledger: ManifestEditor,
+  failed: readonly FailedNode[],
+): Promise<void> {
+  for (const { join } of failed)
+    await operation.mutate['pod.remove'](testPodOf(join), 'deleting the test pod of a failed node', zone);
+  const steps = failed.flatMap(({ join }) => join.steps.map(({ step }) => step));
+  await undoAndForget(operation, ledger, steps);
+}
+
+async function undoAndForget(
   operation: Operation,
   ledger: ManifestEditor,
-  refused: readonly string[],
+  steps: readonly string[],
 ): Promise<void> {
-  if (refused.length === 0) return;
+  if (steps.length === 0) return;
   const stuck = await operation.undoStepsNow(
-    refused.map((step) => ({ step })),
+    steps.map((step) => ({ step })),
     10 * MINUTE,
   );
   if (stuck.length > 0) throw incompleteRollbackFailure(operation, stuck, []);
-  await ledger.forget(refused);
+  await ledger.forget(steps);
 }

@@ -72,25 +72,37 @@ export const waitForApiServer = (operation: Operation, zone: string) =>
     },
   );
 
-/** Health check of a worker: the node is ready, and the border reaches a test pod on it over the new routes. */
+export const testPodOf = ({
+  machine,
+  hash,
+}: Pick<JoinPlan, 'machine' | 'hash'>): { readonly name: string } => ({
+  name: `join-${machine.name}-${hash.slice(0, 8)}`,
+});
+
+/**
+ * Health check of a worker: the node is ready, and the border reaches a test pod on it over the new routes.
+ *
+ * @param wait `operation.waitOrThrow` leaves a failed check to the caller
+ */
 export async function checkWorkerNodeHealth(
   operation: Operation,
   { machine, hash }: Pick<JoinPlan, 'machine' | 'hash'>,
   refs: StepOutputs,
+  wait: Operation['waitFor'] = operation.waitFor,
 ) {
   const { zone } = operation.input;
   const instanceId = requireOutput(refs, instanceStep(machine.name));
   if (machine.role !== 'worker' || zone === undefined) return undefined;
   const node = nodeName({ instanceId, role: machine.role });
-  await operation.waitFor['node.ready']({ node, instanceId }, { what: `node ${node} to be ready`, zone });
-  const probe = { name: `join-${machine.name}-${hash.slice(0, 8)}` };
+  await wait['node.ready']({ node, instanceId }, { what: `node ${node} to be ready`, zone });
+  const probe = testPodOf({ machine, hash });
   operation.afterFailure(async ({ kept }) => {
     if (!kept)
       await operation.mutateNonCancellable['pod.remove'](probe, 'deleting the test pod after a failure', {
         zone,
       });
   });
-  const answered = await operation.waitFor['pod.answers'](
+  const answered = await wait['pod.answers'](
     { ...probe, node },
     { what: `a pod on ${machine.name} to answer`, zone },
   );

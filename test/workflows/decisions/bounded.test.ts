@@ -134,8 +134,16 @@ suite('histories and payloads stay small in a large zone', () => {
     await run('NodeRemove', world, named('worker-3'));
   });
 
-  for (const failing of [undefined, 'route.create', 'node.create', 'pod.remove'])
-    test(`adding 20 nodes to a pool with capacity in one availability zone, while ${failing ?? 'nothing'} fails`, async () => {
+  // The call that fails after it has succeeded so many times, and the number of nodes that then join.
+  for (const [failing, successes, joined] of [
+    ['nothing', 0, 20],
+    ['route.create', 19, 0],
+    ['node.create', 19, 19],
+    ['node.create', 1, 1],
+    ['node.create', 0, 0],
+    ['pod.remove', 19, 0],
+  ])
+    test(`adding ${joined} of 20 nodes to a pool with capacity in one availability zone, while ${failing} fails`, async () => {
       const world = activeZone({ workers: [{ instanceType: 't3.medium', count: 1, min: 1, max: 30 }] });
       const answers = Object.fromEntries(
         [...Array(90).keys()]
@@ -145,14 +153,11 @@ suite('histories and payloads stay small in a large zone', () => {
             fails('CloudRefused', 'InsufficientInstanceCapacity: none'),
           ]),
       );
-      if (failing)
-        answers[failing] = inSequence(...Array(19).fill(DEFAULT_REPLY), fails('GateFailed'), DEFAULT_REPLY);
+      const failures = Array(20 - successes).fill(fails('GateFailed'));
+      answers[failing] = inSequence(...Array(successes).fill(DEFAULT_REPLY), ...failures, DEFAULT_REPLY);
       const input = { role: 'worker', machine: 'pool-0', scaleUp: { count: 20 } };
-      await run('NodeJoin', world, input, answers, failing && 'GateFailed');
-      assert.equal(
-        stepsOf(world).filter((step) => /worker-\d+\/instance/.test(step)).length,
-        failing ? 1 : 21,
-      );
+      await run('NodeJoin', world, input, answers, joined === 0 ? 'GateFailed' : undefined);
+      assert.equal(stepsOf(world).filter((step) => /worker-\d+\/instance/.test(step)).length, 1 + joined);
       assertManifestMatches(world, true);
     });
 

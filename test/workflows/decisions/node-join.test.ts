@@ -159,6 +159,13 @@ decisionTable(
       check: returns({ machines: ['worker-4'], notReplaced: [interrupted[1].instanceId] }),
     },
     {
+      when: 'the first of two replacements never boots',
+      answers: { 'machine-certificates.create machines/worker-2/certificates': fails('NotYet') },
+      then: 'done',
+      left: partsOf(3),
+      check: returns({ machines: ['worker-3'], notReplaced: [interrupted[0].instanceId] }),
+    },
+    {
       when: 'another operation has replaced the spot node',
       input: { interrupted: [{ machine: 'worker-0', instanceId: 'i-0' }] },
       then: 'Conflict',
@@ -176,6 +183,15 @@ const scaling = activeZone({
 const [, second] = scaling.manifest.spec.availabilityZones;
 const inSecond = { scaleUp: { count: 2, availabilityZones: [second] } };
 const scaleUp = { role: 'worker', machine: 'pool-1', pool: 1, scaleUp: { count: 1 } };
+
+const onFirstNode = (failure) => (check) => (check.name.includes('worker-1') ? failure : DEFAULT_REPLY);
+const BAD_NODES = {
+  'never boots': { [`machine-certificates.create ${WORKER}certificates`]: fails('NotYet') },
+  'never registers': { [`node.create ${WORKER}node`]: fails('NotYet') },
+  'never runs its test pod': { 'pod.answers': onFirstNode(fails('NotYet')) },
+  'fails its health check': { 'pod.answers': onFirstNode(fails('GateFailed')) },
+  'dies after its health check': { [`node-admission.create ${WORKER}admission`]: fails('NotYet') },
+};
 
 decisionTable({ type: 'NodeJoin', world: scaling, input: scaleUp }, [
   {
@@ -231,6 +247,42 @@ decisionTable({ type: 'NodeJoin', world: scaling, input: scaleUp }, [
     then: 'GateFailed',
     // A running kubelet would register its node again.
     check: ({ cloud }) => assert.match(cloud.calls.join(), /instance\.delete.*,node\.delete/),
+  },
+  ...Object.entries(BAD_NODES).map(([problem, answers]) => ({
+    when: `one of two nodes ${problem}`,
+    input: inSecond,
+    answers,
+    then: 'done',
+    left: partsOf(4),
+    async check(run) {
+      const { machines, shortfall } = (await run.end()).result;
+      assert.deepEqual(machines, ['worker-4']);
+      assert.match(shortfall, /^worker-1 did not become healthy: /);
+      // A wait polls once a minute, and gives up by itself after 30 minutes.
+      const polls = run.cloud.calls.filter((call) => call in answers);
+      assert.ok(polls.length < 6, `the healthy node has waited for ${polls.length} polls`);
+    },
+  })),
+  {
+    when: 'no node of the batch boots',
+    input: inSecond,
+    answers: { 'machine-certificates.create': fails('NotYet') },
+    then: 'GaveUp',
+    message: /everything was undone/,
+  },
+  {
+    when: 'a failed node cannot be terminated',
+    input: inSecond,
+    answers: { ...BAD_NODES['never boots'], [`instance.delete ${WORKER}instance`]: fails('CloudRefused') },
+    asks: { 'failure-1': 'leave' },
+    then: 'Leftover',
+    left: [`${WORKER}instance`],
+  },
+  {
+    when: 'the zone lock is lost during the health check of one node',
+    input: inSecond,
+    answers: { 'pod.answers': onFirstNode(fails('Fenced')) },
+    then: 'Fenced',
   },
   {
     when: 'it is aborted in the second availability zone',
