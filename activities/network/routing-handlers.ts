@@ -21,7 +21,12 @@ import { withRemedy } from '../../domain/failures/remedies.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
-import { describeDifferences, requireAwsResponseField, tagSpecificationsFor } from '../cloud/aws/tags.ts';
+import {
+  describeDifferences,
+  missingComponentsField,
+  requireAwsResponseField,
+  tagSpecificationsFor,
+} from '../cloud/aws/tags.ts';
 import { tagLookupMethods } from '../runtime/by-tags.ts';
 import { readWithDriftCheckCache } from '../runtime/handler-context.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
@@ -101,7 +106,10 @@ export const routeHandler = ({
     const route = routes.find(({ DestinationCidrBlock }) => DestinationCidrBlock === plan.destination);
     if (!route) return [];
     const mismatch = describeDifferences({ target: [targetOf(route), Object.values(plan.target)[0]] });
-    return [{ ref: refOf(plan), owned: mismatch.length === 0, attempt: 0, mismatch }];
+    const lacks =
+      route.State === 'blackhole' ? [`a target: "${targetOf(route)}" is deleted, detached or stopped`] : [];
+    const owned = mismatch.length === 0;
+    return [{ ref: refOf(plan), owned, attempt: 0, mismatch, ...missingComponentsField(lacks) }];
   },
 
   async create(plan, { signal }) {

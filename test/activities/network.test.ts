@@ -408,6 +408,36 @@ suite('resource handlers for the network', () => {
     await internet.delete(internetInput);
   });
 
+  test('reports a route whose NAT gateway was deleted, and still deletes that route', async () => {
+    const made = [];
+    async function create(kind, handler, plan) {
+      const [runner, input] = [
+        handlerRunner(kind, handler(cloud.clients)),
+        { owner: uniqueOwner(kind), plan },
+      ];
+      const known = await runner.create(input);
+      const remove = () => deleteUntilGone(runner.delete, input);
+      made.push(remove);
+      return { id: known.id, remove, describe: () => runner.describe(input) };
+    }
+    await create('internet-gateway', internetGatewayHandler, { vpcId });
+    const address = await create('elastic-ip', elasticIpHandler, {});
+    const gateway = await create('nat-gateway', natGatewayHandler, { subnetId, allocationId: address.id });
+    const table = await create('route-table', routeTableHandler, { vpcId, subnetIds: [] });
+    const target = { natGatewayId: gateway.id };
+    const route = await create('route', routeHandler, {
+      routeTableId: table.id,
+      destination: '0.0.0.0/0',
+      target,
+    });
+    assert.equal((await route.describe())[0].lacks, undefined);
+    await gateway.remove();
+    assert.match((await route.describe())[0].lacks.join(), new RegExp(`"${gateway.id}" is deleted`));
+    await route.remove();
+    assert.deepEqual(await route.describe(), []);
+    for (const remove of made.toReversed()) await remove();
+  });
+
   test("replaces a security group's default rule with the planned rules, idempotently", async () => {
     const groups = handlerRunner('security-group', securityGroupHandler(cloud.clients));
     const rules = handlerRunner('security-group-rules', securityGroupRulesHandler(cloud.clients));

@@ -24,10 +24,16 @@ const DELETED_SEEN_MS = 60 * 60_000;
 export function natGatewayEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'nat-gateways',
-    actions: ['ec2:CreateNatGateway', 'ec2:DeleteNatGateway', 'ec2:DescribeNatGateways'],
+    actions: [
+      'ec2:CreateNatGateway',
+      'ec2:DeleteNatGateway',
+      'ec2:DescribeNatGateways',
+      'ec2:DescribeRouteTables',
+    ],
     async apply(call, next) {
       if (call.action === 'CreateNatGateway') return create(world, call, next);
       if (call.action === 'DeleteNatGateway') return remove(world, call);
+      if (call.action === 'DescribeRouteTables') return withBlackholes(world, await next(call));
       const filters = parseDescribeFilters(call.params);
       const states = filters.filter(({ name }) => name === 'state').flatMap(({ values }) => values);
       // The emulator cannot filter by state or by tag, so the proxy does.
@@ -52,6 +58,15 @@ export function natGatewayEmulation(world: SimulatedAccount): AwsBehaviorMiddlew
       return answer;
     },
   };
+}
+
+/** https://docs.aws.amazon.com/vpc/latest/userguide/nat-gateway-working-with.html#nat-gateway-deleting */
+function withBlackholes(world: SimulatedAccount, answer: AwsResponse): AwsResponse {
+  const tables = xmlItems(answer.document?.fields, 'routeTableSet');
+  for (const route of tables.flatMap((table) => xmlItems(table, 'routeSet')))
+    if (world.natGateways.get(xmlText(route, 'natGatewayId') ?? '')?.state === 'deleted')
+      route['state'] = 'blackhole';
+  return answer;
 }
 
 function matchesTagFilter(
