@@ -3,6 +3,8 @@ import { test } from 'node:test';
 import { monthlyCosts } from '../../domain/costs.ts';
 import { planMachineReplacement } from '../../domain/plans/node/replace.ts';
 import { planZone } from '../../domain/plans/zone/create.ts';
+import { RELEASE_TAG } from '../../domain/image/tags.ts';
+import { planRotation } from '../../domain/plans/pki/rotate-keys.ts';
 import { hashOfDestroyPlan } from '../../domain/plans/zone/destroy.ts';
 import { scalingRangeOf } from '../../domain/plans/zone/scaling.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
@@ -122,7 +124,12 @@ test('approvals survive scaling, but no change to a fixed pool', () => {
     { count: 2, ...LARGE },
     { ...SCALING, min: 1, ...LARGE, labels: { a: 'a' } },
   ];
-  for (const hashOf of [(manifest) => update(manifest, ...wanted).hash, hashOfDestroyPlan]) {
+  const surroundings = { releases: [], imageTags: { [RELEASE_TAG]: '0.5.0' }, services: {} };
+  for (const hashOf of [
+    (manifest) => update(manifest, ...wanted).hash,
+    hashOfDestroyPlan,
+    (manifest) => planRotation(manifest, { targets: ['all'], restartPods: false }, surroundings).hash,
+  ]) {
     const world = activeZone(keys([FIXED, SCALING]));
     const approved = hashOf(world.manifest);
     assert.equal(hashOf(joinNodes(world, 1, 1).manifest), approved);

@@ -11,6 +11,7 @@ import {
 } from '../../pki/rotation-names.ts';
 import { credentialsOf, type RecordedService } from '../../services/state/record.ts';
 import { parseMachineName } from '../../zone/layout/machine-names.ts';
+import { scaledNodesOf } from '../../zone/layout/pools.ts';
 import { isOlderRelease } from '../../zone/state/border-activities.ts';
 import {
   assertZoneActive,
@@ -99,7 +100,14 @@ export function planRotation(
     workers: chunksOf(workers, Math.max(1, Math.ceil(workers.length / WORKER_BATCHES))),
     services,
   };
-  return { ...plan, hash: sha256Hex(canonicalJson({ rotateKeys: plan })) };
+  return { ...plan, hash: hashOfRotation(manifest, plan) };
+}
+
+/** Leaves out the nodes of pools that scale, because they come and go while the rotation waits for its approval. */
+function hashOfRotation(manifest: ZoneManifest, plan: Omit<RotationPlan, 'hash'>): string {
+  const scaled = scaledNodesOf(manifest);
+  const workers = scaled ? plan.workers.flat().filter((machine) => !scaled.includes(machine)) : plan.workers;
+  return sha256Hex(canonicalJson({ rotateKeys: { ...plan, workers } }));
 }
 
 export const rotationWorkflowId = (zone: string): string => `rotate-${zone}`;
