@@ -4,7 +4,7 @@ import pMap from 'p-map';
 import { rollingUpdateLimits, isTrial } from '../../domain/applications/deployment.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { startsNewPods } from '../../domain/applications/release.ts';
-import { availabilityZonesThatAccept } from '../../domain/zone/kubernetes/pod-fit.ts';
+import { availabilityZonesThatAccept, hasRoomFor, roomOf } from '../../domain/zone/kubernetes/pod-fit.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { whyPodIsNotReady, lastExitText } from '../../domain/failures/pod.ts';
 import { hasReadinessCheck, notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
@@ -188,7 +188,7 @@ export class ReleaseReadiness {
     else if (unavailable > 0) await this.#running.handOver(deployment);
   }
 
-  /** True if a pool that can grow accepts the pod, and the time for new nodes has not run out. */
+  /** True if a pool that can grow suits the pod, and the time for new nodes has not run out. */
   async #mayGetNewNode(pending: InstancePod | undefined): Promise<boolean> {
     const { pools = [], waitMs = 0 } = this.#running.release.newNodes ?? {};
     if (pending === undefined || pools.length === 0 || activityAgeMs() >= waitMs) return false;
@@ -198,7 +198,10 @@ export class ReleaseReadiness {
     // The next check judges the replacement of a pod that has just been deleted.
     if (pod === undefined) return true;
     const needs = podNeeds(pod, new Map());
-    return pools.some((pool) => availabilityZonesThatAccept(pool, needs).length > 0);
+    return pools.some(
+      (pool) =>
+        hasRoomFor(roomOf(pool.shape, []), needs) && availabilityZonesThatAccept(pool, needs).length > 0,
+    );
   }
 
   /** Kubernetes cannot make room for a Deployment by stopping the pods of a StatefulSet. */

@@ -234,9 +234,9 @@ export class ServiceHarness<Z extends TestZone> {
       'pools.belowMaximum': async () =>
         (this.pools ?? [])
           .filter(({ count, max = count }) => count < max)
-          .map(({ taints = [] }) => ({
+          .map(({ taints = [], cpu = 100 }) => ({
             availabilityZones: ['a'],
-            shape: { labels: {}, taints, allocatable: {} },
+            shape: { labels: {}, taints, allocatable: { cpu, memory: 2 ** 40, pods: 110 } },
           })),
       'manifest.hold': async () => undefined,
       'record.write': async () => ({ key: '' }),

@@ -81,11 +81,11 @@ test('a service starts in a tainted pool without nodes, and follows a change of 
   await until('the instance to return', 30, async () => (await nodesOf(cluster, selector))[0] === node);
 });
 
-function alone(name, tag) {
+function alone(name, tag, container = {}) {
   const term = { topologyKey: 'kubernetes.io/hostname', labelSelector: { matchLabels: { app: name } } };
   const pod = { affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } } };
   const spec = { replicas: 1, strategy: { rollingUpdate: { maxSurge: 1, maxUnavailable: 1 } } };
-  return [deployment(name, { tag, pod, spec })];
+  return [deployment(name, { tag, pod, spec, container })];
 }
 
 test("an application's trial waits for a node instead of stopping an old pod", async () => {
@@ -101,16 +101,21 @@ test("an application's trial waits for a node instead of stopping an old pod", a
   assert.deepEqual([await app.serving(), await nodesOf(app)], [['2'], [node]]);
 });
 
-test('a trial does not wait for a pool whose taint its pods do not tolerate', async (t) => {
-  lab.pools[0].max = 1;
-  t.after(() => (lab.pools[0].max = 2));
-  const app = new TestApplication(lab, 'repelled');
-  await app.apply(alone('repelled', '1'));
-  // Waiting for the tainted pool would take half an hour.
-  const release = await app.start(alone('repelled', '2'), { options: { giveUpSeconds: 3_600 } });
-  await until('the new version to serve', 45, async () => (await app.serving()).includes('2'));
-  await release.result();
-});
+for (const [name, pool, change] of [
+  ['repelled', 'whose taint its pods do not tolerate', { max: 1 }],
+  ['large', 'whose nodes are too small for its pods', { cpu: 1 }],
+])
+  test(`a trial does not wait for a pool ${pool}`, async (t) => {
+    const { pools } = lab;
+    lab.pools = [{ ...pools[0], ...change }, pools[1]];
+    t.after(() => (lab.pools = pools));
+    const [app, container] = [new TestApplication(lab, name), { resources: { requests: { cpu: '2' } } }];
+    await app.apply(alone(name, '1', container));
+    // Waiting for the pool would take half an hour.
+    const release = await app.start(alone(name, '2', container), { options: { giveUpSeconds: 3_600 } });
+    await until('the new version to serve', 45, async () => (await app.serving()).includes('2'));
+    await release.result();
+  });
 
 test('if no node comes, Kubernetes makes room before the release gives up', async () => {
   const app = new TestApplication(lab, 'none');
