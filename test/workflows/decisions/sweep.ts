@@ -109,6 +109,19 @@ function disturbancesAt(point, { cloud }) {
   ];
 }
 
+/** Concurrent steps share writes, and the length of the history decides whether a second run reads and claims again. */
+const CALLS_OF_VARYING_NUMBER = ['manifest.note', 'manifest.hold', 'page.read'];
+const MAX_REPEATS = 5;
+
+/** If a run made such a call too few times to be disturbed, returns what to try next: at its last call, if it made any. */
+function repetitionOf(disturbance, { cloud }) {
+  const { faults: [fault] = [], aborted } = disturbance;
+  const { call, nth } = aborted ? { call: aborted, nth: 1 } : (fault ?? {});
+  const made = cloud.calls.filter((one) => one === call).length;
+  if (!CALLS_OF_VARYING_NUMBER.includes(call) || made >= nth) return undefined;
+  return made === 0 ? disturbance : { ...disturbance, faults: [{ ...fault, nth: made }] };
+}
+
 /** A disturbance that never happened would let its run pass without showing anything. */
 function assertStruck({ cloud }, { faults = [], aborted, paused }) {
   if (aborted ?? paused) assert.ok(cloud.wasInterrupted, 'the operation was not interrupted');
@@ -192,10 +205,12 @@ export function sweep(setting, cases, start, betweenBatches) {
       const undisturbed = await start(scenario);
       assert.equal((await undisturbed.end()).type, 'done');
       const all = newPointsOf(undisturbed, type).flatMap((point) => disturbancesAt(point, undisturbed));
-      const disturb = async (one) => {
+      const disturb = async (one, repeats = 0) => {
         const input = { ...scenario.input, questionDeadlineMs: QUESTION_MS };
         const run = await start({ ...scenario, ...one, input, asks: { ...scenario.asks, ...one.asks } });
-        await assertInvariants(run, one, setting, undisturbed);
+        await run.end();
+        const again = repeats < MAX_REPEATS && repetitionOf(one, run);
+        await (again ? disturb(again, repeats + 1) : assertInvariants(run, one, setting, undisturbed));
       };
       const chosen = sample(type, all, SAMPLE_SIZE).filter(({ when }) => WANTED.test(when));
       for (let at = 0; at < chosen.length; at += BATCH_SIZE) {
