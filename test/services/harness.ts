@@ -62,6 +62,8 @@ export class ServiceHarness<Z extends TestZone> {
   readonly recorded: Record<string, RecordedService> = {};
   /** Set for a zone with a pool that scales. */
   pools: ZoneState['pools'];
+  /** The size of the nodes that the pools would add. */
+  coresOfNewNodes = 100;
   /** Uploaded services files, by digest. */
   readonly sent: Record<string, ServicesSpec> = {};
   /** The contents of manifests, by digest. They reach the border without KMS and S3. */
@@ -234,9 +236,13 @@ export class ServiceHarness<Z extends TestZone> {
       'pools.belowMaximum': async () =>
         (this.pools ?? [])
           .filter(({ count, max = count }) => count < max)
-          .map(({ taints = [], cpu = 100 }) => ({
+          .map(({ taints = [] }) => ({
             availabilityZones: ['a'],
-            shape: { labels: {}, taints, allocatable: { cpu, memory: 2 ** 40, pods: 110 } },
+            shape: {
+              labels: {},
+              taints,
+              allocatable: { cpu: this.coresOfNewNodes, memory: 2 ** 40, pods: 110 },
+            },
           })),
       'manifest.hold': async () => undefined,
       'record.write': async () => ({ key: '' }),

@@ -101,14 +101,13 @@ test("an application's trial waits for a node instead of stopping an old pod", a
   assert.deepEqual([await app.serving(), await nodesOf(app)], [['2'], [node]]);
 });
 
-for (const [name, pool, change] of [
-  ['repelled', 'whose taint its pods do not tolerate', { max: 1 }],
-  ['large', 'whose nodes are too small for its pods', { cpu: 1 }],
+for (const { name, pool, max, cores } of [
+  { name: 'repelled', pool: 'whose taint its pods do not tolerate', max: 1, cores: 100 },
+  { name: 'large', pool: 'whose nodes are too small for its pods', max: 2, cores: 1 },
 ])
   test(`a trial does not wait for a pool ${pool}`, async (t) => {
-    const { pools } = lab;
-    lab.pools = [{ ...pools[0], ...change }, pools[1]];
-    t.after(() => (lab.pools = pools));
+    [lab.pools[0].max, lab.coresOfNewNodes] = [max, cores];
+    t.after(() => ([lab.pools[0].max, lab.coresOfNewNodes] = [2, 100]));
     const [app, container] = [new TestApplication(lab, name), { resources: { requests: { cpu: '2' } } }];
     await app.apply(alone(name, '1', container));
     // Waiting for the pool would take half an hour.
