@@ -167,7 +167,7 @@ export const GATE_FILES = {
     'test/zone/upgrade.test.ts': 6.7,
     'test/zone/public-domain.test.ts': 5,
     'test/zone/hollow-nodes.test.ts': 6.2,
-    'test/zone/autoscaling.test.ts': 16.5,
+    'test/zone/autoscaling.test.ts': 15.2,
     'test/zone/adopted.test.ts': 7.6,
   },
   // Last, because the hostile account removes the baked images.
@@ -186,7 +186,7 @@ export const GATE_FILES = {
     'test/system/installed-package.test.ts': 11.9,
     'test/system/upgrade-from-0.1.0.test.ts': 10.6,
     'test/faults/sweeps/etcd.test.ts': 22,
-    'test/faults/sweeps/nodes.test.ts': 16,
+    'test/faults/sweeps/nodes.test.ts': 13,
     'test/faults/sweeps/updates.test.ts': 26,
     'test/faults/sweeps/zones.test.ts': 32,
     'test/faults/sweeps/others.test.ts': 14,
