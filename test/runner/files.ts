@@ -23,6 +23,8 @@ export interface TestFile {
 
 /** The stage of a file that is not listed for the gate: the first match, or else `unit`. Also the order in a stage. */
 const STAGE_BY_PATH: readonly (readonly [RegExp, Stage])[] = [
+  // One process runs the Temporal worker, the pods and the load of five rolls, and falls behind on a shared core.
+  [/^test\/services\/bad-releases\.test\.ts$/, 'alone'],
   // Each starts a sandbox of its own.
   [/^test\/system\/(light-)?demo\.test\.ts$/, 'alone'],
   [/^test\/sandbox\/(?!aws-)/, 'sandbox'],

@@ -10,7 +10,6 @@ import { HollowService } from './hollow-service.ts';
 
 let lab: ServiceHarness<HollowZone>;
 before(async () => {
-  // `bad-releases` can run at the same time, and its pods listen in the default ranges.
   lab = await ServiceHarness.open(await HollowZone.make());
 });
 after(() => lab.close());
