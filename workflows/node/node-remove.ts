@@ -20,7 +20,7 @@ import {
 } from './remove-machine.ts';
 import type { NodeRemoveResult } from '../../domain/operations/node.ts';
 import type { Kind } from '../../domain/resources/index.ts';
-import { IRREVERSIBLE_REMOVAL_REASON, type RemovePlan } from '../../domain/plans/node/remove.ts';
+import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
 import { deleteMachineFilesFromStore } from '../shared/resources.ts';
@@ -54,7 +54,7 @@ export async function removeMachine(
   const empty = input.scaleDown ? emptyUnderusedMachine : emptyMachine;
   const missingCapacity = await empty(operation, input, plan, state);
   const isMember = await checkQuorumAfterRemoval(operation, plan);
-  const notBack = await operation.passCommitPoint(IRREVERSIBLE_REMOVAL_REASON, async () => {
+  const notBack = await operation.passCommitPoint(`${plan.machine} is being terminated`, async () => {
     if (plan.role === 'border')
       await removeBorderFromTraffic(operation, manifest, { ...input, ...plan }, alive);
     if (isMember) await removeEtcdMembers(operation, plan);

@@ -52,9 +52,6 @@ export interface RemovePlan {
   readonly hash: string;
 }
 
-/** Why a removal cannot be undone after its commit point. Shown by `explain` and in the reply to an abort. */
-export const IRREVERSIBLE_REMOVAL_REASON = 'its machine is being terminated, which cannot be undone';
-
 /**
  * Plans the removal of one machine. Pure, so the CLI and the workflow compute the same plan.
  *

@@ -248,7 +248,7 @@ decisionTable({ type: 'NodeRemove', world, input }, [
     answers: { 'instance.delete': fails('CloudRefused') },
     asks: { 'failure-1': 'keep' },
     then: 'Leftover',
-    message: /run it again to finish it/,
+    message: /it cannot be undone: worker-1 is being terminated; run it again to finish it/,
     gone: PARTS.filter((step) => step !== `${WORKER}instance`),
   },
 
