@@ -7,8 +7,8 @@
  * 4. Run a test pod on each node.
  * 5. Make the nodes schedulable.
  *
- * A node that fails or falls behind in steps 3 to 5 is deleted, and the others go on. Any other failure rolls back the
- * whole batch.
+ * A node whose instance dies in step 1, or that fails or falls behind in steps 3 to 5, is deleted, and the others go on.
+ * Any other failure rolls back the whole batch.
  */
 import { TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
@@ -25,6 +25,7 @@ import { truncate } from '../../domain/text/truncate.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
+import { failureType } from '../runtime/failure-types.ts';
 import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { applyPlan } from '../runtime/steps.ts';
@@ -102,7 +103,7 @@ async function holdManifest(
 
 interface Launch {
   readonly refused: readonly string[];
-  /** Absent if EC2 has refused every choice. */
+  /** Absent if EC2 has refused every choice, or has terminated the instance. */
   readonly launched?: { readonly join: JoinPlan; readonly refs: StepOutputs };
   readonly refusal?: TemporalFailure | undefined;
 }
@@ -121,11 +122,12 @@ async function launchNode(
       return { refused, launched: { join, refs: await applyPlan(operation, steps, options) } };
     } catch (error) {
       if (!(error instanceof TemporalFailure)) throw error;
-      // The failure policy ends the operation, which also stops the other launches.
-      if (!isCapacityError(reasonOf(error)))
-        return operation.askOnFailure(instanceStep(join.machine.name), () => Promise.reject(error));
       refused.push(...steps.map(({ step }) => step));
-      refusal ??= error;
+      if (isCapacityError(reasonOf(error))) refusal ??= error;
+      // The cause can be a wrong setting, such as the volume's KMS key, which would kill each other choice too.
+      else if (failureType(error) === 'MachineFailed') return { refused, refusal: error };
+      // The failure policy ends the operation, which also stops the other launches.
+      else return operation.askOnFailure(instanceStep(join.machine.name), () => Promise.reject(error));
     }
   }
   return { refused, refusal };

@@ -79,7 +79,7 @@ async function joinReplacements(
 ): Promise<void> {
   const lacking = nodes.filter((node) => !node.hasDataVolume && !replaced.includes(node.instanceId));
   if (lacking.length === 0) return;
-  // After a failure the replacements join separately, so that an unhealthy node does not roll back the others.
+  // After a failure the replacements join separately, so that a launch that EC2 rejects does not roll back the others.
   for (const batch of round === 0 ? [lacking] : lacking.map((node) => [node])) {
     const interrupted = batch.map(({ machine, instanceId, instanceType, hasNoVolumes }) => ({
       machine,

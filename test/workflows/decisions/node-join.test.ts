@@ -229,6 +229,22 @@ decisionTable({ type: 'NodeJoin', world: scaling, input: scaleUp }, [
       assert.match((await run.end()).result.shortfall, /^1 of 2 nodes .*InsufficientInstanceCapacity/),
   },
   {
+    when: 'EC2 terminates one of two pending instances because of an internal error',
+    input: inSecond,
+    answers: { [`instance.ready ${WORKER}instance`]: fails('MachineFailed', 'Server.InternalError: none') },
+    then: 'done',
+    left: partsOf(4),
+    check: async (run) => assert.match((await run.end()).result.shortfall, /^1 of 2 nodes .*InternalError/),
+  },
+  {
+    when: 'EC2 terminates every pending instance because of a wrong KMS key',
+    answers: { 'instance.ready': fails('MachineFailed', 'Client.InternalError: none') },
+    then: 'MachineFailed',
+    message: /Client\.InternalError.*everything was undone/,
+    check: ({ cloud }) =>
+      assert.equal(cloud.calls.filter((call) => call.startsWith('instance.create')).length, 1),
+  },
+  {
     when: 'no availability zone has capacity',
     answers: refusing(1, 2, 3),
     then: 'CloudRefused',
