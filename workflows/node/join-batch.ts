@@ -124,7 +124,7 @@ async function launchNode(
       if (!(error instanceof TemporalFailure)) throw error;
       refused.push(...steps.map(({ step }) => step));
       if (isCapacityError(reasonOf(error))) refusal ??= error;
-      // The cause can be a wrong setting, such as the volume's KMS key, which would kill each other choice too.
+      // Try no other availability zone: a wrong setting, such as the volume's KMS key, would fail there too.
       else if (failureType(error) === 'MachineFailed') return { refused, refusal: error };
       // The failure policy ends the operation, which also stops the other launches.
       else return operation.askOnFailure(instanceStep(join.machine.name), () => Promise.reject(error));
