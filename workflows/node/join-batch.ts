@@ -195,7 +195,9 @@ async function runStages(
     await stage();
   }
   operation.commit(`${namesOf(progress.joins).join(', ')} joined`);
-  return resultOf(input, progress, refs);
+  const result = resultOf(input, progress, refs);
+  if (result.shortfall) operation.status.step('missing nodes', { state: 'failed', error: result.shortfall });
+  return result;
 }
 
 const namesOf = (joins: readonly JoinPlan[]): string[] => joins.map(({ machine }) => machine.name);

@@ -237,6 +237,13 @@ decisionTable({ type: 'NodeJoin', world: scaling, input: scaleUp }, [
     check: async (run) => assert.match((await run.end()).result.shortfall, /^1 of 2 nodes .*InternalError/),
   },
   {
+    when: 'it is aborted after EC2 has terminated one of two pending instances',
+    input: inSecond,
+    answers: { [`instance.ready ${WORKER}instance`]: fails('MachineFailed', 'Server.InternalError: none') },
+    aborted: 'pod.answers',
+    then: 'Aborted',
+  },
+  {
     when: 'EC2 terminates every pending instance because of a wrong KMS key',
     answers: { 'instance.ready': fails('MachineFailed', 'Client.InternalError: none') },
     then: 'MachineFailed',
@@ -274,6 +281,8 @@ decisionTable({ type: 'NodeJoin', world: scaling, input: scaleUp }, [
       const { machines, shortfall } = (await run.end()).result;
       assert.deepEqual(machines, ['worker-4']);
       assert.match(shortfall, /^worker-1 did not become healthy: /);
+      const { steps } = await run.handle.query('progress');
+      assert.match(steps.find(({ step }) => step === 'missing nodes').error, /^worker-1 did not become/);
       // A wait polls once a minute, and gives up by itself after 30 minutes.
       const polls = run.cloud.calls.filter((call) => call in answers);
       assert.ok(polls.length < 6, `the healthy node has waited for ${polls.length} polls`);
