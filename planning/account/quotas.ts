@@ -4,10 +4,8 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { getServiceQuota, type QuotaName } from '../../connections/service-quotas.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { collectPages } from '../../connections/pagination.ts';
-import { quotaFamilyOf } from '../../domain/machines/quota-families.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { instanceTypesOf } from '../../domain/resources/instance-pool-settings.ts';
 import { isRouteInFirstTable } from '../../domain/zone/steps/outside-steps.ts';
 import { vCpuQuotaUses, type QuotaUsage, type VCpuNeeds } from './vcpu-quotas.ts';
 
@@ -41,18 +39,9 @@ export const quotaNeedsOf = (steps: readonly PlannedStep[], made: readonly Resou
   routes: { there: routesIn(made), more: routesIn(steps) },
   vpcs: steps.filter(({ kind }) => kind === 'vpc').length,
   addresses: steps.filter(({ kind }) => kind === 'elastic-ip').length,
-  instanceTypes: instanceTypesIn(steps, false),
-  spotTypes: instanceTypesIn(steps, true),
-  fallsBack: steps.every(({ plan }) => (plan as PlanOf<'instance'>).spot?.onDemandFallback !== false),
+  instanceTypes: [],
+  instances: steps.flatMap(({ kind, plan }) => (kind === 'instance' ? [plan as PlanOf<'instance'>] : [])),
 });
-
-/** Leaves out a machine that can fall back on a type with another quota, because it needs only one of the two. */
-const instanceTypesIn = (steps: readonly PlannedStep[], isSpot: boolean): string[] =>
-  steps
-    .flatMap(({ kind, plan }) => (kind === 'instance' ? [plan as PlanOf<'instance'>] : []))
-    .filter(({ spot }) => (spot !== undefined) === isSpot)
-    .filter((plan) => new Set(instanceTypesOf(plan).map(quotaFamilyOf)).size === 1)
-    .map(({ instanceType }) => instanceType);
 
 export function storageNeedsOf(steps: readonly PlannedStep[]): Record<VolumeType, number> {
   const needs = { gp3: 0, io2: 0 };

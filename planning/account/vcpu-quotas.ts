@@ -2,15 +2,16 @@
 import type { Instance } from '@aws-sdk/client-ec2';
 import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { collectPages } from '../../connections/pagination.ts';
-import { QUOTA_FAMILIES, quotaFamilyOf, type QuotaFamily } from '../../domain/machines/quota-families.ts';
+import { QUOTA_FAMILIES, quotaFamilyOf } from '../../domain/machines/quota-families.ts';
+import { instanceTypesOf, type PoolSettings } from '../../domain/resources/instance-pool-settings.ts';
+
+type PlannedInstance = PoolSettings & { readonly instanceType: string };
 
 export interface VCpuNeeds {
   /** One entry per on-demand machine that will run concurrently. */
   readonly instanceTypes: readonly string[];
-  /** The same for spot instances, which have their own quota. */
-  readonly spotTypes?: readonly string[];
-  /** True if all of the spot instances may be launched on demand instead. */
-  readonly fallsBack?: boolean;
+  /** Further machines, which can be spot instances or have other types to fall back on. */
+  readonly instances?: readonly PlannedInstance[];
   /** The ids of instances that will be gone, and whose vCPUs and root volumes therefore do not count. */
   readonly leaving?: readonly string[];
 }
@@ -26,79 +27,79 @@ export interface QuotaUsage {
 }
 
 type Ec2 = AwsClients['ec2'];
-type Market = 'on-demand' | 'spot';
 
-interface Account {
-  readonly running: readonly Instance[];
-  readonly vCpusByType: ReadonlyMap<string, number>;
-  readonly readQuota: (quotaCode: string) => Promise<number>;
+const VCPU_QUOTAS = QUOTA_FAMILIES.flatMap(({ name, onDemand, spot }) => [
+  { quotaCode: onDemand, what: `vCPUs of ${name} on-demand instances` },
+  ...(spot === undefined ? [] : [{ quotaCode: spot, what: `vCPUs of ${name} spot instances` }]),
+]);
+
+/** A way to launch an instance. It has no quota code if no known vCPU quota limits it. */
+interface LaunchChoice {
+  readonly type: string;
+  readonly market: string;
+  readonly quotaCode: string | undefined;
 }
 
-/** Lists only the quotas of which the planned instances need a part. */
+/**
+ * Counts each planned instance against the first of its quotas that has room, in the order that a launch tries them. An
+ * instance that fits nowhere counts against the quota that its launch would report. Lists only the quotas that are needed.
+ */
 export async function vCpuQuotaUses(
   ec2: Ec2,
-  needs: VCpuNeeds,
-  readQuota: Account['readQuota'],
+  { instanceTypes, instances = [], leaving = [] }: VCpuNeeds,
+  readQuota: (quotaCode: string) => Promise<number>,
 ): Promise<QuotaUsage[]> {
-  const { instanceTypes, spotTypes = [], leaving = [] } = needs;
-  const planned = [...instanceTypes, ...spotTypes];
-  const families = QUOTA_FAMILIES.filter((family) => typesIn(family, planned).length > 0);
-  if (families.length === 0) return [];
+  // Instances with few choices go first, so that the others do not take their room.
+  const planned = [...instanceTypes.map((instanceType) => ({ instanceType })), ...instances]
+    .map(launchChoicesOf)
+    .toSorted((a, b) => a.length - b.length);
+  const quotaCodes = new Set(planned.flat().flatMap(({ quotaCode }) => quotaCode ?? []));
+  if (quotaCodes.size === 0) return [];
   const running = (await listRunning(ec2))
-    .filter((instance) => families.some((family) => quotaFamilyOf(typeOf(instance)) === family))
-    .filter(({ InstanceId = '' }) => !leaving.includes(InstanceId));
-  const vCpusByType = await readVCpus(ec2, [...planned, ...running.map(typeOf)]);
-  const account = { running, vCpusByType, readQuota };
-  return (await Promise.all(families.map((family) => usesOfFamily(account, family, needs)))).flat();
-}
-
-/** Spot instances that exceed their quota count as on-demand instances, if they would be launched as such. */
-async function usesOfFamily(account: Account, family: QuotaFamily, needs: VCpuNeeds): Promise<QuotaUsage[]> {
-  const spotTypes = typesIn(family, needs.spotTypes ?? []);
-  let spot = await usageOf(account, family, 'spot', spotTypes);
-  const onDemandTypes = typesIn(family, needs.instanceTypes);
-  if (spot && needs.fallsBack) {
-    let needed = 0;
-    for (const type of spotTypes) {
-      const vCpus = countVCpus(account, [type]);
-      if (spot.used + needed + vCpus <= spot.most) needed += vCpus;
-      else onDemandTypes.push(type);
-    }
-    spot = needed > 0 ? { ...spot, needed } : undefined;
-  }
-  const onDemand = await usageOf(account, family, 'on-demand', onDemandTypes);
-  return [onDemand, spot].filter((usage) => usage !== undefined);
-}
-
-async function usageOf(
-  account: Account,
-  family: QuotaFamily,
-  market: Market,
-  types: readonly string[],
-): Promise<QuotaUsage | undefined> {
-  const quotaCode = market === 'spot' ? family.spot : family.onDemand;
-  const needed = countVCpus(account, types);
-  if (quotaCode === undefined || needed === 0) return undefined;
-  // Instances of a Capacity Block have a third lifecycle, and count against neither quota.
-  const running = account.running.filter(
-    ({ InstanceLifecycle }) => (InstanceLifecycle ?? 'on-demand') === market,
+    .filter(({ InstanceId = '' }) => !leaving.includes(InstanceId))
+    .map(({ InstanceType = '', InstanceLifecycle }) =>
+      choiceOf(InstanceType, InstanceLifecycle ?? 'on-demand'),
+    )
+    .filter(({ quotaCode = '' }) => quotaCodes.has(quotaCode));
+  const vCpusByType = await readVCpus(
+    ec2,
+    [...planned.flat(), ...running].map(({ type }) => type),
   );
-  return {
-    what: `vCPUs of ${family.name} ${market} instances`,
-    quotaCode,
-    used: countVCpus(account, typesIn(family, running.map(typeOf))),
-    needed,
-    most: await account.readQuota(quotaCode),
+  const countVCpus = (choices: readonly LaunchChoice[], quotaCode: string): number =>
+    choices
+      .filter((choice) => choice.quotaCode === quotaCode)
+      .reduce((total, { type }) => total + (vCpusByType.get(type) ?? 0), 0);
+  const quotas: Omit<QuotaUsage, 'needed'>[] = [];
+  for (const { what, quotaCode } of VCPU_QUOTAS.filter((quota) => quotaCodes.has(quota.quotaCode)))
+    quotas.push({ what, quotaCode, used: countVCpus(running, quotaCode), most: await readQuota(quotaCode) });
+  const chosen: LaunchChoice[] = [];
+  const hasRoom = (choice: LaunchChoice): boolean => {
+    const quota = quotas.find(({ quotaCode }) => quotaCode === choice.quotaCode);
+    return !quota || quota.used + countVCpus([...chosen, choice], quota.quotaCode) <= quota.most;
   };
+  for (const choices of planned) chosen.push(choices.find(hasRoom) ?? firstInLastMarket(choices));
+  return quotas
+    .map((quota) => ({ ...quota, needed: countVCpus(chosen, quota.quotaCode) }))
+    .filter(({ needed }) => needed > 0);
 }
 
-const typeOf = ({ InstanceType }: Instance): string => InstanceType ?? '';
+/** Of the types that share a quota, only the first counts, because a pool should have room for the type that it prefers. */
+function launchChoicesOf(instance: PlannedInstance): LaunchChoice[] {
+  const { spot } = instance;
+  const markets = [...(spot ? ['spot'] : []), ...(spot?.onDemandFallback === false ? [] : ['on-demand'])];
+  return markets
+    .flatMap((market) => instanceTypesOf(instance).map((type) => choiceOf(type, market)))
+    .filter((choice, at, all) => at === all.findIndex(({ quotaCode }) => quotaCode === choice.quotaCode));
+}
 
-const typesIn = (family: QuotaFamily, types: readonly string[]): string[] =>
-  types.filter((type) => quotaFamilyOf(type) === family);
+/** Instances of a Capacity Block have a third market, and count against neither quota. */
+function choiceOf(type: string, market: string): LaunchChoice {
+  const family = quotaFamilyOf(type);
+  return { type, market, quotaCode: { 'on-demand': family?.onDemand, spot: family?.spot }[market] };
+}
 
-const countVCpus = ({ vCpusByType }: Account, types: readonly string[]): number =>
-  types.reduce((total, type) => total + (vCpusByType.get(type) ?? 0), 0);
+const firstInLastMarket = (choices: readonly LaunchChoice[]): LaunchChoice =>
+  choices.find(({ market }) => market === choices.at(-1)?.market)!;
 
 function listRunning(client: Ec2): Promise<Instance[]> {
   const Filters = [{ Name: 'instance-state-name', Values: ['pending', 'running'] }];

@@ -166,6 +166,14 @@ test('accepts a pool that can fall back on a type with another quota', async (t)
   await createWith({ instanceType: 'x1e.xlarge', instanceTypes: ['r5.4xlarge'] });
 });
 
+test('refuses a pool whose nodes fit into none of its two quotas', async (t) => {
+  // g4dn.xlarge and x1e.xlarge have 4 vCPUs each, so each quota has room for one node.
+  await limit(t, 'otherVCpus', 6);
+  const pool = { instanceType: 'g4dn.xlarge', instanceTypes: ['x1e.xlarge'] };
+  await createWith({ ...pool, max: 2 });
+  await assert.rejects(createWith({ ...pool, max: 3 }), /"workers\[1\].max" is 3.*at least 8.*L-DB2E81BA/s);
+});
+
 test('refuses a maximum beyond the default quota of 50 TiB of gp3 volumes', async () => {
   await create({ max: 49, rootVolume: { sizeGib: 1024 } });
   await assert.rejects(
