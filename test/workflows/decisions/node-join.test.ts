@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { threadReplies } from '../../../clients/slack/thread.ts';
 import { fails, inSequence, DEFAULT_REPLY, type Script } from './cloud.ts';
 import { decisionTable, type Case } from './decisions.ts';
 import { NO_ANSWER } from './run.ts';
@@ -281,8 +282,11 @@ decisionTable({ type: 'NodeJoin', world: scaling, input: scaleUp }, [
       const { machines, shortfall } = (await run.end()).result;
       assert.deepEqual(machines, ['worker-4']);
       assert.match(shortfall, /^worker-1 did not become healthy: /);
-      const { steps } = await run.handle.query('progress');
-      assert.match(steps.find(({ step }) => step === 'missing nodes').error, /^worker-1 did not become/);
+      const progress = await run.handle.query('progress');
+      const missing = progress.steps.find(({ step }) => step === 'missing nodes');
+      assert.match(missing.error, /^worker-1 did not become/);
+      const slackThread = threadReplies(await run.handle.query('explain'), progress, undefined);
+      assert.match(slackThread.at(-1).text, /missing nodes.*worker-1 did not become healthy/s);
       // A wait polls once a minute, and gives up by itself after 30 minutes.
       const polls = run.cloud.calls.filter((call) => call in answers);
       assert.ok(polls.length < 6, `the healthy node has waited for ${polls.length} polls`);
