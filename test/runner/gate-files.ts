@@ -102,7 +102,7 @@ export const GATE_FILES = {
   sandbox: {
     'test/system/story.test.ts': 4.8,
     'test/faults/admission.test.ts': 4.8,
-    'test/faults/disturbed.test.ts': 8.2,
+    'test/faults/disturbed.test.ts': 10.4,
     'test/faults/failed.test.ts': 2,
     'test/faults/proof.test.ts': 2.2,
     'test/faults/security-updates.test.ts': 1.7,
@@ -180,7 +180,7 @@ export const GATE_FILES = {
     'test/system/temporal-cluster.test.ts': 0.6,
     'test/system/demo-on-cluster.test.ts': 7.3,
     'test/system/compose.test.ts': 6.1,
-    'test/system/backup-image.test.ts': 2.7,
+    'test/system/backup-image.test.ts': 4.9,
     'test/zone/recovery.test.ts': 8.9,
     'test/zone/disturbed-parents.test.ts': 15.5,
     'test/system/installed-package.test.ts': 11.9,
@@ -202,6 +202,6 @@ export const GATE_FILES = {
     'test/system/upgrade-from-0.4.0.test.ts': 12.8,
     'test/system/stock-host.test.ts': 17,
     'test/system/container-demo.test.ts': 1.3,
-    'test/faults/hostile.test.ts': 2.6,
+    'test/faults/hostile.test.ts': 4.8,
   },
 } as const satisfies Record<string, Readonly<Record<string, number>>>;
