@@ -61,16 +61,17 @@ suite(
   () => {
     const config = mkdtempSync(join(tmpdir(), 'zonewright-cluster-'));
     const env = { ZONEWRIGHT_SANDBOX_HOME: HOME, ZONEWRIGHT_HOME: config, ZONEWRIGHT_CONTEXT: '' };
-    const operationIds = new Map<string, string>();
+    const operations: { type: string; id: string; runId: string }[] = [];
     const faultTimes = new Map<string, Date>();
     let cluster: TemporalCluster;
     let screen = '';
 
-    const describeOperation = (type: string) =>
-      cluster
-        .client(NAMESPACE)
-        .workflow.getHandle(operationIds.get(type) ?? type)
-        .describe();
+    /** The demo's two rolls have the same workflow id. The first is the good release. */
+    function describeOperation(type: string, index = 0) {
+      const operation = operations.filter((one) => one.type === type)[index];
+      assert.ok(operation, `the demo ran no ${type}`);
+      return cluster.client(NAMESPACE).workflow.getHandle(operation.id, operation.runId).describe();
+    }
 
     async function inject(type: string, id: string, fault: Fault): Promise<void> {
       const handle = cluster.client(NAMESPACE).workflow.getHandle(id);
@@ -95,8 +96,9 @@ suite(
         if (line.includes('if unanswered by')) demo.kill('SIGKILL');
         const [, type = '', id] = /^ {2}workflow (\w+), operation (\S+)$/.exec(line) ?? [];
         if (id === undefined) continue;
-        operationIds.set(type, id);
-        const fault = FAULTS[type];
+        const fault = operations.some((one) => one.type === type) ? undefined : FAULTS[type];
+        const { runId } = await cluster.client(NAMESPACE).workflow.getHandle(id).describe();
+        operations.push({ type, id, runId });
         if (fault) faults.push(inject(type, id, fault).catch((error: unknown) => error));
       }
       const [code] = await closed;
@@ -145,6 +147,11 @@ suite(
         assert.equal((await describeOperation(type)).status.name, 'COMPLETED', type);
     });
 
+    test('rolls back the bad release', async () => {
+      assert.equal((await describeOperation('RollingServiceUpdate', 1)).status.name, 'FAILED');
+      assert.match(screen, /the new instances failed .*everything was undone/s);
+    });
+
     test('each fault happened while its operation was running', async () => {
       for (const type of Object.keys(FAULTS)) {
         const { startTime, closeTime } = await describeOperation(type);
@@ -155,8 +162,9 @@ suite(
 
     test('no request failed during the roll or the drain', () => {
       const loads = [...screen.matchAll(/^ {2}(\d+) requests, (\d+) failed.*$/gm)];
-      assert.equal(loads.length, 2, screen);
-      for (const [line, sent, failed] of loads)
+      assert.equal(loads.length, 3, screen);
+      // The second is the bad release.
+      for (const [line, sent, failed] of loads.toSpliced(1, 1))
         assert.ok(Number(sent) >= MIN_REQUESTS && failed === '0', line);
     });
 
@@ -182,7 +190,7 @@ suite(
       );
       const { workflow } = cluster.client(NAMESPACE);
       const histories = await Promise.all(
-        [...operationIds.values()].map((id) => workflow.getHandle(id).fetchHistory()),
+        operations.map(({ id, runId }) => workflow.getHandle(id, runId).fetchHistory()),
       );
       const events = histories.flatMap((history) => history.events ?? []);
       for (const kind of [
