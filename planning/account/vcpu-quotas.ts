@@ -83,13 +83,13 @@ export async function vCpuQuotaUses(
     .filter(({ needed }) => needed > 0);
 }
 
-/** Of the types that share a quota, only the first counts, because a pool should have room for the type that it prefers. */
+/** If all of a pool's types share their quotas, the pool must have room for the type that it prefers. */
 function launchChoicesOf(instance: PlannedInstance): LaunchChoice[] {
   const { spot } = instance;
   const markets = [...(spot ? ['spot'] : []), ...(spot?.onDemandFallback === false ? [] : ['on-demand'])];
-  return markets
-    .flatMap((market) => instanceTypesOf(instance).map((type) => choiceOf(type, market)))
-    .filter((choice, at, all) => at === all.findIndex(({ quotaCode }) => quotaCode === choice.quotaCode));
+  const all = instanceTypesOf(instance);
+  const types = new Set(all.map(quotaFamilyOf)).size === 1 ? [instance.instanceType] : all;
+  return markets.flatMap((market) => types.map((type) => choiceOf(type, market)));
 }
 
 /** Instances of a Capacity Block have a third market, and count against neither quota. */

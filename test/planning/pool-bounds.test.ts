@@ -171,6 +171,8 @@ test('refuses a pool whose nodes fit into none of its two quotas', async (t) => 
   await limit(t, 'otherVCpus', 6);
   const pool = { instanceType: 'g4dn.xlarge', instanceTypes: ['x1e.xlarge'] };
   await createWith({ ...pool, max: 2 });
+  // x1e.2xlarge has 8 vCPUs, so a launch goes on to the smaller type.
+  await createWith({ ...pool, instanceTypes: ['x1e.2xlarge', 'x1e.xlarge'], max: 2 });
   await assert.rejects(createWith({ ...pool, max: 3 }), /"workers\[1\].max" is 3.*at least 8.*L-DB2E81BA/s);
 });
 
