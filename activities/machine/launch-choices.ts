@@ -8,7 +8,7 @@
 import type { RunInstancesRequest } from '@aws-sdk/client-ec2';
 import { sha256Hex } from '../../domain/hash.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
-import { instanceTypesOf } from '../../domain/resources/instance-pool-settings.ts';
+import { instanceTypesOf, marketsOf } from '../../domain/resources/instance-pool-settings.ts';
 import { cloudErrorCode } from '../cloud/aws/errors.ts';
 import { isCapacityError } from '../../domain/failures/capacity.ts';
 
@@ -30,13 +30,10 @@ export async function launchFirstAvailable<Result>(
   const { spot, otherTypes, reclaimedType } = plan;
   if (!spot && !otherTypes) return launch(request);
   const all = instanceTypesOf(plan);
-  const typesByMarket = {
-    spot: spot ? all.toSorted((a, b) => Number(a === reclaimedType) - Number(b === reclaimedType)) : [],
-    'on-demand': spot?.onDemandFallback === false ? [] : all,
-  };
+  const reclaimedLast = all.toSorted((a, b) => Number(a === reclaimedType) - Number(b === reclaimedType));
   let refusal: unknown;
-  for (const [market, types] of Object.entries(typesByMarket)) {
-    for (const type of types) {
+  for (const market of marketsOf(plan)) {
+    for (const type of market === 'spot' ? reclaimedLast : all) {
       try {
         return await launch({
           ...request,

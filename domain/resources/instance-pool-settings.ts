@@ -37,6 +37,12 @@ export const instanceTypesOf = ({
 }: PoolSettings & { readonly instanceType: string }): readonly string[] =>
   spot?.instanceTypes ?? [instanceType, ...otherTypes];
 
+/** The markets in which an instance can be launched, in the order of preference. */
+export function marketsOf({ spot }: PoolSettings): readonly ('spot' | 'on-demand')[] {
+  if (!spot) return ['on-demand'];
+  return spot.onDemandFallback ? ['spot', 'on-demand'] : ['spot'];
+}
+
 /** One phrase for each setting, for the text of a plan. */
 export const poolSettingPhrases = ({
   spot,

@@ -3,7 +3,11 @@ import type { Instance } from '@aws-sdk/client-ec2';
 import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { collectPages } from '../../connections/pagination.ts';
 import { QUOTA_FAMILIES, quotaFamilyOf } from '../../domain/machines/quota-families.ts';
-import { instanceTypesOf, type PoolSettings } from '../../domain/resources/instance-pool-settings.ts';
+import {
+  instanceTypesOf,
+  marketsOf,
+  type PoolSettings,
+} from '../../domain/resources/instance-pool-settings.ts';
 
 type PlannedInstance = PoolSettings & { readonly instanceType: string };
 
@@ -85,11 +89,9 @@ export async function vCpuQuotaUses(
 
 /** If all of a pool's types share their quotas, the pool must have room for the type that it prefers. */
 function launchChoicesOf(instance: PlannedInstance): LaunchChoice[] {
-  const { spot } = instance;
-  const markets = [...(spot ? ['spot'] : []), ...(spot?.onDemandFallback === false ? [] : ['on-demand'])];
   const all = instanceTypesOf(instance);
   const types = new Set(all.map(quotaFamilyOf)).size === 1 ? [instance.instanceType] : all;
-  return markets.flatMap((market) => types.map((type) => choiceOf(type, market)));
+  return marketsOf(instance).flatMap((market) => types.map((type) => choiceOf(type, market)));
 }
 
 /** Instances of a Capacity Block have a third market, and count against neither quota. */
