@@ -166,7 +166,7 @@ suite('changing the settings of a running zone', { timeout: 2_400_000 }, () => {
     const aborted = await update;
     const director = (await instances())['director-1'] ?? assert.fail(aborted.stderr);
     const rest = await plan({});
-    const ended = (await operations('--zone', name)).find(({ id }) => id === `update-${name}`);
+    const ended = (await operations('--zone', name, '--all')).find(({ id }) => id === `update-${name}`);
 
     await zone.update({});
     assert.notEqual(aborted.code, 0);
