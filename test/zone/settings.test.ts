@@ -171,10 +171,8 @@ suite('changing the settings of a running zone', { timeout: 2_400_000 }, () => {
     await zone.update({});
     assert.notEqual(aborted.code, 0);
     assert.equal(ended?.state, 'aborted');
-    assert.match(
-      rest,
-      /an earlier update of the settings is unfinished.*deleted from the cluster: ConfigMap dropped/s,
-    );
+    assert.match(rest, /^an earlier update of the settings is unfinished/m);
+    assert.match(rest, /deleted from the cluster: ConfigMap dropped$/m);
     assert.equal((await instances())['director-1'], director);
     const border = await zone.machine('border-0');
     await until('Prometheus to scrape all three machines', 90, async () => {
