@@ -135,7 +135,7 @@ export const GATE_FILES = {
     'test/zone/etcd-restore.test.ts': 2.3,
     'test/zone/restore-services.test.ts': 4.8,
     'test/zone/missing-automation.test.ts': 0.5,
-    'test/zone/disturbed.test.ts': 12,
+    'test/zone/disturbed.test.ts': 26.6,
   },
   // These need a zone with other settings, or damage their zone for good.
   'own zone': {
@@ -182,7 +182,7 @@ export const GATE_FILES = {
     'test/system/compose.test.ts': 6.1,
     'test/system/backup-image.test.ts': 4.9,
     'test/zone/recovery.test.ts': 8.9,
-    'test/zone/disturbed-parents.test.ts': 15.5,
+    'test/zone/disturbed-parents.test.ts': 19,
     'test/system/installed-package.test.ts': 11.9,
     'test/system/upgrade-from-0.1.0.test.ts': 10.6,
     'test/faults/sweeps/etcd.test.ts': 25.5,
