@@ -196,7 +196,7 @@ export const GATE_FILES = {
     'test/system/no-domain.test.ts': 8,
     'test/system/own-machine.test.ts': 4.3,
     'test/system/tutorial.test.ts': 4.5,
-    'test/system/real-kernel.test.ts': 20.1,
+    'test/system/real-kernel.test.ts': 23.3,
     'test/system/upgrade-from-0.2.0.test.ts': 15.2,
     'test/system/upgrade-from-0.3.0.test.ts': 8,
     'test/system/upgrade-from-0.4.0.test.ts': 12.8,
