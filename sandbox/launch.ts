@@ -10,6 +10,11 @@ import type { SandboxService, ServiceContext } from './services.ts';
 import { logFolder, type SandboxProcess } from './state.ts';
 
 const POLL_MS = 100;
+/**
+ * A service that exits is noticed at once, so this only ends a hang. It is long because a first start compiles moto's
+ * Python files and builds the source image, which takes minutes on a slow computer.
+ */
+const READY_TIMEOUT_MS = 600_000;
 const LOG_TAIL_CHARACTERS = 1_500;
 
 export async function launchService(
@@ -49,13 +54,14 @@ export async function waitForServiceReady(
   context: ServiceContext,
   signal?: AbortSignal,
 ): Promise<void> {
-  const deadline = performance.now() + service.readyTimeoutMs;
+  const { readyTimeoutMs = READY_TIMEOUT_MS } = service;
+  const deadline = performance.now() + readyTimeoutMs;
   for (;;) {
     signal?.throwIfAborted();
     if (!isAlive(running)) throw startFailed(service, running.log, 'it exited');
     if (!service.ready || (await service.ready(context))) return;
     if (performance.now() > deadline) {
-      throw startFailed(service, running.log, `it was not ready within ${service.readyTimeoutMs / 1_000} s`);
+      throw startFailed(service, running.log, `it was not ready within ${readyTimeoutMs / 1_000} s`);
     }
     await sleep(POLL_MS);
   }

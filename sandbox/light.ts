@@ -14,7 +14,6 @@ const awsEndpoint: SandboxService = {
     listens: [new URL(state.awsEndpoint).host],
   }),
   ready: ({ state }) => isTcpReady(new URL(state.awsEndpoint).host),
-  readyTimeoutMs: 60_000,
   outlived: true,
 };
 
@@ -36,7 +35,6 @@ const hollowZone: SandboxService = {
     listens: [`127.0.0.1:${state.light?.routerPort}`],
   }),
   ready: hasLoggedReady('zone'),
-  readyTimeoutMs: 240_000,
 };
 
 export const LIGHT_SANDBOX = {

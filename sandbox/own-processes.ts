@@ -45,7 +45,6 @@ export const temporalWorkerService = (
     listens: metrics ? [state.workerMetrics] : [],
   }),
   ready: hasLoggedReady(name),
-  readyTimeoutMs: 240_000,
   outlived: true,
 });
 
@@ -61,7 +60,6 @@ export const zoneProxyService: SandboxService = {
     listens: [state.zoneProxy],
   }),
   ready: ({ state }) => isTcpReady(state.zoneProxy),
-  readyTimeoutMs: 60_000,
   outlived: true,
 };
 

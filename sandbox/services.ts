@@ -28,7 +28,8 @@ export interface SandboxService {
   launch(context: ServiceContext): LaunchCommand;
   /** Readiness probe. Default: the service is ready as soon as it runs. */
   readonly ready?: (context: ServiceContext) => Promise<boolean>;
-  readonly readyTimeoutMs: number;
+  /** Default: ten minutes. */
+  readonly readyTimeoutMs?: number;
   /** True if its state survives a crash, so it can be restarted in a running sandbox. */
   readonly outlived?: true;
 }
@@ -50,8 +51,6 @@ const emulator: SandboxService = {
     return { command: tool(context, 'moto'), args: ['-H', hostname, '-p', port], listens: [host] };
   },
   ready: ({ home }) => isHttpReady(`${readSandboxProxySettings(home).motoUrl}/moto-api/`),
-  // moto imports thousands of Python files, which is slow on a busy host.
-  readyTimeoutMs: 120_000,
 };
 
 export const s3Server: SandboxService = {
@@ -75,7 +74,6 @@ export const s3Server: SandboxService = {
     };
   },
   ready: ({ home }) => isTcpReady(new URL(readSandboxProxySettings(home).s3Url).host),
-  readyTimeoutMs: 120_000,
   outlived: true,
 };
 
@@ -88,8 +86,6 @@ const front: SandboxService = {
     listens: [new URL(state.awsEndpoint).host],
   }),
   ready: ({ state }) => isHttpReady(`${state.awsEndpoint}/_sandbox/health`),
-  // The first start builds the source image.
-  readyTimeoutMs: 300_000,
 };
 
 const SEARCH_ATTRIBUTES = ['ZonewrightZone', 'ZonewrightState', 'ZonewrightOperation', 'ZonewrightActor'];
@@ -139,7 +135,6 @@ export const temporal: SandboxService = {
   ready: async ({ state }) =>
     (await isTcpReady(state.temporalAddress)) &&
     isHttpReady(`${state.temporalUi}/api/v1/namespaces/${state.namespace}`),
-  readyTimeoutMs: 120_000,
   outlived: true,
 };
 

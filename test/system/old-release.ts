@@ -228,7 +228,6 @@ function worker(name: string, cli: Cli, hosts: string): SandboxService {
     }),
     ready: async ({ home }) =>
       readFileSync(join(logFolder(home), `${name}.log`), 'utf8').includes('worker ready'),
-    readyTimeoutMs: 240_000,
   };
 }
 

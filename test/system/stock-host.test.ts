@@ -108,6 +108,8 @@ async function fillRoot(root: string): Promise<void> {
   const install =
     'mount -t proc proc /proc && node /opt/zonewright/clients/cli/main.ts toolchain install moto';
   await inRoot(`ZONEWRIGHT_CACHE=${cacheRoot()}`, 'TMPDIR=/tmp', 'unshare', '--mount', 'sh', '-c', install);
+  // Its first start compiles its Python files, which takes minutes in a virtual machine without acceleration.
+  await inRoot('sh', '-c', `${cacheRoot()}/tools/moto/*/bin/moto_server --help`);
   writeFileSync(join(root, 'etc/systemd/system/demo.service'), UNIT);
   writeFileSync(join(root, 'etc/hosts'), '127.0.0.1 localhost\n');
   await inRoot('systemctl', 'mask', ...UNUSED_UNITS);
