@@ -43,6 +43,12 @@ import { assertPingUrlsValid, pingMonitor } from '../connections/backup-ping.ts'
 import { runClusterWorkers } from './cluster-workers.ts';
 
 /**
+ * How long workflow code may run without yielding. The SDK's five seconds also limit the loading of the shared modules,
+ * so a worker that is short of CPU would crash at its start. The SDK's types do not list this option.
+ */
+const WORKFLOW_CODE_TIMEOUT = { isolateExecutionTimeout: '2 minutes' };
+
+/**
  * The task queues that a worker process can serve. To separate privileges, run each in its own process and AWS role.
  */
 export const WORKER_TASK_QUEUE_KINDS = ['workflows', 'aws', 'pki', 'keeper'] as const;
@@ -157,6 +163,7 @@ async function optionsOf(
     const workerDeploymentOptions = pinnedDeploymentOptions(workflowBundleVersion(bundle));
     return {
       maxCachedWorkflows: MAX_CACHED_WORKFLOWS,
+      ...WORKFLOW_CODE_TIMEOUT,
       ...options,
       workflowBundle: bundle,
       workerDeploymentOptions,
@@ -255,6 +262,6 @@ async function registerWorkerVersion(
   ended.addEventListener('abort', () => void client.connection.close());
   const version = workflowBundleVersion(bundle);
   await registerTemporalWorkerVersion(client, version, takesOver);
-  const replay = () => payloadEncryptionOptions(codec, bundle);
+  const replay = () => ({ ...payloadEncryptionOptions(codec, bundle), ...WORKFLOW_CODE_TIMEOUT });
   await maintainWorkerVersion(client, { version, takesOver, replay }, ended);
 }
