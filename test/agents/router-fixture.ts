@@ -1,7 +1,7 @@
 /** Runs a border's or worker node's router on loopback (real HAProxy and its agents), and backends to route to. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { Server as TlsServer } from 'node:https';
 import { createServer as createTcpServer, type AddressInfo } from 'node:net';
@@ -19,6 +19,7 @@ import { runRouter } from '../../agents/router/router.ts';
 import { routerReportKey } from '../../domain/discovery/keys.ts';
 import { BORDER, nodeOf, WORKERS, type TestDiscovery, type WorkerName } from './discovery-fixture.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
+import { until } from '../waiting.ts';
 
 export interface BorderOptions {
   readonly instanceId?: string;
@@ -57,8 +58,14 @@ export class TestBorder {
       program,
       options,
     );
-    await border.startAgents();
-    await border.startHaproxy();
+    try {
+      await border.startAgents();
+      await border.startHaproxy();
+    } catch (error) {
+      // Running agents would keep the test's process alive.
+      await border.stop();
+      throw error;
+    }
     return border;
   }
 
@@ -127,6 +134,8 @@ export class TestBorder {
   }
 
   async startHaproxy(): Promise<void> {
+    // HAProxy exits without its file, and no systemd starts it again here.
+    await until('the router has written its first configuration', 30, () => existsSync(this.file), 20);
     const args = ['-W', '-f', this.file, '-S', `${join(this.folder, 'master.sock')},mode,600`];
     this.#haproxy = spawn(this.program, args, {
       stdio: ['ignore', 'ignore', process.env['HAPROXY_LOG'] ? 'inherit' : 'ignore'],
