@@ -1,5 +1,6 @@
 import { createHash, generateKeyPair, randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
+import pLimit from 'p-limit';
 import * as x509 from '../../connections/x509.ts';
 import {
   backdatedNotBefore,
@@ -12,6 +13,12 @@ import {
 const AUTHORITY_BITS = 3072;
 
 /**
+ * Node generates keys on the four threads that also read files and resolve names. A new zone needs nine keys at once,
+ * which would stall the AWS requests of every other activity in the process.
+ */
+const limitKeyGeneration = pLimit(2);
+
+/**
  * Creates a self-signed CA with a new key. It can sign leaf certificates but no intermediate CAs.
  *
  * @param notBefore defaults to a minute ago, for machines whose clock is behind
@@ -21,7 +28,9 @@ export async function createSelfSignedCa(
   lifetimeDays: number,
   notBefore: Date = backdatedNotBefore(new Date()),
 ): Promise<KeyPair> {
-  const { privateKey } = await promisify(generateKeyPair)('rsa', { modulusLength: AUTHORITY_BITS });
+  const { privateKey } = await limitKeyGeneration(() =>
+    promisify(generateKeyPair)('rsa', { modulusLength: AUTHORITY_BITS }),
+  );
   const contents = {
     subject: subjectName(subject),
     serial: newSerial(),

@@ -2,9 +2,11 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createPublicKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import forge from 'node-forge';
 import { createSelfSignedCa, newSerial, deriveSerial } from '../../activities/pki/authority.ts';
 import { validateKeyPair, parseCertificate, type KeyPair } from '../../activities/pki/certificate.ts';
@@ -76,6 +78,19 @@ test('createSelfSignedCa() creates a certificate that openssl accepts as a CA', 
   assert.match(text, /CA:TRUE, pathlen:0/);
   assert.match(text, /Certificate Sign, CRL Sign/);
   assert.match(openssl('verify', '-CAfile', path, path), /: OK/);
+});
+
+test('a file can be read while the nine CAs of a new zone are created', async () => {
+  let created = 0;
+  const creations = Array.from({ length: 9 }, () =>
+    createSelfSignedCa({ commonName: 'ca' }, 1).then(() => created++),
+  );
+  await setImmediate();
+  await stat(tmpdir());
+  // If the keys occupied all four of Node's threads, the read would start only after the sixth key.
+  const createdBeforeRead = created;
+  await Promise.all(creations);
+  assert.ok(createdBeforeRead < 4, `${createdBeforeRead} CAs were created before the read`);
 });
 
 test('signCsr() takes only the public key from a CSR; the subject and SANs come from the profile', () => {
