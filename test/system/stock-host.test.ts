@@ -24,7 +24,7 @@ import { obtainAllTools, TOOLS } from '../../toolchain/index.ts';
 import { zonewright } from '../clients/cli/cli.ts';
 import { CHECKOUT, copyCheckout } from '../project/checkout-copy.ts';
 import { artifactPath } from '../runner/artifacts.ts';
-import { ACCELERATION } from './kernel/vm.ts';
+import { ACCELERATION, HAS_KVM } from './kernel/vm.ts';
 import { DEBIAN_SUITE, unpackPackages, debianArchive } from '../../toolchain/debian-archive.ts';
 import { runCommand } from '../../toolchain/run.ts';
 
@@ -50,7 +50,7 @@ FailureAction=poweroff-immediate
 Type=oneshot
 WorkingDirectory=/opt/zonewright
 Environment=HOME=/root ZONEWRIGHT_SANDBOX_HOME=${HOME} ZONEWRIGHT_CACHE=${cacheRoot()}
-Environment=ZONEWRIGHT_REQUEST_TIMEOUT_MS=120000 ZONEWRIGHT_LONGEST_REQUEST_MS=120000 ZONEWRIGHT_POLL_MS=5000
+Environment=ZONEWRIGHT_REQUEST_TIMEOUT_MS=120000 ZONEWRIGHT_LONGEST_REQUEST_MS=120000
 ExecStart=/bin/bash -c 'bash test/system/kernel/stock-host.sh 2>&1 | cat >/dev/ttyS1'
 TasksMax=infinity
 [Install]
@@ -130,13 +130,22 @@ async function createDisk(folder: string): Promise<void> {
   }
 }
 
+/**
+ * Without KVM, programs run about twenty times slower. Their timeouts would expire, and their polling would take most of
+ * the CPU. So QEMU's clocks, and with them the guest's, run eight times slower.
+ */
+const slowClock = (root: string) => [
+  `LD_PRELOAD=${root}/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1`,
+  'FAKETIME=+0 x0.125',
+];
+
 /** Node crashes under the emulation of Debian 12's QEMU 7.2, so this takes the backport. Returns arguments for `env`. */
 async function unpackQemu(to: string) {
   const [sources, backports] = [`${to}.list`, `${DEBIAN_SUITE}-backports`];
   const archive = await debianArchive({ run: runCommand });
   writeFileSync(sources, `${archive} ${DEBIAN_SUITE} main\n${archive} ${backports} main\n`);
   await unpackPackages(
-    [`--target-release=${backports}`, 'qemu-system-x86'],
+    [`--target-release=${backports}`, 'qemu-system-x86', 'libfaketime'],
     to,
     { run: runCommand },
     sources,
@@ -144,6 +153,7 @@ async function unpackQemu(to: string) {
   const libraries = `${to}/lib/x86_64-linux-gnu`;
   return [
     `LD_LIBRARY_PATH=${libraries}:${to}/usr/lib/x86_64-linux-gnu`,
+    ...(HAS_KVM ? [] : slowClock(to)),
     `${libraries}/ld-linux-x86-64.so.2`,
     `${to}/usr/bin/qemu-system-x86_64`,
     ...['qemu', 'seabios'].flatMap((name) => ['-L', `${to}/usr/share/${name}`]),

@@ -29,7 +29,7 @@ fact modules "$(grep -cE '^(br_netfilter|overlay|veth) ' /proc/modules)"
 fact nspawn "$(command -v systemd-nspawn)"
 
 # Shows why machines hang, since the test cannot log in.
-while sleep 120; do tail -n 4 "$ZONEWRIGHT_SANDBOX_HOME"/machines/*/console*; done 2>/dev/null &
+while sleep 20; do tail -n 4 "$ZONEWRIGHT_SANDBOX_HOME"/machines/*/console*; done 2>/dev/null &
 
 node clients/cli/main.ts start --zone-only --verbose --file examples/small-zone.yaml --json >/tmp/start.json
 status=$?

@@ -19,9 +19,8 @@ const COMMAND_LINE = [
 ].join(' ');
 
 /** Without the vmx or svm CPU flag, `/dev/kvm` may run the firmware but fails to boot a kernel. */
-export const ACCELERATION = /^flags.* (vmx|svm) /m.test(readFileSync('/proc/cpuinfo', 'utf8'))
-  ? ['-accel', 'kvm', '-accel', 'tcg']
-  : ['-accel', 'tcg,thread=multi'];
+export const HAS_KVM = /^flags.* (vmx|svm) /m.test(readFileSync('/proc/cpuinfo', 'utf8'));
+export const ACCELERATION = HAS_KVM ? ['-accel', 'kvm', '-accel', 'tcg'] : ['-accel', 'tcg,thread=multi'];
 
 export interface VirtualMachine {
   /** Returns the serial console output since power-on. */
