@@ -4,6 +4,7 @@ import { GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { auditLogPrefix, auditObjectSuffix, auditObjectTime } from '../domain/store/audit-log.ts';
 import { uploadNewAuditEvents } from './audit-log/upload.ts';
+import { machineCredentials } from './host/credentials.ts';
 import { MachineFiles } from './host/files.ts';
 import { readMachineConfig, runUntilStopped } from './host/settings.ts';
 
@@ -11,8 +12,13 @@ const INTERVAL_MS = 30_000;
 const REQUEST_TIMEOUT_MS = 60_000;
 
 const { region, bucket, zone, storePrefix } = readMachineConfig();
-const sts = new STSClient({ region });
-const s3 = new S3Client({ region, forcePathStyle: process.env['AWS_ENDPOINT_URL'] !== undefined });
+const credentials = machineCredentials();
+const sts = new STSClient({ region, credentials });
+const s3 = new S3Client({
+  region,
+  credentials,
+  forcePathStyle: process.env['AWS_ENDPOINT_URL'] !== undefined,
+});
 let userId: string | undefined;
 
 async function put(Body: Buffer): Promise<void> {

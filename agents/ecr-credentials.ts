@@ -3,11 +3,11 @@
  * https://kubernetes.io/docs/tasks/administer-cluster/kubelet-credential-provider/
  */
 import { Sha256 } from '@aws-crypto/sha256-js';
-import { STSClient } from '@aws-sdk/client-sts';
 import { SignatureV4 } from '@smithy/signature-v4';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
 import { parseEcrImageName, type EcrRegistry } from '../domain/aws/ecr.ts';
+import { machineCredentials } from './host/credentials.ts';
 
 const API = 'credentialprovider.kubelet.k8s.io/v1';
 const requestSchema = z.object({ apiVersion: z.literal(API), image: z.string() });
@@ -34,7 +34,7 @@ process.stdout.write(
 /** Gets an ECR token: https://docs.aws.amazon.com/AmazonECR/latest/APIReference/API_GetAuthorizationToken.html */
 async function tokenFor({ region, suffix }: EcrRegistry): Promise<string> {
   const url = new URL(process.env['AWS_ENDPOINT_URL'] ?? `https://api.ecr.${region}.${suffix}`);
-  const { credentials } = new STSClient({ region }).config;
+  const credentials = machineCredentials();
   const signer = new SignatureV4({ service: 'ecr', region, credentials, sha256: Sha256 });
   const { method, headers, body } = await signer.sign({
     method: 'POST',

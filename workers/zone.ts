@@ -15,6 +15,7 @@ import {
 import { enforceServiceEtcdQuotas } from '../activities/service/coordination-quota.ts';
 import { syncServiceHostListsToEtcd } from '../activities/service/host-groups.ts';
 import { createZoneActivities } from '../activities/zone.ts';
+import { machineCredentials } from '../agents/host/credentials.ts';
 import { openMachineStore } from '../agents/host/store.ts';
 import { isMonitored, LOCAL_METRICS_ADDRESSES } from '../domain/machines/monitoring.ts';
 import { ZONE_WORKER_SETTINGS } from '../domain/machines/zone-worker.ts';
@@ -44,6 +45,7 @@ const workSource = readAgentSettings(config, ZONE_WORKER_SETTINGS);
 const s3 = withMutationCheck(
   new S3Client({
     region: config.region,
+    credentials: machineCredentials(),
     maxAttempts: 1,
     forcePathStyle: process.env['AWS_ENDPOINT_URL'] !== undefined,
     requestHandler: {

@@ -18,6 +18,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { zoneStoreKeysOfMachine, type MachineConfig } from '../../domain/machine-config.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { refuseNewerObjectFormat } from '../../domain/store/formats.ts';
+import { machineCredentials } from './credentials.ts';
 
 export interface DownloadedObject {
   /** SHA-256 of the object's contents, in hexadecimal. */
@@ -46,7 +47,7 @@ export async function openMachineStore({
   bucket,
   storePrefix,
 }: StoreLocation): Promise<MachineStore> {
-  const sts = new STSClient({ region });
+  const sts = new STSClient({ region, credentials: machineCredentials() });
   const { UserId } = await getCallerIdentity(sts);
   if (!UserId) throw new Error("Cannot determine this machine's zone store prefix: STS returned no user id");
   const forcePathStyle = process.env['AWS_ENDPOINT_URL'] !== undefined;

@@ -125,6 +125,15 @@ test('an agent refuses an object whose metadata names a newer format', async () 
   await assert.rejects(own.get(Key), /secrets\/newer\.json.*upgrade zonewright/s);
 });
 
+test('a machine gets its credentials from a metadata service that takes over a second to answer', async (t) => {
+  await using slow = await openMetadata({ delayMs: 1500 });
+  process.env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] = slow.url;
+  t.after(() => (process.env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] = metadata.url));
+  const own = await openMachineStore(config);
+  await own.put('slow.txt', 'written');
+  assert.equal(await store.get('slow.txt'), 'written');
+});
+
 test('a border joins, and a second boot reuses its keys and certificates', async () => {
   await joinSigned();
   const { phase, history, software } = await report();

@@ -93,7 +93,7 @@ const METADATA: Readonly<Record<string, string>> = {
  * The EC2 metadata service with `HttpTokens=required`. It drops reused connections, as EC2 may drop idle ones, except
  * for the SDK's credential requests.
  */
-export async function openMetadata(): Promise<StandIn> {
+export async function openMetadata({ delayMs = 0 } = {}): Promise<StandIn> {
   const withoutToken: string[] = [];
   const used = new WeakSet<Socket>();
   const server = createServer((request, response) => {
@@ -107,7 +107,9 @@ export async function openMetadata(): Promise<StandIn> {
       return response.writeHead(401).end();
     }
     const found = METADATA[path.replace('/latest/meta-data/', '')];
-    return found === undefined ? response.writeHead(404).end() : response.end(found);
+    return found === undefined
+      ? response.writeHead(404).end()
+      : setTimeout(() => response.end(found), delayMs);
   });
   return { ...(await listen(server)), withoutToken };
 }
