@@ -40,6 +40,12 @@ export async function runHollowKubelet(options: HollowNode): Promise<void> {
   kubelet.stop();
 }
 
+interface Condition {
+  readonly type: string;
+  readonly status: 'True' | 'False';
+  readonly lastTransitionTime: string;
+}
+
 const isTrue = ({ status }: V1Pod, type: string): boolean =>
   status?.conditions?.some((one) => one.type === type && one.status === 'True') === true;
 
@@ -49,6 +55,8 @@ class HollowKubelet {
   readonly #instances = new Map<string, AbortController>();
   /** The latest version of each running pod whose status is waiting to be checked, by uid. */
   readonly #changed = new Map<string, V1Pod>();
+  /** The conditions that were last reported for each pod, by uid and type. */
+  readonly #conditions = new Map<string, Map<string, Condition>>();
   readonly #deleted = new Set<string>();
   readonly #statusQueue = pLimit(4);
   #last = 1;
@@ -73,6 +81,7 @@ class HollowKubelet {
         await sleep(preStopSeconds * 1_000, undefined, { signal: this.#options.signal });
       instance?.abort();
       this.#instances.delete(uid);
+      this.#conditions.delete(uid);
       if (deletionGracePeriodSeconds === 0) return;
       const { core } = connectKubernetes(this.#options.access, this.#options.signal);
       const { name = '', namespace = '' } = pod.metadata ?? {};
@@ -164,15 +173,22 @@ class HollowKubelet {
     are: Readonly<Record<string, boolean>>,
     more: object = {},
   ): Promise<void> {
-    const lastTransitionTime = new Date().toISOString();
-    const conditions = Object.entries(are).map(([type, is]) => ({
-      type,
-      lastTransitionTime,
-      status: is ? 'True' : 'False',
-    }));
+    const conditions = Object.entries(are).map(([type, is]) =>
+      this.#updateCondition(metadata?.uid ?? '', type, is ? 'True' : 'False'),
+    );
     const path = `/api/v1/namespaces/${metadata?.namespace}/pods/${metadata?.name}/status`;
     const body = { metadata: { uid: metadata?.uid }, status: { ...more, conditions } };
     return this.#options.api.patch(path, body, this.#options.signal);
+  }
+
+  /** Like a real kubelet, keeps `lastTransitionTime` until the status changes. Rollbacks and drains wait on that time. */
+  #updateCondition(uid: string, type: string, status: Condition['status']): Condition {
+    const reported = this.#conditions.get(uid) ?? new Map<string, Condition>();
+    const last = reported.get(type);
+    const condition =
+      last?.status === status ? last : { type, status, lastTransitionTime: new Date().toISOString() };
+    this.#conditions.set(uid, reported.set(type, condition));
+    return condition;
   }
 }
 

@@ -262,6 +262,7 @@ async function compare(tool, seed, t) {
       Array(2).fill(flaw ? 'fails' : 'succeeds'),
       `${what}\n${outcomes.join('\n')}`,
     );
+    assert.doesNotMatch(outcomes[0], /Cannot clean up/, `${what}\n${outcomes[0]}`);
     let states;
     const areEqual = async () => {
       states = await Promise.all([ours, theirs].map(stateOf));

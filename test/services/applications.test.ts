@@ -100,6 +100,20 @@ suite('the rollout of a Deployment', { concurrency: 4 }, () => {
     assert.deepEqual(await app.serving(), ['2', '2', '2', '2']);
   });
 
+  test('a trial whose pods keep crashing is deleted, with the objects that came with it', async () => {
+    const app = new TestApplication(lab, 'crashing');
+    const version = (tag) => application('crashing', { tag, spec: FULL });
+    await app.apply(version('1'));
+    const pods = await app.list('pods');
+    await app.fails(
+      [...version('crash-loop'), object('ServiceAccount', 'added')],
+      /cannot run: .*\(everything was undone\)/,
+    );
+    await until('the trial to go', 30, async () => (await app.list('pods')).length === pods.length);
+    assert.deepEqual(uidsOf(await app.list('pods')), uidsOf(pods));
+    assert.equal(await app.get('serviceaccount', 'added'), undefined);
+  });
+
   test('if the last of three Deployments is bad, all go back before the user answers', async () => {
     const app = new TestApplication(lab, 'three');
     const version = (tags, colour) =>
