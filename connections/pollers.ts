@@ -55,11 +55,11 @@ export function queuesWithWaitingTasks({ taskQueue, raw }: Described, sinceMs = 
   ];
 }
 
-/** The error for a task queue that has no live worker. */
+/** The error for a task that was not started within `TASK_PICKUP_MS`. Temporal cannot tell a busy worker from a killed one. */
 export const noPollerError = (queue: string): ClientError =>
   new ClientError('failed', `No Temporal worker is polling task queue "${queue}"`, {
     expectation:
-      'a running Temporal worker for this task queue; in the sandbox, "zonewright sandbox up" restarts stopped workers',
+      'a running Temporal worker for this task queue; if the worker is only overloaded, try again; in the sandbox, "zonewright sandbox up" restarts stopped workers',
   });
 
 /** The worker version that a workflow is pinned to; undefined if it upgrades automatically. */
