@@ -10,6 +10,12 @@ import { endChildren } from './cli.ts';
 const DEFAULT_HOME = '/var/lib/zonewright/bench';
 const CLI = join(import.meta.dirname, '../clients/cli/main.ts');
 
+/** The Temporal workers' defaults. The sandbox and the test harness shorten these timeouts. */
+export const DEFAULT_REQUEST_TIMEOUTS = {
+  ZONEWRIGHT_REQUEST_TIMEOUT_MS: '30000',
+  ZONEWRIGHT_LONGEST_REQUEST_MS: '60000',
+};
+
 /**
  * Points this process and its children at the benchmark sandbox.
  * @throws {Error} if that sandbox is already running

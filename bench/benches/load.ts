@@ -22,6 +22,7 @@ import { workflowBundle } from '../../workers/bundle.ts';
 import type { Bench, BenchOptions } from '../bench.ts';
 import { formatValue, Measurements, median, type Unit } from '../measurement.ts';
 import { processorSeconds, sum } from '../processes.ts';
+import { DEFAULT_REQUEST_TIMEOUTS } from '../home.ts';
 import { LoadLog } from './load-log.ts';
 
 const ZONES = 16;
@@ -42,11 +43,7 @@ const PROGRESS_EVERY_MS = 20_000;
 /** A run gives up after this long without progress. It is longer than a queued operation's longest check interval. */
 const STALL_MS = 31 * 60_000;
 /** The test harness shortens these, so set them back to the workers' defaults. */
-const DEFAULT_TIMEOUTS = {
-  ZONEWRIGHT_POLL_MS: '2000',
-  ZONEWRIGHT_REQUEST_TIMEOUT_MS: '30000',
-  ZONEWRIGHT_LONGEST_REQUEST_MS: '60000',
-};
+const DEFAULT_TIMEOUTS = { ...DEFAULT_REQUEST_TIMEOUTS, ZONEWRIGHT_POLL_MS: '2000' };
 
 export const load = loadBench('load', '100,1000');
 /** A benchmark of its own, because one pass takes an hour on two cores. */

@@ -1,9 +1,11 @@
+import { TEMPORAL_WORKER_PROCESSES } from '../../sandbox/own-processes.ts';
 import { resetSandbox } from '../../sandbox/reset.ts';
+import type { SandboxService } from '../../sandbox/services.ts';
 import type { SandboxState } from '../../sandbox/state.ts';
 import type { Bench, BenchOptions } from '../bench.ts';
 import { callsSince, lastSequence, ownCalls } from '../calls.ts';
 import { runCli } from '../cli.ts';
-import { withSandbox } from '../home.ts';
+import { DEFAULT_REQUEST_TIMEOUTS, withSandbox } from '../home.ts';
 import { Measurements } from '../measurement.ts';
 
 const HOLLOW = 't3.large';
@@ -21,9 +23,19 @@ export const waves: Bench = {
   what: 'An update of 100 simulated worker nodes with a surge of 20, compared with one of a single node',
   async run(options) {
     await resetSandbox();
-    return withSandbox((state) => withHollowZone((file) => measure(state, file, options)));
+    const workers = TEMPORAL_WORKER_PROCESSES.map(withDefaultTimeouts);
+    return withSandbox((state) => withHollowZone((file) => measure(state, file, options)), { workers });
   },
 };
+
+/** With 100 nodes, the AWS emulator can take longer than the sandbox's timeout, and the retries then slow it further. */
+const withDefaultTimeouts = (service: SandboxService): SandboxService => ({
+  ...service,
+  launch(context) {
+    const command = service.launch(context);
+    return { ...command, env: { ...command.env, ...DEFAULT_REQUEST_TIMEOUTS } };
+  },
+});
 
 async function withHollowZone<T>(body: (file: ZoneFile) => Promise<T>): Promise<T> {
   const { awsProxy, until } = await import('../../test/system/cli.ts');
