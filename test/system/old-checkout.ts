@@ -22,6 +22,7 @@ const RELEASES = {
   '0.2.0': { packages: [], kubernetes: '1.36.3' },
   '0.3.0': { packages: [], kubernetes: '1.34.3' },
   '0.4.0': { packages: [], kubernetes: '1.34.3' },
+  '0.5.0': { packages: [], kubernetes: '1.34.3' },
 } as const;
 
 export type Release = keyof typeof RELEASES;
