@@ -74,6 +74,10 @@ import { bundleReceiptKey } from '../../connections/state/bundle-receipts.ts';
 import { servicesRecordMutations } from '../../activities/service/record-mutations.ts';
 import { read as readApplication } from '../services/read-manifests.ts';
 import { beginSelfTest, installControlPlane } from './record-control-plane.ts';
+import { S3ServiceException } from '@aws-sdk/client-s3';
+import { etcdBackupHandler } from '../../activities/etcd/backup-handlers.ts';
+import { lockScopeOf, WORKER_JOIN_SCOPE } from '../../domain/lock/scope.ts';
+import { mapImagesOfServices } from '../../domain/recovery/service-images.ts';
 import { readRecordedRun } from './recorded-run.ts';
 
 const { signal } = new AbortController();
@@ -100,6 +104,10 @@ const FEATURES: Record<string, (recording: Recording) => Promise<MemoryCloud | v
   'application-bundle': uploadApplication,
   'application-trial': (recording) => releaseApplication(recording, 1),
   'application-committed': (recording) => releaseApplication(recording, Infinity),
+  'without-nat': (recording) => planZoneSettings(recording, 'without-nat.yaml'),
+  'mapped-registry': mapRegistryOfApplication,
+  'shared-lease': grantSharedLease,
+  'locked-rollback': rollBackLockedBackup,
   'control-plane': installControlPlane,
   'self-test': beginSelfTest,
   genesis: async ({ cloud }) => {
@@ -275,6 +283,26 @@ async function releaseApplication({ cloud, bucket, manifest }: Recording, writes
     await servicesRecordMutations(cloud.clients)['services.note']({ ...input, bucket, zone: manifest.zone });
 }
 
+/** The record of an application that a recovery has started with `--map-registry`. */
+async function mapRegistryOfApplication(recording: Recording): Promise<void> {
+  const {
+    cloud,
+    bucket,
+    manifest: { zone, updatedAt: at },
+  } = recording;
+  await releaseApplication(recording, Infinity);
+  const { store } = JSON.parse(cloud.objects.get(`zones/${zone}/services.json`).text).services;
+  const { store: spec } = mapImagesOfServices({ store: store.spec }, [
+    'old.example.com=new.example.com/copies',
+  ]);
+  await servicesRecordMutations(cloud.clients)['services.note']({
+    bucket,
+    zone,
+    at,
+    services: { store: { ...store, spec } },
+  });
+}
+
 async function planPools({ cloud, write }: Recording): Promise<void> {
   const egress = [{ cidr: '10.20.0.0/16', port: 5432 }];
   const taints = [{ key: 'dedicated', value: 'batch', effect: 'NoSchedule' }];
@@ -378,13 +406,52 @@ async function beginRollOfManifests(recording: Recording): Promise<void> {
   for (const [digest, text] of texts) await uploadSealed(cloud.clients, bucket, bundleKey(digest), text);
 }
 
-async function grantUrgentLease({ cloud, bucket, manifest, run }: Recording): Promise<void> {
+async function grantUrgentLease(recording: Recording): Promise<void> {
+  const asked = recording.run('EtcdRestore').inputOf<LockRequest>('keeper.ask');
+  await grantLease(recording, [{ ...asked, ...urgencyOf('EtcdRestore', {}) }]);
+}
+
+/** A roll, the release of an application and a join hold the zone together. */
+async function grantSharedLease(recording: Recording): Promise<void> {
+  const requestOf = (type, scope) => ({
+    ...recording.run(type).inputOf<LockRequest>('keeper.ask'),
+    ...scope,
+  });
+  await grantLease(recording, [
+    requestOf('RollingServiceUpdate', lockScopeOf({ service: 'web' })),
+    requestOf('ApplyServices', lockScopeOf({ changes: ['store'], applications: ['shop'] })),
+    requestOf('NodeJoin', WORKER_JOIN_SCOPE),
+  ]);
+}
+
+async function grantLease({ cloud, bucket, manifest }: Recording, requests): Promise<void> {
   const { zone, updatedAt: at } = manifest;
-  const asked = run('EtcdRestore').inputOf<LockRequest>('keeper.ask');
-  const request = { ...asked, ...urgencyOf('EtcdRestore', {}) };
-  const lives = new Map([[request.operation, 'at work' as const]]);
-  const holding = nextLockState(initialLockState(zone), [request], { lives, at });
+  const lives = new Map(requests.map(({ operation }) => [operation, 'at work']));
+  const holding = requests.reduce(
+    (state, one) => nextLockState(state, [one], { lives, at }),
+    initialLockState(zone),
+  );
   cloud.objects.delete(`zones/${zone}/fence.json`);
   const previous = { holding: initialLockState(zone), etag: undefined };
   await writeLockRecord(cloud.clients.s3, bucket, holding, previous, signal);
+}
+
+/** Leaves the marker of a backup that Object Lock has kept a rollback from deleting. */
+async function rollBackLockedBackup(recording: Recording): Promise<void> {
+  const { cloud, bucket } = recording;
+  const send = async (command) => {
+    if (command.constructor.name === 'DeleteObjectCommand')
+      throw new S3ServiceException({
+        name: 'AccessDenied',
+        message: 'Access Denied because object protected by object lock.',
+      });
+    const response = await cloud.clients.s3.send(command);
+    return { ...response, Versions: response.Versions?.map((one) => ({ ...one, VersionId: 'locked' })) };
+  };
+  const s3 = Object.assign(Object.create(cloud.clients.s3), { send });
+  // The sample zone's backup is pinned, which would stop the rollback earlier.
+  cloud.objects.delete(`zones/${recording.manifest.zone}/backups/retention.json`);
+  await etcdBackupHandler({ s3 }, { bucket }).remove({ id: (await backupOf(recording)).folder }, undefined, {
+    signal,
+  });
 }

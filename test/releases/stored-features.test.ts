@@ -43,6 +43,9 @@ import { readInstallation, readReport, readSettings } from '../../clients/contro
 import { InstallationLock } from '../../clients/control-plane/state/lock.ts';
 import { read as readApplication } from '../services/read-manifests.ts';
 import { bucketOfSealedObjects } from './record-control-plane.ts';
+import { s3BackupStore } from '../../activities/cloud/store/backups.ts';
+import { readBackups } from '../../connections/backups/catalogue.ts';
+import { mapImage } from '../../domain/registry-map.ts';
 import { recordStoredSamples } from './record-stored.ts';
 
 const RELEASES = join(import.meta.dirname, '../fixtures/releases');
@@ -203,11 +206,57 @@ for (const [release, folder] of folders) {
 
     if (release === '0.4.0') return;
 
-    test('a zone in an existing VPC, without a public domain and with pools that scale, needs no change', () => {
-      const stored = JSON.parse(open('existing-vpc').find('manifest.json')[1]);
-      const manifest = parseStoredDocument(zoneManifestSchema, stored, 'it');
-      const { spec, facts } = manifest;
-      assert.deepEqual(planUpdate(manifest, { spec, imageId: facts.imageId }, nodeUserData).moves, []);
+    for (const [feature, which] of Object.entries({
+      'existing-vpc': 'in an existing VPC, without a public domain and with pools that scale,',
+      'without-nat': 'without a NAT gateway',
+    }))
+      test(`a zone ${which} needs no change`, () => {
+        const stored = JSON.parse(open(feature).find('manifest.json')[1]);
+        const manifest = parseStoredDocument(zoneManifestSchema, stored, 'it');
+        const { spec, facts } = manifest;
+        assert.deepEqual(planUpdate(manifest, { spec, imageId: facts.imageId }, nodeUserData).moves, []);
+      });
+
+    test('a recovered application keeps pulling from the other registry', () => {
+      const stored = JSON.parse(open('mapped-registry').find('services.json')[1]);
+      const { from } = parseStoredDocument(servicesRecordSchema, stored, 'it').services.store.spec;
+      assert.equal(mapImage('old.example.com/web:1', from.mapRegistry), 'new.example.com/copies/web:1');
+    });
+
+    test('a shared lease keeps out what its holders have locked, and admits another service', async () => {
+      const { holding } = await readLockRecord(open('shared-lease').clients.s3, bucket, zone, signal);
+      const at = '2030-01-01T00:00:00.000Z';
+      const admits = (scope) => {
+        const request = {
+          operation: 'new',
+          workflowId: 'new',
+          firstRunId: '1',
+          type: 'Any',
+          askedAt: at,
+          ...scope,
+        };
+        const lives = new Map([...holding.holders, request].map(({ operation }) => [operation, 'at work']));
+        return nextLockState(holding, [request], { lives, at }).holders.some(
+          ({ operation }) => operation === 'new',
+        );
+      };
+      const locked = [{}, { part: 'joins' }, { services: ['web'] }, { services: ['application shop'] }];
+      assert.deepEqual(locked.filter(admits), []);
+      assert.ok(admits({ services: ['other'] }));
+    });
+
+    test('a backup that was rolled back under Object Lock is abandoned, despite its proof', async () => {
+      const { clients, put } = memoryCloud();
+      for (const [key, text] of [
+        ...readSamples(join(folder, '../store')),
+        ...open('locked-rollback').samples,
+      ])
+        put(key, text);
+      const backups = await readBackups(s3BackupStore(clients.s3, bucket, signal), zone, Date.now());
+      assert.deepEqual(
+        backups.map(({ state }) => state),
+        ['abandoned'],
+      );
     });
 
     test("an application's unchanged file names the stored manifests, which only their receipt admits", async () => {

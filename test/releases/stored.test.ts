@@ -56,7 +56,7 @@ const { signal } = new AbortController();
 
 /** Samples without a schema. Other tests read them, except logs, placeholders, empty index entries and `leases.json` of 0.1.0. */
 const WITHOUT_SCHEMA =
-  /\.(pem|key|yml|md|db|receipt|tar\.gz)$|\/log$|\/(access|spent|\.by-end)\/|^(readers|image-tags)\.json$|\/(plan|leases|keys|lock|sealed-objects)\.json$|^store\/(services|resources)\//;
+  /\.(pem|key|yml|md|db|receipt|tar\.gz)$|\/(log|rolled-back)$|\/(access|spent|\.by-end)\/|^(readers|image-tags)\.json$|\/(plan|leases|keys|lock|sealed-objects)\.json$|^store\/(services|resources)\//;
 
 const manifestIn = (samples: Samples): ZoneManifest =>
   parseStoredJsonText(
