@@ -10,7 +10,7 @@ import { parseOptions } from '../runner/options.ts';
 import { minutesOf, shardOf } from '../runner/schedule.ts';
 import { TestRun } from '../runner/test-run.ts';
 import { sampleAt } from '../sampling.ts';
-import { notPassedSince, readGatePasses } from '../runner/gate-passes.ts';
+import { gateProblem, readGatePasses } from '../runner/gate-passes.ts';
 
 delete process.env['ZONEWRIGHT_SEED'];
 const PASS = { passed: 1, failed: 0, skipped: 0, ms: 1, failures: [], skips: [], output: '' };
@@ -92,7 +92,7 @@ test('in a fresh clone, a budget goes by the commit at which each file last pass
   );
 });
 
-test('only a complete pass of a commit after the release counts for the next release', (t) => {
+test('only a complete pass of an unchanged checkout is recorded', (t) => {
   const { root, files, write, start, commit } = project(t);
   const release = commit(2020);
   start().add(pathOf('a'), PASS);
@@ -108,7 +108,24 @@ test('only a complete pass of a commit after the release counts for the next rel
     [pathOf('b')]: later,
     [pathOf('d')]: null,
   });
-  assert.deepEqual(notPassedSince(root, release, files), ['a', 'c', 'd', 'nodes'].map(pathOf));
+  const problem = gateProblem(root, { previous: release, candidate: later }, files);
+  assert.deepEqual(problem.split('\n  ').slice(1), ['a', 'c', 'd', 'nodes'].map(pathOf));
+});
+
+test('a pass counts for a release only at or after its candidate', (t) => {
+  const { root, files, write, start, commit } = project(t);
+  const previous = commit(2020);
+  const [first, , third] = files.map(({ path }, at) => {
+    write('domain/rule.ts', path);
+    const id = commit(2021 + at);
+    start().add(path, PASS);
+    return id;
+  });
+  const problemWith = (candidate) => gateProblem(root, { previous, candidate }, files);
+  assert.equal(problemWith(first), undefined);
+  assert.deepEqual(problemWith(third).split('\n  ').slice(1), [files[0].path, files[1].path]);
+  for (const candidate of [undefined, previous, 'main'])
+    assert.match(problemWith(candidate), /^RELEASE_CANDIDATE in /);
 });
 
 test('gate-passes.json has an entry for each gate file, and for no other file', () => {

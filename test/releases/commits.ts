@@ -6,3 +6,6 @@ export const RELEASE_COMMITS = {
   '0.4.0': 'f2d30551b737093e711d631bddcd8e818ff81304',
   '0.5.0': '275027642b51f3c89385c76b94976607cc560fb5',
 } as const;
+
+/** The commit from which passes of the gate count for the next release. Name it once the release's features are complete. */
+export const RELEASE_CANDIDATE: string | undefined = undefined;

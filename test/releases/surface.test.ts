@@ -20,8 +20,6 @@ import { SECTIONS, type Section } from './sections.ts';
 import { releasedVersions } from './pages.ts';
 import { breaksBetween, RELEASES, ROOT } from './surface.ts';
 import { RELEASE_COMMITS } from './commits.ts';
-import { findTests, selectTests } from '../runner/files.ts';
-import { notPassedSince } from '../runner/gate-passes.ts';
 
 const releases = readdirSync(RELEASES);
 const read = (path: string): string => readFileSync(join(RELEASES, path), 'utf8');
@@ -110,13 +108,11 @@ test('a release cannot be recorded before its histories', async (t) => {
   assert.deepEqual(readdirSync(folder), []);
 });
 
-test('a release cannot be recorded while a gate file has not passed since the previous release', async (t) => {
+test('a release cannot be recorded with the candidate of an earlier release', async (t) => {
   const { folder } = createTestUser(t);
-  const [previous, commit] = Object.entries(RELEASE_COMMITS).at(-1);
-  const [untested] = notPassedSince(ROOT, commit, selectTests(findTests(ROOT), 'gate'));
-  if (untested === undefined) return t.skip('the whole gate has passed');
-  await assert.rejects(recordRelease(join(folder, 'samples'), folder), ({ message }) =>
-    [`have not passed since release ${previous}`, untested].every((text) => message.includes(text)),
+  await assert.rejects(
+    recordRelease(join(folder, 'samples'), folder, RELEASE_COMMITS['0.5.0']),
+    /expected the full id of a commit after the previous release/,
   );
   assert.deepEqual(readdirSync(folder), []);
 });

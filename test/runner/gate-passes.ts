@@ -21,8 +21,21 @@ export function noteGateResult(root: string, file: string, commit: string, resul
   writeFileSync(join(root, GATE_PASSES), `${JSON.stringify(Object.fromEntries(sorted), undefined, 2)}\n`);
 }
 
-/** The files that have not passed on any commit after `commit`. */
-export function notPassedSince(root: string, commit: string, files: readonly TestFile[]): string[] {
-  const [passes, later] = [readGatePasses(root), commitsAfter(root, commit)];
-  return files.map(({ path }) => path).filter((path) => !later.includes(passes[path]));
+/**
+ * Returns why the gate does not allow a release, if it does not. Each file must have passed at or after the release candidate.
+ *
+ * @param commits those of the previous release and of the candidate
+ */
+export function gateProblem(
+  root: string,
+  { previous, candidate }: { readonly previous: string; readonly candidate?: string },
+  files: readonly TestFile[],
+): string | undefined {
+  if (!commitsAfter(root, previous).includes(candidate))
+    return `RELEASE_CANDIDATE in test/releases/commits.ts is ${JSON.stringify(candidate)}; expected the full id of a commit after the previous release`;
+  const [passes, counted] = [readGatePasses(root), [candidate, ...commitsAfter(root, candidate)]];
+  const untested = files.map(({ path }) => path).filter((path) => !counted.includes(passes[path]));
+  if (untested.length === 0) return undefined;
+  const headline = `${untested.length} gate files have not passed since the release candidate; run them with "npm run gate":`;
+  return [headline, ...untested].join('\n  ');
 }
