@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { Resolver } from 'node:dns/promises';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { CloudFormation } from '@aws-sdk/client-cloudformation';
@@ -22,7 +22,6 @@ import {
   s3,
   sandboxCall,
   setInYaml,
-  SHORT_WAITS,
   state,
   terminate,
 } from './empty-account.ts';
@@ -48,13 +47,7 @@ async function follow(command) {
     return cleanUps.push(() => https.stop());
   }
   if (command !== 'zonewright control-plane up') return alice.run(`${command} --yes`);
-  mkdirSync(join(alice.folder, 'files'));
-  writeFileSync(
-    join(alice.folder, 'files/serve.env'),
-    Object.entries(SHORT_WAITS)
-      .map(([name, value]) => `${name}=${value}\n`)
-      .join(''),
-  );
+  alice.writeServerFiles();
   assert.match(await alice.run(`${UP} --files files`), /Add NS records/);
   const { Body, Metadata } = await s3.getObject(COPY);
   firstCopy = { Body: await Body.transformToByteArray(), Metadata };

@@ -17,11 +17,11 @@ import { until } from '../waiting.ts';
 import { installCommands } from './guide.ts';
 import { listImages, removeImage } from '../../planning/images/catalog.ts';
 
-const SANDBOX_HOME = '/var/lib/zonewright/aws-guide';
+export const SANDBOX_HOME = '/var/lib/zonewright/aws-guide';
 export const DOMAIN = 'prod.zonewright.test';
 export const BUCKET = 'zonewright-prod-zonewright-test';
 /** As the sandbox's own workers have them: its AWS is consistent within two seconds. */
-export const SHORT_WAITS = { ZONEWRIGHT_CONSISTENCY_WINDOW_MS: '2000', ZONEWRIGHT_POLL_MS: '500' };
+const SHORT_WAITS = { ZONEWRIGHT_CONSISTENCY_WINDOW_MS: '2000', ZONEWRIGHT_POLL_MS: '500' };
 
 export const scratch = mkdtempSync(join(tmpdir(), 'zonewright-guide-'));
 /** Functions that run before the sandbox stops. */
@@ -141,6 +141,12 @@ export function computerOf(user, credentials = ADMINISTRATOR) {
     start,
     run,
     json: async (command) => JSON.parse(await run(`${command} --json`)),
+    /** Writes the folder `files` for `control-plane up --files`, so that the servers wait for AWS as briefly as the sandbox's. */
+    writeServerFiles() {
+      mkdirSync(join(folder, 'files'));
+      const lines = Object.entries(SHORT_WAITS).map(([name, value]) => `${name}=${value}\n`);
+      writeFileSync(join(folder, 'files/serve.env'), lines.join(''));
+    },
     /** Points the context that `init` wrote at the sandbox's AWS and DNS. */
     useSandbox: () =>
       setInYaml(contextFile, { 'aws.endpoint': endpoint, 'dns.resolvers': [state.addresses.resolver] }),

@@ -1,9 +1,7 @@
 /** Follows docs/zones/no-domain.md in an empty sandbox account, which enforces IAM and has no hosted zone. */
 import assert from 'node:assert/strict';
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { test } from 'node:test';
-import { computerOf, ec2, sandboxCall, SHORT_WAITS, state } from './empty-account.ts';
+import { computerOf, ec2, sandboxCall, state } from './empty-account.ts';
 import { readGuide } from './guide.ts';
 
 const alice = computerOf('alice');
@@ -15,9 +13,7 @@ test("four commands lead from an empty account to an answer from the border's ad
   }).map(({ command }) => command);
   await alice.run(init);
   alice.useSandbox();
-  mkdirSync(join(alice.folder, 'files'));
-  const waits = Object.entries(SHORT_WAITS).map(([name, value]) => `${name}=${value}\n`);
-  writeFileSync(join(alice.folder, 'files/serve.env'), waits.join(''));
+  alice.writeServerFiles();
   assert.deepEqual((await alice.json(`${up} --yes --files files`)).next, []);
   const created = await alice.run(`${create} --yes`);
   const applied = await alice.run(`${apply} --yes`);

@@ -17,13 +17,13 @@ export const SCHEDULE = `backup-${ZONE}`;
 const REQUESTS_PER_SECOND = 50;
 const OUTLIVES_ZONE = /^(delegation-set|image|kms-key|s3-prefix|snapshot) /;
 
-const SHOP_SERVICE = `shop:
+export const SHOP_SERVICE = `shop:
   from: shop.yaml
   public_endpoints: [{ name: shop, port: 8080, scheme: http }]
 `;
 
 /** An application whose pods answer with a page that they build from a ConfigMap and a Secret. */
-const shopManifests = (version: string): string =>
+export const shopManifests = (version: string): string =>
   asYaml([
     deployment('shop', {
       container: {

@@ -1,3 +1,0 @@
-import { sweepPart } from './tables.ts';
-
-sweepPart('updates');

@@ -1,0 +1,139 @@
+/**
+ * Release 0.5.0 installs a control plane, creates the small zone of its `init`, and leaves the release of an application at
+ * its canary. This checkout then runs `control-plane upgrade`. Every machine of the zone boots the old image. Each test builds
+ * on those before it.
+ */
+import assert from 'node:assert/strict';
+import { appendFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { before, suite, test } from 'node:test';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
+import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
+import { assertRequests } from '../request-loss.ts';
+import { eventually, until } from '../waiting.ts';
+import { computerOf, ec2, SANDBOX_HOME, sandboxCall, setInYaml, state } from './empty-account.ts';
+import { BORDER_KUBECONFIG } from './admin-kubeconfig.ts';
+import { inside } from './machines.ts';
+import { obtainCheckout } from './old-checkout.ts';
+import { SHOP_SERVICE, shopManifests, versionsServed } from './upgrade-scenario.ts';
+
+// The helpers that enter machines find the sandbox by this variable.
+process.env['ZONEWRIGHT_SANDBOX_HOME'] = SANDBOX_HOME;
+
+const OLD = `'${process.execPath}' '${await obtainCheckout('0.5.0')}/clients/cli/main.ts'`;
+const APPLY = 'service apply services.yml --zone zone01 --soak 1s --yes';
+const REQUESTS_PER_SECOND = 20;
+
+const alice = computerOf('alice');
+const servicesFile = join(alice.folder, 'services.yml');
+const writeShop = (version) => writeFileSync(join(alice.folder, 'shop.yaml'), shopManifests(version));
+let border, release, oldBackup;
+
+async function findBorder() {
+  const Filters = [{ Name: 'tag:zonewright:step', Values: ['machines/border-0/instance'] }];
+  const [{ InstanceId, PublicIpAddress }] = (await ec2.describeInstances({ Filters })).Reservations[0]
+    .Instances;
+  return { id: InstanceId, publicIp: PublicIpAddress };
+}
+
+const kubectl = (...args) => inside(border, 'kubectl', `--kubeconfig=${BORDER_KUBECONFIG}`, ...args);
+const shopUrl = () => `http://${border.publicIp}/shop/`;
+
+async function assertShopServes(version) {
+  const response = await fetch(shopUrl(), { headers: { connection: 'close' } });
+  assert.equal(await response.text(), `shop ${version} correct-horse\n`);
+}
+
+/** Runs the commands under load, and returns the versions that answered. No request may fail. */
+async function withoutLoss(t, ...commands) {
+  const load = startHttpLoadGenerator({ url: shopUrl(), rate: REQUESTS_PER_SECOND, keepAlive: true });
+  t.after(() => load.stop());
+  for (const command of commands) await alice.run(command);
+  const report = await load.stop();
+  t.diagnostic(`${report.sent} requests, ${report.failed} failed`);
+  assertRequests(report, { minSent: 2 * REQUESTS_PER_SECOND });
+  return versionsServed(report);
+}
+
+suite('an installed control plane of 0.5.0, with an application', () => {
+  before(async () => {
+    await alice.run(`${OLD} init --region ${state.region} --no-domain --name prod --small`);
+    alice.useSandbox();
+    alice.writeServerFiles();
+    assert.equal((await alice.json(`${OLD} control-plane up --yes --files files`)).release, '0.5.0');
+    await alice.run(`${OLD} zone create zone.yaml --yes`);
+    border = await findBorder();
+    appendFileSync(servicesFile, `${SHOP_SERVICE}  strategy: { canary: { instances: 1 } }\n`);
+    writeShop('v1');
+    await alice.run(`${OLD} ${APPLY}`);
+    oldBackup = (await alice.json(`${OLD} etcd backup zone01`)).result.backup;
+    writeShop('v2');
+    await alice.run(`${OLD} ${APPLY} --detach`);
+    const blocked = async () => (await alice.json(`${OLD} op list --state blocked`)).operations[0]?.id;
+    release = await until('the release to ask', 180, blocked, 3_000);
+    assert.match((await alice.json(`${OLD} op explain ${release}`)).explanation.question.id, /^canary-/);
+  });
+
+  test('the upgrade replaces the instance and keeps its address, while both versions serve', async (t) => {
+    const old = await alice.json('zonewright control-plane status');
+    assert.deepEqual(await withoutLoss(t, 'zonewright control-plane upgrade --yes'), ['v1', 'v2']);
+    const now = await alice.json('zonewright control-plane status');
+    assert.deepEqual([now.release, now.address], [ZONEWRIGHT_VERSION, old.address]);
+    assert.notEqual(now.instanceId, old.instanceId);
+  });
+
+  test('the open release takes its answer, and finishes', async (t) => {
+    await withoutLoss(
+      t,
+      `zonewright op decide ${release} continue`,
+      `zonewright op show ${release} --follow --wait 5m`,
+    );
+    await assertShopServes('v2');
+    assert.match(await kubectl('get', 'deployment', 'shop'), /^shop +2\/2 /m);
+  });
+
+  test('the zone is healthy, has not drifted, and its unchanged services plan no change', async () => {
+    await alice.run('zonewright zone health zone01');
+    await alice.run('zonewright zone drift zone01');
+    const { plan } = await alice.json('zonewright service plan services.yml --zone zone01');
+    assert.deepEqual(plan.unchanged.toSorted(), ['hello', 'shop']);
+  });
+
+  test('the application rolls back to the version that 0.5.0 stored', async (t) => {
+    await withoutLoss(t, 'zonewright service rollback zone01 shop --yes');
+    await assertShopServes('v1');
+  });
+
+  for (const [which, cli, from, to] of [
+    ['old', OLD, 'v1', 'v3'],
+    ['new', 'zonewright', 'v3', 'v4'],
+  ])
+    test(`the ${which} CLI releases the application`, async (t) => {
+      setInYaml(servicesFile, { 'shop.strategy': {} });
+      writeShop(to);
+      assert.deepEqual(await withoutLoss(t, `${cli} ${APPLY}`), [from, to]);
+    });
+
+  test('the old schedule produces a proven backup', async () => {
+    const { result } = await alice.json('zonewright schedule trigger backup-zone01');
+    assert.equal(result.verdict, 'proven');
+  });
+
+  test('the backup of 0.5.0 is restored, with the application as it was then', async () => {
+    await assertShopServes('v4');
+    await alice.run(`zonewright etcd restore zone01 ${oldBackup} --yes`);
+    await eventually(() => assertShopServes('v1'), 120);
+  });
+
+  test('the old CLI joins a worker node', async () => {
+    await alice.run(`${OLD} node join zone01 --yes`);
+    assert.equal((await kubectl('get', 'nodes')).match(/worker\S* +Ready /g).length, 2);
+  });
+
+  test('the zone and the control plane are deleted', async () => {
+    await alice.run('zonewright zone destroy zone01 --yes');
+    await alice.run('zonewright control-plane down --yes');
+    const isInEc2 = ({ kind }) => ['instance', 'vpc', 'elastic-ip', 'volume'].includes(kind);
+    assert.deepEqual((await sandboxCall('inventory')).filter(isInEc2), []);
+  });
+});
