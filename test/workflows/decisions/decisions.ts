@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
-import { after, before, suite, test } from 'node:test';
+import { after, suite, test } from 'node:test';
 import type { FailureType } from '../../../domain/errors.ts';
 import { operations, type OperationType, type StartInput } from '../../../domain/operations.ts';
 import type { ZoneState } from '../../../domain/zone/state/zone-manifest.ts';
 import type { Fault, Script } from './cloud.ts';
 import { assertKnownQuestion, questionName } from './questions.ts';
 import type { Run } from './run.ts';
-import { Server } from './server.ts';
+import { SimulatedServer } from './simulated-server.ts';
 import type { World } from './world.ts';
 import { assertManifestMatches, stepsOf, without } from './invariants.ts';
 import { sweep } from './sweep.ts';
@@ -50,7 +50,7 @@ export interface Setting<T extends OperationType> {
   /** The initial state of each case. */
   readonly world: World;
   readonly input: Partial<StartInput<T>>;
-  /** Runs the cases one at a time, because their child operations have the same ids. */
+  /** Runs the cases one at a time, because on a Temporal server their child operations have the same ids. */
   readonly isAlone?: true;
 }
 
@@ -59,21 +59,13 @@ const SUCCESSOR = 'zone04';
 /** Mutations that only write the operation's own plan, state and record. */
 const BOOKKEEPING = ['plan.make', 'page.write', 'record.write'];
 
+/** The gate runs the tables on Temporal's own test server too, so that the simulator cannot drift away from it. */
+const IS_ON_SERVER = process.env['ZONEWRIGHT_TABLES_ON_SERVER'] === '1';
+const Server = IS_ON_SERVER ? (await import('./server.ts')).Server : SimulatedServer;
+
 /** Shared by all cases of a test file, or of the runner's batch of files. */
-let server: Server;
-let opening: Promise<Server>;
-const openServer = async () => void (server = await (opening = Server.open(ZONE, SUCCESSOR, 'zone02')));
-before(openServer);
-// If a name pattern selects no test, this runs before the server has started.
-after(async () => (await opening)?.close());
-
-/** The server keeps every history in memory, and stalls once that is full. */
-const MOST_CALLS_PER_SERVER = 16_000;
-
-/** Must be called while no operation runs. */
-async function renewServerIfFull(): Promise<void> {
-  if (server.callCount > MOST_CALLS_PER_SERVER) await server.close().finally(openServer);
-}
+const server = await Server.open(ZONE, SUCCESSOR, 'zone02');
+after(() => server.close());
 
 /** Declares one test per case. Cases run concurrently, each on its own copy of the world. */
 export function decisionTable<T extends OperationType>(setting: Setting<T>, cases: readonly Case<T>[]): void {
@@ -82,7 +74,7 @@ export function decisionTable<T extends OperationType>(setting: Setting<T>, case
       test(`${one.then === 'done' ? 'succeeds' : `fails with ${one.then}`} when ${one.when}`, async () =>
         assertOutcome(one, setting, await startCase(setting, one)));
   });
-  sweep(setting, cases, (one) => startCase(setting, one), renewServerIfFull);
+  sweep(setting, cases, (one) => startCase(setting, one));
 }
 
 const startCase = <T extends OperationType>({ type, world, input }: Setting<T>, one: Case<T>) => {

@@ -2,6 +2,8 @@ import { WorkflowFailedError, type ApplicationFailure, type WorkflowHandle } fro
 import protos from '@temporalio/proto';
 import type { Explanation, OperationQuestion } from '../../../domain/explain.ts';
 import type { OperationType } from '../../../domain/operations.ts';
+import { TASK_QUEUES, zoneQueue } from '../../../domain/queues.ts';
+import { isDeclared } from './declared.ts';
 import { Cloud, type Fault, type Script } from './cloud.ts';
 import { questionName, REPLACING_TYPES, RETRY_QUESTION_MS } from './questions.ts';
 import type { World } from './world.ts';
@@ -36,7 +38,9 @@ export type Interrupter = 'abort' | 'cancel' | 'pause';
 /** One running operation under test. */
 export class Run {
   readonly cloud: Cloud;
-  readonly #handleOf: (workflowId: string) => WorkflowHandle;
+  /** Returns the handle of any workflow, such as a child operation. */
+  readonly handleOf: (workflowId: string, runId?: string) => WorkflowHandle;
+  readonly startOptions;
   readonly handle: WorkflowHandle;
   readonly mayBeRevived: true | undefined;
   state: 'not begun' | 'open' | 'ended' = 'not begun';
@@ -49,18 +53,20 @@ export class Run {
   readonly #shortestQuestionMs: number;
   /** The choices that have not been sent yet. */
   readonly #choices: Map<string, string>;
-  readonly #misunderstood = Promise.withResolvers<never>();
+  readonly #testFailure = Promise.withResolvers<never>();
 
-  /** @param handleOf returns the handle of any workflow, such as a child operation */
   constructor(
-    handle: WorkflowHandle,
-    handleOf: (workflowId: string) => WorkflowHandle,
-    { type, world, answers = {}, choices = {}, faults = [], interrupted, mayBeRevived }: Operation,
+    serial: number,
+    handleOf: Run['handleOf'],
+    { type, input, world, answers = {}, choices = {}, faults = [], interrupted, mayBeRevived }: Operation,
   ) {
-    this.handle = handle;
+    const workflowId = `${type}-${serial}-${Date.now()}`;
+    const args = [{ actor: 'alice', environment: 'prod.example.com', ...input }];
+    this.startOptions = { taskQueue: TASK_QUEUES.workflows, workflowId, args };
+    this.handle = handleOf(workflowId);
     this.#shortestQuestionMs = REPLACING_TYPES.includes(type) ? RETRY_QUESTION_MS : SHORTEST_QUESTION_MS;
     this.mayBeRevived = mayBeRevived;
-    this.#handleOf = handleOf;
+    this.handleOf = handleOf;
     const interruption = interrupted && { during: interrupted.during, by: this.#stopper(interrupted.by) };
     this.cloud = new Cloud(world, answers, interruption);
     this.cloud.faults = faults;
@@ -72,7 +78,7 @@ export class Run {
    * rejects an activity result that races with a cancellation request.
    */
   readonly #stopper = (by: Interrupter) => async (held: () => number, workflowId: string) => {
-    const running = this.#handleOf(workflowId);
+    const running = this.handleOf(workflowId);
     await untilValue(
       () => running.describe(),
       ({ raw }) => raw.pendingActivities?.length === held(),
@@ -100,6 +106,19 @@ export class Run {
     return (raw.pendingActivities ?? []).filter(isCancelled).map(({ activityId }) => activityId ?? '');
   };
 
+  /** Border compatibility is checked from declarations, so each activity on the zone's queue must be declared. */
+  checkDeclared({ activityType, taskQueue, workflowType: type, workflowExecution }): void {
+    const isChild = workflowExecution.workflowId !== this.handle.workflowId;
+    // A child workflow's input is not known here, so all zones count as its own.
+    const { zone, machine } = isChild ? {} : this.startOptions.args[0];
+    const isOwnZone =
+      zone === undefined ? taskQueue.startsWith(zoneQueue('')) : taskQueue === zoneQueue(zone);
+    if (isOwnZone && !isDeclared({ type, machine }, activityType))
+      this.#testFailure.reject(
+        new Error(`Declare "${activityType}" for ${type} in domain/zone/state/border-needs.ts`),
+      );
+  }
+
   /** How much time may be skipped without missing the deadline of a question that is to be answered. */
   get maxSkipMs(): number {
     return this.state !== 'ended' && this.#choices.size > 0 ? this.#shortestQuestionMs / 2 : DAY_MS;
@@ -107,9 +126,9 @@ export class Run {
 
   /** Answers the open question if there is a choice for it. A refused answer fails the test. */
   async answer(): Promise<void> {
-    if (this.state === 'open') await this.#answer().catch(this.#misunderstood.reject);
+    if (this.state === 'open') await this.#answer().catch(this.#testFailure.reject);
     if (this.state === 'open' && this.#isPaused)
-      await this.#resumeIfStopped().catch(this.#misunderstood.reject);
+      await this.#resumeIfStopped().catch(this.#testFailure.reject);
   }
 
   async #resumeIfStopped(): Promise<void> {
@@ -174,7 +193,7 @@ export class Run {
 
   /** Waits for a child operation that outlives this one, so that it cannot disturb later cases. */
   async waitForChild(workflowId: string): Promise<void> {
-    await this.#handleOf(workflowId)
+    await this.handleOf(workflowId)
       .result()
       .catch(() => undefined);
   }
@@ -182,7 +201,7 @@ export class Run {
   /** Waits for the end. Returns the type and message of the failure, or the type `done` on success. */
   async end(): Promise<{ readonly type: string; readonly message: string; readonly result?: unknown }> {
     try {
-      const ending = Promise.race([this.handle.result(), this.#misunderstood.promise]);
+      const ending = Promise.race([this.handle.result(), this.#testFailure.promise]);
       const otherProgress = () => this.cloud.calls.length;
       return {
         type: 'done',

@@ -7,7 +7,7 @@ import { assertManifestMatches, outagesOf, stepsOf, without } from './invariants
 import { IF_OFFERED_RETRY } from './run.ts';
 import { surviving } from './world.ts';
 
-/** These get a sample in every run. `test/faults/sweeps/` runs everything, for all operations. */
+/** These get a sample in every run. `test/faults/sweeps.test.ts` runs everything, for all operations. */
 const SAMPLED_TYPES = [
   'BakeAmi',
   'CreateZone',
@@ -17,12 +17,9 @@ const SAMPLED_TYPES = [
   'NodeRemove',
 ];
 const SAMPLE_SIZE = 4;
-const BATCH_SIZE = 32;
 const LONG_SCENARIO_POINTS = 60;
 /** Selects disturbances by their title, to repeat one that has failed. */
 const WANTED = new RegExp(process.env['ZONEWRIGHT_DISTURBANCES'] ?? '');
-/** Time is skipped in small steps while another run has a question to answer, so a deadline of a day would take minutes. */
-const QUESTION_MS = 15 * 60_000;
 
 /** The calls of a run, each with the number of its occurrence. A child has its own sweep, so three of its calls suffice. */
 function pointsOf({ cloud: { calls, callers, changes }, handle }) {
@@ -198,7 +195,7 @@ function scenariosOf(type, cases) {
 }
 
 /** Declares the sweeps of a decision table. */
-export function sweep(setting, cases, start, betweenBatches) {
+export function sweep(setting, cases, start) {
   const { type, isAlone } = setting;
   for (const scenario of scenariosOf(type, cases))
     test(`sweep of ${type} when ${scenario.when}`, { concurrency: isAlone ? 1 : 4 }, async (t) => {
@@ -206,17 +203,12 @@ export function sweep(setting, cases, start, betweenBatches) {
       assert.equal((await undisturbed.end()).type, 'done');
       const all = newPointsOf(undisturbed, type).flatMap((point) => disturbancesAt(point, undisturbed));
       const disturb = async (one, repeats = 0) => {
-        const input = { ...scenario.input, questionDeadlineMs: QUESTION_MS };
-        const run = await start({ ...scenario, ...one, input, asks: { ...scenario.asks, ...one.asks } });
+        const run = await start({ ...scenario, ...one, asks: { ...scenario.asks, ...one.asks } });
         await run.end();
         const again = repeats < MAX_REPEATS && repetitionOf(one, run);
         await (again ? disturb(again, repeats + 1) : assertInvariants(run, one, setting, undisturbed));
       };
       const chosen = sample(type, all, SAMPLE_SIZE).filter(({ when }) => WANTED.test(when));
-      for (let at = 0; at < chosen.length; at += BATCH_SIZE) {
-        const batch = chosen.slice(at, at + BATCH_SIZE);
-        await Promise.all(batch.map((one) => t.test(one.when, () => disturb(one))));
-        if (isExhaustive) await betweenBatches();
-      }
+      await Promise.all(chosen.map((one) => t.test(one.when, () => disturb(one))));
     });
 }
