@@ -288,8 +288,10 @@ export interface Documents {
   'start/1': {
     readonly zone: unknown;
     readonly results?: Readonly<Record<string, unknown>>;
-    /** The requests that the demo sent to the service. */
+    /** The requests that the demo sent to the service, except during its bad release. */
     readonly load?: { readonly sent: number; readonly failed: number } | null;
+    /** The requests during the release that fails on purpose. */
+    readonly badReleaseLoad?: { readonly sent: number; readonly failed: number } | null;
   };
   /** `toolchain install`: the name and path of each installed third-party tool. */
   'installed-tools/1': { readonly tools: readonly { readonly name: string; readonly path: string }[] };

@@ -145,6 +145,12 @@ describe('npm start', { timeout: 1_200_000 }, () => {
     assert.match(loads[0]?.[0] ?? '', /web v1: \d+, web v2: \d+/);
   });
 
+  test('its summary accounts for every request, including those of the bad release', () => {
+    const [roll, bad, drain] = demo.screen.matchAll(/^ {2}(\d+) requests, (\d+) failed/gm);
+    const summary = `${Number(roll[1]) + Number(drain[1])} requests, 0 failed, not counting the bad release, during which ${bad[2]} of ${bad[1]} failed`;
+    assert.ok(demo.screen.includes(summary), demo.screen);
+  });
+
   // The number of lines depends on which waits the CLI happens to see.
   test('prints its progress, and no log records, stack traces or warnings of Node', () => {
     assert.doesNotMatch(demo.screen, /^\s*\{"|^\s+at .*:\d+:\d+|^\(node:\d+\)/m);

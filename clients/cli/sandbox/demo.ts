@@ -34,7 +34,9 @@ export interface DemoResult {
   readonly code: ExitCode;
   /** The JSON document of each command that ran, by the command's name. */
   readonly results: Readonly<Record<string, unknown>>;
-  readonly load?: LoadTestReport;
+  /** The requests during all commands except the bad release. */
+  readonly load: LoadTestReport | undefined;
+  readonly badReleaseLoad: LoadTestReport | undefined;
 }
 
 export interface Chapter {
@@ -42,7 +44,7 @@ export interface Chapter {
   readonly args: readonly string[];
   /** Whether requests are sent to the service while the command runs. */
   readonly underLoad?: boolean;
-  /** Requests are meant to fail, so they are left out of the demo's total. */
+  /** Requests are meant to fail, so they are counted separately. */
   readonly isBadRelease?: true;
   /** The command is meant to fail, with a result that matches this. */
   readonly failsWith?: RegExp;
@@ -152,6 +154,7 @@ export async function runDemoOperations(
 ): Promise<DemoResult> {
   const results: Record<string, unknown> = {};
   const reports: LoadTestReport[] = [];
+  let badReleaseLoad: LoadTestReport | undefined;
   let code: ExitCode = EXIT.done;
   for (const chapter of chapters) {
     const { title, args, underLoad, name = args.slice(0, 2).join(' ') } = chapter;
@@ -168,15 +171,25 @@ export async function runDemoOperations(
     code = result.code;
     results[name] = result.document;
     if (report !== undefined) narrator.print(`  ${loadText(report)}`);
-    if (report !== undefined && !chapter.isBadRelease) {
+    if (chapter.isBadRelease) badReleaseLoad = report;
+    else if (report !== undefined) {
       reports.push(report);
       if (code === EXIT.done && report.failed > 0) code = EXIT.failed;
     }
     narrator.print(`  ${name}: ${took}`);
     if (code !== EXIT.done) break;
   }
-  const load = mergeLoadTestReports(reports);
-  return { code, results, ...(load === undefined ? {} : { load }) };
+  return { code, results, load: mergeLoadTestReports(reports), badReleaseLoad };
+}
+
+/** The demo's last line, which accounts for every request that was sent. */
+export function formatDemoSummary({ code, load, badReleaseLoad: bad }: DemoResult): string {
+  const ending = code === EXIT.done ? 'every step went as planned' : 'the last step did not succeed';
+  const requests = load ? `; ${load.sent} requests, ${load.failed} failed` : '';
+  const badRelease = bad
+    ? `, not counting the bad release, during which ${bad.failed} of ${bad.sent} failed`
+    : '';
+  return ending + requests + badRelease;
 }
 
 async function runChapter(

@@ -190,16 +190,15 @@ async function runChapters(
 ): Promise<ExitCode> {
   const { output, narrator } = demo;
   const { withDeprecatedStartFields } = await import('../../../planning/compat/json-fields.ts');
-  const { demoZoneOf, runDemoOperations } = await import('./demo.ts');
-  const { code, results, load } = await runDemoOperations(narrator, demoZoneOf(manifest), chapters);
-  const success = demo.light ? 'every step went as planned' : 'every operation succeeded';
+  const { demoZoneOf, formatDemoSummary, runDemoOperations } = await import('./demo.ts');
+  const outcome = await runDemoOperations(narrator, demoZoneOf(manifest), chapters);
+  const { code, results, load = null, badReleaseLoad = null } = outcome;
   narrator.print(
     `\nThe demo ${code === EXIT.done ? 'finished' : 'stopped early'} after ${narrator.elapsed()}`,
   );
-  const requests = load === undefined ? '' : `; ${load.sent} requests, ${load.failed} failed`;
   output.result(
-    withDeprecatedStartFields({ format: 'start/1', zone, results, load: load ?? null }),
-    `${manifest.domain}: ${code === EXIT.done ? success : 'the last step did not succeed'}${requests}`,
+    withDeprecatedStartFields({ format: 'start/1', zone, results, load, badReleaseLoad }),
+    `${manifest.domain}: ${formatDemoSummary(outcome)}`,
   );
   if (code === EXIT.done) await printHints(demo, manifest);
   return code;
