@@ -2,6 +2,7 @@
 import { backup } from './benches/backup.ts';
 import { badRelease } from './benches/bad-release.ts';
 import { bake } from './benches/bake.ts';
+import { commands } from './benches/commands.ts';
 import { hollowRoll, largeRoll } from './benches/hollow-roll.ts';
 import { limits } from './benches/limits.ts';
 import { largeLoad, load } from './benches/load.ts';
@@ -16,6 +17,7 @@ import { autoscaling } from './benches/autoscaling.ts';
 
 export const BENCHES: readonly Bench[] = [
   start,
+  commands,
   operations,
   bake,
   hollowRoll,

@@ -1,6 +1,6 @@
 /**
  * Builds `dist/`, the content of the npm package: the source folders with every `.ts` file compiled to `.js` and every other
- * file copied with its mode. npm runs this as `prepare`, so it has to work on Node 20.
+ * file copied with its mode, and the CLI's bundle. npm runs this as `prepare`, so it has to work on Node 20.
  */
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -87,4 +87,6 @@ await runLauncher(async () => {
   const { name, version, type, dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
   const manifest = JSON.stringify({ name, version, type, dependencies }, null, 2);
   writeFileSync(join(DIST, 'package.json'), `${manifest}\n`);
+  const { bundleCli } = await import('./bundle-cli.mjs');
+  await bundleCli(join(DIST, 'clients/cli/run-process.js'), join(DIST, 'cli-bundle'));
 });

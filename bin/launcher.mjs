@@ -169,5 +169,12 @@ export async function launch(node, source, args) {
   }
   module.enableCompileCache(process.env.NODE_COMPILE_CACHE);
   process.argv.splice(1, Infinity, file, ...args);
-  await import(pathToFileURL(file).href);
+  const bundle =
+    source === 'clients/cli/main.ts' && !IS_CHECKOUT ? await import('./run-bundle.mjs') : undefined;
+  if (bundle?.isBundled(args))
+    await bundle.runBundle(
+      join(ROOT, 'dist/cli-bundle'),
+      process.env.NODE_COMPILE_CACHE || join(cacheRoot(), 'compiled'),
+    );
+  else await import(pathToFileURL(file).href);
 }

@@ -8,8 +8,8 @@ export const CHECKOUT: string = join(import.meta.dirname, '../..');
 const IGNORED = /^(\.git|dist|test-results|secrets)$|(^|\/)(node_modules|\.zonewright|\.env|[^/]*\.log)$/;
 
 /** Copies the files that a clone would have if all changes were committed. */
-export function copyCheckout(target: string): void {
-  cpSync(CHECKOUT, target, { recursive: true, filter: (path) => !IGNORED.test(relative(CHECKOUT, path)) });
+export function copyCheckout(target: string, checkout: string = CHECKOUT): void {
+  cpSync(checkout, target, { recursive: true, filter: (path) => !IGNORED.test(relative(checkout, path)) });
 }
 
 /** Runs `npm pack` in a copy of the checkout, and returns the path of the tarball. */

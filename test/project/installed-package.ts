@@ -15,9 +15,9 @@ export function unpack(tarball: string, folder: string, modules: string): void {
 }
 
 /** Packs the checkout and installs it below `home`. Returns the path of the `zonewright` command. */
-export function installPackage(home: string): string {
+export function installPackage(home: string, checkout: string = CHECKOUT): string {
   const [copy, installed] = [join(home, 'checkout'), join(home, 'zonewright')];
-  copyCheckout(copy);
+  copyCheckout(copy, checkout);
   symlinkSync(join(CHECKOUT, 'node_modules'), join(copy, 'node_modules'));
   const env = { PATH: `${dirname(process.execPath)}:${process.env['PATH']}`, HOME: home };
   unpack(pack(copy, env), installed, join(installed, 'node_modules'));

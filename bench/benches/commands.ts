@@ -1,0 +1,62 @@
+import { TestWorkflowEnvironment } from '@temporalio/testing';
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { CODE_ROOT } from '../../bin/installation.ts';
+import { setUpTemporalNamespace } from '../../clients/setup/temporal.ts';
+import { useTemporal } from '../../test/clients/cli/cli.ts';
+import { installPackage } from '../../test/project/installed-package.ts';
+import { obtainCheckout } from '../../test/system/old-checkout.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
+import type { Bench } from '../bench.ts';
+import { Measurements, type Measurement } from '../measurement.ts';
+
+const COMMANDS: Readonly<Record<string, readonly string[]>> = {
+  'op list': ['op', 'list'],
+  validate: ['validate', 'examples/zone.yaml', 'examples/services.yml'],
+};
+const RUNS_PER_REPETITION = 3;
+
+export const commands: Bench = {
+  name: 'commands',
+  what: 'Two short commands of the installed package, compared with release 0.5.0',
+  async run({ repeat }) {
+    const home = mkdtempSync(join(tmpdir(), 'zonewright-commands-'));
+    const executable = { type: 'existing-path', path: await obtainToolByName('temporal') } as const;
+    const temporal = await TestWorkflowEnvironment.createLocal({ server: { executable } });
+    try {
+      await setUpTemporalNamespace(temporal.client);
+      return await measure(home, temporal.address, repeat * RUNS_PER_REPETITION);
+    } finally {
+      await temporal.teardown();
+      rmSync(home, { recursive: true });
+    }
+  },
+};
+
+async function measure(home: string, address: string, runs: number): Promise<readonly Measurement[]> {
+  const current = installPackage(join(home, 'current'));
+  const previous = installPackage(join(home, 'previous'), await obtainCheckout('0.5.0'));
+  const env = { PATH: process.env['PATH'] ?? '', HOME: home, ZONEWRIGHT_HOME: join(home, 'config') };
+  useTemporal(env, address);
+  const secondsOf = async (program: string, args: readonly string[]): Promise<number> => {
+    const began = performance.now();
+    await promisify(execFile)(program, args, { cwd: CODE_ROOT, env });
+    return (performance.now() - began) / 1_000;
+  };
+  const figures = new Measurements();
+  for (const [group, args] of Object.entries(COMMANDS)) {
+    for (const program of [current, previous]) await secondsOf(program, args);
+    for (let run = 0; run < runs; run++) {
+      const [seconds, baseline] = [await secondsOf(current, args), await secondsOf(previous, args)];
+      figures.add('time', seconds, { unit: 's', group });
+      figures.add('release 0.5.0', baseline, { unit: 's', group });
+      figures.add('ratio', seconds / baseline, { unit: 'times', group, target: 0.5 });
+    }
+  }
+  for (let run = 0; run < runs; run++)
+    figures.add('start of Node alone', await secondsOf(process.execPath, ['--eval', '']), { unit: 's' });
+  return figures.all();
+}
