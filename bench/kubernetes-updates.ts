@@ -3,6 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fetch } from 'undici';
 import { apiServerConnectionPool, type KubernetesAccess } from '../activities/cloud/kubernetes/client.ts';
 import { findFreeLocalPort } from '../connections/free-port.ts';
+import { PRE_STOP_SECONDS } from '../domain/applications/deployment.ts';
+import { HEALTH_PATH } from '../sandbox/hollow-zone/applications.ts';
 import { startHttpLoadGenerator } from '../sandbox/load/load.ts';
 import { nodeOf } from '../test/agents/discovery-fixture.ts';
 import type { HollowZone } from '../sandbox/hollow-zone/zone.ts';
@@ -205,9 +207,20 @@ const nameOf = ({ kind }: Kind, replicas: number): string => `${kind.toLowerCase
 const pathOf = ({ apiVersion, kind }: Kind): string =>
   `/apis/${apiVersion}/namespaces/default/${kind.toLowerCase()}s`;
 
+/** The pods of a competent user: they have a readiness probe, and the `preStop` sleep that zonewright gives its own. */
 export const template = (app: string, version: number | string): object => ({
   template: {
     metadata: { labels: { app } },
-    spec: { containers: [{ name: 'web', image: `web:${version}`, ports: [{ containerPort: PORT }] }] },
+    spec: {
+      containers: [
+        {
+          name: 'web',
+          image: `web:${version}`,
+          ports: [{ containerPort: PORT }],
+          readinessProbe: { httpGet: { path: HEALTH_PATH, port: PORT }, periodSeconds: 1 },
+          lifecycle: { preStop: { sleep: { seconds: PRE_STOP_SECONDS } } },
+        },
+      ],
+    },
   },
 });

@@ -113,6 +113,14 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
       }),
     ],
   },
+  commands: {
+    method:
+      'Times two short commands of the installed package, as whole processes, by turns with those of release 0.5.0, which has no bundle. Each command has run before, so its compiled code is cached. `op list` asks a local Temporal that has no open operation. `validate` reads `examples/zone.yaml` and `examples/services.yml`. The start of Node alone is the floor.',
+    tables: [
+      rowPerGroup('command', same('op list', 'validate'), same('time', 'release 0.5.0', 'ratio')),
+      list('', same('start of Node alone')),
+    ],
+  },
   operations: {
     method:
       'Runs each operation through the CLI on `examples/zone.yaml`: one director, two worker nodes and one border. Calls are those of the CLI and the Temporal workers, without those of machines. The baselines are the boot and the termination of a plain instance in the same sandbox. The roll replaces five instances under 200 requests per second, with a soak of one second; its baseline is the part of the roll in which the new instances start. The backup includes its test restore, and the restore replaces the director. This etcd is almost empty: see [backup](#backup) for a large one.\n\nAll machines, Temporal and the emulator share the two cores, so an operation takes at least half its CPU time. A creation also waits 15 s for its instance profiles before any machine can boot. A join needs a boot, certificates, the kubelet and a test pod, one after another. A restore first proves a safety backup, and stops the old director before the new etcd starts.',
@@ -161,7 +169,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   'hollow-roll': {
     method:
-      "Compares a roll with the rolling update of a Deployment and with a blue-green Argo Rollout, under 100 requests per second. Machines and kubelets are simulated: a pod is ready after 500 ms and stops immediately. There is no soak. The Deployment has the same limits as the roll: 100% surge and no unavailable pods. Each rollout starts in a settled zone, with the request limits of a director's controller manager and scheduler. A roll's traffic has moved when every router has confirmed it. Both baselines run behind kube-proxy and wait for no router: their time ends when their controller reports completion. Argo keeps its old pods for another 30 s.",
+      "Compares a roll with the rolling update of a Deployment and with a blue-green Argo Rollout, under 100 requests per second. Machines and kubelets are simulated: a pod is ready after 500 ms, and cuts its connections when it stops. The baselines' pods have an HTTP readiness probe and a `preStop` sleep of 5 s. A roll drains its old instances instead, and has no soak here. The Deployment has the same limits as the roll: 100% surge and no unavailable pods. Each rollout starts in a settled zone, with the request limits of a director's controller manager and scheduler. A roll's traffic has moved when every router has confirmed it. Both baselines run behind kube-proxy and wait for no router: their time ends when their controller reports completion. Argo keeps its old pods for another 30 s.",
     tables: [
       comparison([5, 20], ROLLOUT_TOOLS),
       list('zonewright', {
@@ -205,7 +213,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   'bad-release': {
     method:
-      'In the zone of [hollow-roll](#hollow-roll), a service and a Deployment of 5 instances get the same bad release at the same time. Failed requests are counted for 15 s, at 100 per second with a timeout of 2 s; the Deployment stays broken afterwards. The late crash comes after 8 s, and the simulated kubelet restarts a container without back-off. Flapping pods fail only their health check. The soak and the error threshold are the defaults. To save time, `--give-up` is 15 s, `drain_seconds` is 5, and a failed roll rolls back without asking. For the good releases, ten services get five releases each, and fail a random 2% of 50 requests per second. In the rollback, the old version takes 20 s to start.',
+      'In the zone of [hollow-roll](#hollow-roll), a service and a Deployment of 5 instances get the same bad release at the same time. Failed requests are counted for 15 s, at 100 per second with a timeout of 2 s. Both have an HTTP health check. `unhealthy` answers everything with 500, including that check. `errors` and `hanging` pass the check and fail every other request, so the Deployment stays broken afterwards. Its open connections reach the old pods until their `preStop` sleep ends. The late crash comes after 8 s, and the simulated kubelet restarts a container without back-off. Flapping pods fail only their health check. The soak and the error threshold are the defaults. To save time, `--give-up` is 15 s, `drain_seconds` is 5, and a failed roll rolls back without asking. For the good releases, ten services get five releases each, and fail a random 2% of 50 requests per second. In the rollback, the old version takes 20 s to start.',
     tables: [
       rowPerGroup('release', same(...BAD_RELEASES), {
         'committed by zonewright': 'committed',

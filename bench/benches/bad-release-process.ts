@@ -1,6 +1,7 @@
 /** Rolls bad and good releases in a zone without machines, and sends the measurements to the parent. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { WorkflowHandle } from '@temporalio/client';
+import { HEALTH_PATH } from '../../sandbox/hollow-zone/applications.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { ServiceHarness } from '../../test/services/harness.ts';
@@ -62,7 +63,7 @@ async function measureBadRelease(tag: string): Promise<void> {
   await sleep(1_000);
   const handle = await service.roll(tag, {
     options: { giveUpSeconds: OBSERVED_MS / 1_000 },
-    with: { drain_seconds: 5 },
+    with: { drain_seconds: 5, health: { path: HEALTH_PATH } },
   });
   await updates.setVersion(DEPLOYMENT, SIZE, tag);
   await sleep(OBSERVED_MS);

@@ -5,11 +5,19 @@ import type { Measurement } from '../measurement.ts';
 import { inOwnNetwork } from '../own-network.ts';
 
 /** Image tags: see `sandbox/hollow-zone/applications.ts`. */
-export const BAD_RELEASES = ['never-ready', 'crash-loop', 'late-crash', 'flapping', 'errors', 'hanging'];
+export const BAD_RELEASES = [
+  'never-ready',
+  'crash-loop',
+  'late-crash',
+  'flapping',
+  'unhealthy',
+  'errors',
+  'hanging',
+];
 
 export const badRelease: Bench = {
   name: 'bad-release',
-  what: 'Six bad releases, fifty good ones and a rollback, compared with a Deployment',
+  what: 'Seven bad releases, fifty good ones and a rollback, compared with a Deployment',
   run: async ({ say }) => {
     // The benchmark's network namespace reaches no registry, so its tools are obtained first.
     await obtainToolByName('kube-proxy');

@@ -33,7 +33,7 @@ export interface Deployment extends KubernetesObject {
 
 const RESTARTED_AT = 'kubectl.kubernetes.io/restartedAt';
 /** The time that routers get to drop a pod before it receives SIGTERM. */
-const PRE_STOP_SECONDS = 5;
+export const PRE_STOP_SECONDS = 5;
 
 export interface DeploymentContext {
   readonly live: Deployment | undefined;

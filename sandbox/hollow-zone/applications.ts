@@ -9,6 +9,8 @@ import type { Server } from 'node:net';
 /** The delay between binding a pod to the node and its containers becoming ready. */
 export const READY_MS = 500;
 
+export const HEALTH_PATH = '/healthz';
+
 export interface Application {
   readonly startMs?: number;
   /** How long after becoming ready it exits with code 1. With 0, it exits before it is ready. */
@@ -18,6 +20,8 @@ export interface Application {
   /** The share of requests that it answers with 500. */
   readonly errorRate?: number;
   readonly hangs?: true;
+  /** It fails an HTTP readiness probe. Every other version answers `HEALTH_PATH` with 200. */
+  readonly isUnhealthy?: true;
   /** How long after becoming ready it stops listening. It stays ready, as if another container had the health check. */
   readonly closesAfterMs?: number;
   /** It speaks HTTP/2, and echoes the messages of every gRPC method. */
@@ -29,6 +33,7 @@ const APPLICATIONS: Readonly<Record<string, Application>> = {
   'crash-loop': { exitsAfterMs: 0 },
   'late-crash': { exitsAfterMs: 8_000 },
   flapping: { flapsMs: 3_000 },
+  unhealthy: { errorRate: 1, isUnhealthy: true },
   errors: { errorRate: 1 },
   hanging: { hangs: true },
   unreachable: { closesAfterMs: 0 },
@@ -42,7 +47,7 @@ export const applicationOf = (image: string): Application =>
   Object.entries(APPLICATIONS).find(([tag]) => image.includes(`:${tag}`))?.[1] ?? {};
 
 export function createApplicationServer(image: string): Server {
-  const { errorRate = 0, hangs, isGrpc } = applicationOf(image);
+  const { errorRate = 0, hangs, isUnhealthy, isGrpc } = applicationOf(image);
   if (isGrpc)
     return createHttp2Server((request, response) => {
       response.writeHead(200, { 'content-type': 'application/grpc', image });
@@ -63,6 +68,7 @@ export function createApplicationServer(image: string): Server {
     });
   const answer: RequestListener = (request, response) => {
     const { url, socket } = request;
+    if (url === HEALTH_PATH && !isUnhealthy) return void response.end(`${image}\n`);
     if (hangs) return;
     response.statusCode = Math.random() < errorRate ? 500 : 200;
     if (url === '/hold') response.write(`${image}\n`);

@@ -109,8 +109,8 @@ class HollowKubelet {
   }
 
   async #run(pod: V1Pod, signal: AbortSignal): Promise<void> {
-    const { name, image = '', ports } = pod.spec?.containers[0] ?? {};
-    const { startMs = READY_MS, exitsAfterMs, flapsMs, closesAfterMs } = applicationOf(image);
+    const { name, image = '', ports, readinessProbe } = pod.spec?.containers[0] ?? {};
+    const { startMs = READY_MS, exitsAfterMs, flapsMs, closesAfterMs, isUnhealthy } = applicationOf(image);
     const podIP = this.#nextAddress();
     const history = { restartCount: 0, lastState: {} };
     const report = (ready: boolean, state: object = { running: {} }): Promise<void> =>
@@ -148,7 +148,7 @@ class HollowKubelet {
         });
       const exit = await serve(image, { host: podIP, port: ports?.[0]?.containerPort }, signal);
       if (closesAfterMs !== undefined) setTimeout(exit, closesAfterMs).unref();
-      if (exitsAfterMs !== 0) await report(true);
+      if (exitsAfterMs !== 0) await report(!(isUnhealthy && readinessProbe?.httpGet));
       if (flapsMs !== undefined)
         for (let ready = false; ; ready = !ready) await report(await sleep(flapsMs, ready, { signal }));
       if (exitsAfterMs === undefined) return;
