@@ -263,6 +263,21 @@ test('supported versions of Node are 22 from 22.19, and everything from 24.2', (
   assert.deepEqual(versions.filter(launcher.isSupported), ['v22.19.0', 'v24.2.0', 'v25.0.0']);
 });
 
+test('an installed command starts Node only once, if and only if that Node is supported', () => {
+  rmSync(inClone('bin/installation.ts'));
+  const node = fakeNode('$VERSION', 'echo "${1##*/}" >&2; exit 1');
+  env['PATH'] = `${dirname(node)}:${env['PATH']}`;
+  for (const major of [20, 22, 23, 24, 25, 26])
+    for (const minor of [0, 1, 2, 10, 18, 19, 20]) {
+      const version = (env['VERSION'] = `v${major}.${minor}.1`);
+      assert.equal(
+        zonewright().stderr,
+        launcher.isSupported(version) ? 'cli.mjs\n' : 'find-node.mjs\n',
+        version,
+      );
+    }
+});
+
 test('the launcher and the toolchain agree on the cache folder', () => {
   const settings = [
     {},

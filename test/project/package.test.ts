@@ -22,6 +22,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { buildSync } from 'esbuild';
+import { isBundled } from '../../bin/run-bundle.mjs';
 import project from '../../package.json' with { type: 'json' };
 import { workflowBundleVersion } from '../../workers/version.ts';
 import { createTestUser, useTemporal } from '../clients/cli/cli.ts';
@@ -171,6 +172,52 @@ test('the command runs, and its completion script calls a file of the package', 
     execFileSync(join(LOCAL, project.bin.zonewright), args, { cwd: home, env: ENV, encoding: 'utf8' });
   assert.equal(zonewright('--version'), `${project.version}\n`);
   assert.ok(zonewright('completion', 'bash').includes(` ${LOCAL}/dist/clients/cli/main.js completion bash `));
+});
+
+test('the bundle prints what the unbundled code prints, with an empty, a filled, a damaged and an unwritable cache', () => {
+  const args = ['validate', 'zone.yaml', 'services.yml', 'shop/shop.yaml'];
+  const printed = (cache: string, program: string, ...first: string[]) =>
+    execFileSync(program, [...first, ...args], {
+      cwd: join(LOCAL, 'examples'),
+      env: { ...ENV, ZONEWRIGHT_CACHE: cache },
+      encoding: 'utf8',
+    });
+  const [command, cache] = [join(LOCAL, project.bin.zonewright), join(home, 'code-cache')];
+  const expected = printed(cache, process.execPath, join(LOCAL, 'dist/clients/cli/main.js'));
+  assert.match(expected, /cost: about \$\d+/);
+  assert.equal(printed(cache, command), expected);
+
+  const [code] = globSync(join(cache, 'compiled/cli-*/validate'));
+  const { mtimeMs } = statSync(code);
+  assert.equal(printed(cache, command), expected);
+  assert.equal(statSync(code).mtimeMs, mtimeMs, 'the cached code was not used');
+
+  const damaged = readFileSync(code).fill(7, 1_000, 100_000);
+  writeFileSync(code, damaged);
+  assert.equal(printed(cache, command), expected);
+  assert.ok(!readFileSync(code).equals(damaged));
+  assert.equal(printed('/dev/null/cache', command), expected);
+});
+
+test('the bundle comes with the licenses of its packages, and names no folder of the build', () => {
+  const read = (name: string) => readFileSync(join(LOCAL, 'dist/cli-bundle', name), 'utf8');
+  assert.match(read('LICENSES.txt'), /^zod \S+ \(MIT\)\n\nMIT License/m);
+  assert.ok(!read('cli.cjs').includes(home));
+});
+
+test('only commands that run unbundled load a module by its path', () => {
+  const loadsByPath = (path: string) =>
+    path.endsWith('.js') && /import\(\s*pathToFileURL/.test(readFileSync(join(LOCAL, path), 'utf8'));
+  const commandsByModule = {
+    'dist/clients/cli/etcd/open-snapshot.js': ['etcd'],
+    'dist/clients/cli/servers/servers.js': ['worker', 'zone-proxy'],
+    'dist/clients/doctor/attached-clusters.js': ['doctor'],
+    'dist/clients/etcd/attach.js': ['etcd'],
+    'dist/clients/serve/temporary-temporal.js': ['etcd', 'control-plane'],
+    'dist/clients/worker-health.js': [],
+  };
+  assert.deepEqual(files.filter(loadsByPath).toSorted(), Object.keys(commandsByModule));
+  for (const command of Object.values(commandsByModule).flat()) assert.ok(!isBundled([command]), command);
 });
 
 test('a project imports the library by name, and other files of the package by their paths', (t) => {
