@@ -30,7 +30,7 @@ import { World } from '../workflows/decisions/world.ts';
 import { obtainCheckout } from '../system/old-checkout.ts';
 import { untilValue } from '../waiting.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
-import { silenceSdkLogs } from '../workflows/toy-runtime.ts';
+import { silenceSdkLogs } from '../workflows/sdk-logs.ts';
 
 silenceSdkLogs();
 const checkout = await obtainCheckout('0.4.0');

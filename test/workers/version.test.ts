@@ -25,7 +25,7 @@ import {
   workflowBundleVersion,
 } from '../../workers/version.ts';
 import { createTestUser, useTemporal, zonewright, type CliResult } from '../clients/cli/cli.ts';
-import { silenceSdkLogs } from '../workflows/toy-runtime.ts';
+import { silenceSdkLogs } from '../workflows/sdk-logs.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
 import { untilValue } from '../waiting.ts';
 

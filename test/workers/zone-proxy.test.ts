@@ -27,7 +27,7 @@ import { obtainToolByName } from '../../toolchain/index.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
 import { until, deadlineMs } from '../waiting.ts';
-import { silenceSdkLogs } from '../workflows/toy-runtime.ts';
+import { silenceSdkLogs } from '../workflows/sdk-logs.ts';
 import { issueProxyCertificate } from './zone-proxy-certificate.ts';
 import { openZoneProxy } from '../../workers/zone-proxy/server.ts';
 

@@ -9,7 +9,7 @@ import {
   type WorkflowHandle,
 } from '@temporalio/client';
 import { TestWorkflowEnvironment } from '@temporalio/testing';
-import { DefaultLogger, makeTelemetryFilterString, Runtime, Worker } from '@temporalio/worker';
+import { Worker } from '@temporalio/worker';
 import { modulePath } from '../../bin/installation.ts';
 import { GRPC_INTERCEPTORS } from '../../connections/temporal.ts';
 import { DAY } from '../../domain/durations.ts';
@@ -25,6 +25,7 @@ import { ToyCloud } from './toy-cloud.ts';
 import type { ToyInput } from './toys-row.ts';
 import { untilValue } from '../waiting.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
+import { silenceSdkLogs } from './sdk-logs.ts';
 import { unlessStalled } from './stalls.ts';
 
 const KEYWORD = 2;
@@ -317,11 +318,3 @@ async function startWithRetries(
 }
 
 const existing = (path: string) => ({ type: 'existing-path' as const, path });
-
-/** Keeps the SDK's logs out of the test output. */
-export function silenceSdkLogs(): void {
-  Runtime.install({
-    logger: new DefaultLogger('ERROR', () => undefined),
-    telemetryOptions: { logging: { filter: makeTelemetryFilterString({ core: 'ERROR', other: 'ERROR' }) } },
-  });
-}

@@ -10,7 +10,7 @@ import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { programForDatabase } from '../../../clients/serve/temporal-program.ts';
 import { obtainToolByName } from '../../../toolchain/index.ts';
 import { temporal } from '../../../toolchain/temporal.ts';
-import { silenceSdkLogs } from '../../workflows/toy-runtime.ts';
+import { silenceSdkLogs } from '../../workflows/sdk-logs.ts';
 
 silenceSdkLogs();
 const real = await obtainToolByName('temporal');

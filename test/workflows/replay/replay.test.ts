@@ -1,8 +1,9 @@
 import { DeterminismViolationError } from '@temporalio/workflow';
-import { DefaultLogger, makeTelemetryFilterString, Runtime, Worker } from '@temporalio/worker';
+import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import { workflowBundle } from '../../../workers/bundle.ts';
+import { silenceSdkLogs } from '../sdk-logs.ts';
 import { toyBundle } from '../toy-bundle.ts';
 import { halfOf, inTrace, assertUnreleased, recordedHistories, type Recorded } from './histories.ts';
 import { secretsIn } from './secrets.ts';
@@ -11,13 +12,7 @@ const recorded = recordedHistories();
 const toys = recorded.filter(({ type }) => type.startsWith('Toy'));
 const product = recorded.filter(({ type }) => !type.startsWith('Toy'));
 
-before(() => {
-  const filter = makeTelemetryFilterString({ core: 'ERROR', other: 'ERROR' });
-  Runtime.install({
-    logger: new DefaultLogger('ERROR', () => undefined),
-    telemetryOptions: { logging: { filter, forward: {} } },
-  });
-});
+before(silenceSdkLogs);
 
 /** Replays the histories, and returns the error of each by name. */
 async function replayed(
@@ -58,9 +53,11 @@ test(
   async () => {
     const bundle = await workflowBundle();
     assertReplayed(await replayed(bundle, product), product);
-    const halves = product.map(halfOf);
+    // Neither variant depends on the release that recorded a history.
+    const newest = [...new Map(product.map((one) => [one.name, one])).values()];
+    const halves = newest.map(halfOf);
     assertReplayed(await replayed(bundle, halves), halves);
-    const traced = product.map(inTrace);
+    const traced = newest.map(inTrace);
     assertReplayed(await replayed(bundle, traced), traced);
   },
 );
