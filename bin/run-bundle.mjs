@@ -28,8 +28,15 @@ const BUNDLED_COMMANDS = [
   'zone',
 ];
 
-/** @param {readonly string[]} args */
-export const isBundled = ([command]) => BUNDLED_COMMANDS.includes(command);
+/**
+ * With ZONEWRIGHT_DEBUG, every command runs unbundled, so that a stack trace names the modules.
+ *
+ * @param {readonly string[]} args
+ * @param {NodeJS.ProcessEnv} env
+ * @returns {boolean}
+ */
+export const isBundled = ([command], env = process.env) =>
+  BUNDLED_COMMANDS.includes(command) && !env.ZONEWRIGHT_DEBUG;
 
 /**
  * Node's own code cache holds only the top level of a file, which is next to nothing in a bundle. So this saves the code that
