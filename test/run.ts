@@ -8,6 +8,8 @@ import { availableParallelism } from 'node:os';
 import { dirname, relative } from 'node:path';
 import { resetAwsEnvironment } from './aws-environment.ts';
 import { readCheckout } from './runner/artifacts.ts';
+import { SMALL_SANDBOX_FILES } from './runner/batches.ts';
+import { provideCliBundle } from './runner/cli-bundle.ts';
 import { findTests, selectTests, STAGES, type TestFile } from './runner/files.ts';
 import { parseOptions, type Options } from './runner/options.ts';
 import { addTotals, formatTotals, ZERO_TOTALS, planLines, stepLine, summaryLines } from './runner/report.ts';
@@ -59,6 +61,7 @@ async function main(options: Options): Promise<number> {
     print(formatTotals(FAILURE));
     return 1;
   }
+  if (suite !== 'quick') await provideCliBundle(root);
   for (const batch of batches) {
     if (batch.reason !== undefined) print(`\n${batch.files.length} files ${batch.reason}`);
     await runStages(run, batch.files, options);
@@ -137,7 +140,8 @@ async function runStages(
   };
   // These files share the processors, so their deadlines are longer.
   process.env['ZONEWRIGHT_TEST_SLOWNESS'] = String(2 * SLOWNESS);
-  await runFiles(inStage('unit'), {
+  const smallSandboxFiles = inStage('sandbox').filter(({ path }) => SMALL_SANDBOX_FILES.test(path));
+  await runFiles([...smallSandboxFiles, ...inStage('unit')], {
     ...common,
     concurrency: PARALLEL_UNIT_TESTS,
     limitMs: (isExhaustive ? 60 : 10) * MINUTE,

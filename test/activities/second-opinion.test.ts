@@ -15,7 +15,8 @@ import { dependencyLayers, resolveOutputs, type StepOutputs } from '../../domain
 import type { Kind } from '../../domain/resources/index.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { planOf } from '../domain/zone-fixtures.ts';
-import { ADMIN, killServer, REGION, startServer } from '../sandbox/aws-proxy-fixture.ts';
+import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
+import { killServer, startServer } from '../sandbox/server-process.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { startCloud } from './emulator.ts';
 import { readCalls, replayCalls } from './replayed-calls.ts';

@@ -1,9 +1,9 @@
 /**
- * Loading the AWS, Kubernetes and Temporal libraries takes longer than most test files. The files of some folders therefore
+ * Loading the AWS, Kubernetes and Temporal libraries takes longer than most test files. The files of most folders therefore
  * run in batches, one after another in one process.
  */
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { TestFile } from './files.ts';
 
 export interface FileBatch {
@@ -12,28 +12,42 @@ export interface FileBatch {
   readonly fixture?: string;
 }
 
-/** The sizes are small enough to keep all processors busy, and to replace the time-skipping server before it grows slow. */
+/** These bring up sandboxes of their own and mostly wait. They run beside the unit tests, but not beside each other. */
+export const SMALL_SANDBOX_FILES =
+  /^test\/(sandbox\/(dns|kernel-limits|kill|machines|metadata|network|network-traffic|supervisor)|system\/bad-input)\.test\.ts$/;
+
+/** A file belongs to the first entry that matches. Long batches come first, so that the run does not end with one. */
 const BATCHED = [
-  { folder: 'test/workflows/decisions/', size: 6, fixture: 'decisions.ts' },
-  { folder: 'test/activities/', size: 8 },
-  { folder: 'test/planning/', size: 8 },
-  { folder: 'test/domain/', size: 30 },
+  { paths: SMALL_SANDBOX_FILES, size: Infinity },
+  { paths: /^test\/workflows\/decisions\//, size: 18, fixture: 'test/workflows/decisions/decisions.ts' },
+  // The test of the heap must see the stack traces that a batch turns off.
+  { paths: /^test\/workflows\/(?!replay\/heap)/, size: 8 },
+  { paths: /^test\/activities\//, size: 18 },
+  { paths: /^test\/services\//, size: 2 },
+  { paths: /^test\/clients\//, size: 20 },
+  { paths: /^test\/planning\//, size: 12 },
+  { paths: /^test\/(releases|workers)\//, size: 10 },
+  { paths: /^test\/(agents|sandbox)\//, size: 18 },
+  { paths: /^test\/(connections|domain|machine)\//, size: 30 },
 ];
 
-/** Every file is in one batch. The batches of several files come first, so that the run does not end with a long one. */
+/** Every file is in one batch. */
 export function batchesOf(root: string, files: readonly TestFile[]): FileBatch[] {
-  const batches = BATCHED.flatMap(({ folder, size, fixture }) => {
-    const members = files.filter(
-      ({ path, gateMinutes }) =>
-        path.startsWith(folder) &&
-        gateMinutes === undefined &&
-        (fixture === undefined || readFileSync(join(root, path), 'utf8').includes(`'./${fixture}'`)),
-    );
-    return [...Map.groupBy(members, (_, at) => Math.floor(at / size)).values()].map((some) => ({
-      files: some,
-      fixture: fixture && join(root, folder, fixture),
-    }));
-  });
-  const batched = new Set(batches.flatMap((batch) => batch.files));
-  return [...batches, ...files.filter((file) => !batched.has(file)).map((file) => ({ files: [file] }))];
+  const usesFixture = (path: string, fixture: string) =>
+    readFileSync(join(root, path), 'utf8').includes(`'./${basename(fixture)}'`);
+  const groups = Map.groupBy(files, ({ path, gateMinutes }) =>
+    BATCHED.find(
+      ({ paths, fixture }) =>
+        gateMinutes === undefined && paths.test(path) && (!fixture || usesFixture(path, fixture)),
+    ),
+  );
+  const batches = BATCHED.flatMap((entry) =>
+    [...Map.groupBy(groups.get(entry) ?? [], (_, at) => Math.floor(at / entry.size)).values()].map(
+      (some) => ({
+        files: some,
+        fixture: entry.fixture && join(root, entry.fixture),
+      }),
+    ),
+  );
+  return [...(groups.get(undefined) ?? []).map((file) => ({ files: [file] })), ...batches];
 }

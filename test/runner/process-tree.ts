@@ -8,12 +8,12 @@ interface Process {
 }
 
 /**
- * Returns the ids of the process that runs `path` and of its descendants, or nothing on a system without /proc.
+ * Returns the ids of the process whose command line contains `command`, and of its descendants, or nothing on a system without /proc.
  * Node's runner only sends SIGTERM, which a process with its own signal handler, such as a Temporal worker, may survive.
  */
-export function findProcessTree(path: string): number[] {
+export function findProcessTree(command: string): number[] {
   const all = processes();
-  const runner = all.find(({ parent, args }) => parent === process.pid && args.includes(path));
+  const runner = all.find(({ parent, args }) => parent === process.pid && args.includes(command));
   if (runner === undefined) return [];
   const below = (pid: number): number[] =>
     all.filter(({ parent }) => parent === pid).flatMap((child) => [child.pid, ...below(child.pid)]);

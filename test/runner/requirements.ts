@@ -64,7 +64,7 @@ export function toolsOf(root: string, file: TestFile): ToolName[] {
 }
 
 /** Folders of mostly pure tests. */
-const QUICK_FOLDERS = /^test\/(connections(?!\/payloads)|domain|workflows\/replay)\//;
+const QUICK_FOLDERS = /^test\/(connections(?!\/payloads)|domain|workflows\/(decisions|replay))\//;
 
 /** Whether `--quick` runs the file: it takes seconds, and needs no program but Node. */
 export const isQuick = (root: string, file: TestFile): boolean =>

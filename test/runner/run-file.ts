@@ -98,6 +98,7 @@ export async function runBatch(
 }
 
 const BATCH_PROCESS = join(import.meta.dirname, 'batch-process.ts');
+const WITHOUT_PROMISE_HOOKS = join(import.meta.dirname, 'without-promise-hooks.cjs');
 const seedArguments = (seed?: string): string[] => (seed === undefined ? [] : [`--seed=${seed}`]);
 
 async function runProcess(
@@ -110,11 +111,12 @@ async function runProcess(
   let output = '';
   const limit = new AbortController();
   const timer = setTimeout(() => {
-    const running = findProcessTree(path);
+    const running = findProcessTree([path, ...argv].join('\0'));
     limit.abort();
     killProcesses(running);
   }, limitMs);
-  const stream = run({ files: [path], argv, isolation: 'process', signal: limit.signal });
+  const execArgv = path === BATCH_PROCESS ? [`--require=${WITHOUT_PROMISE_HOOKS}`] : [];
+  const stream = run({ files: [path], argv, execArgv, isolation: 'process', signal: limit.signal });
   stream.on('test:pass', (data) => outcomes.push({ data, failed: false }));
   stream.on('test:fail', (data) => outcomes.push({ data, failed: true }));
   stream.on('test:complete', ({ name, nesting, skip, details: { error, duration_ms: ms } }) => {

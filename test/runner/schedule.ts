@@ -8,9 +8,8 @@ const PARALLEL_UNIT_TESTS = 3;
 const SLOW_FILES: Readonly<Record<string, number>> = {
   'test/system/demo.test.ts': 6,
   'test/services/bad-releases.test.ts': 3,
-  'test/workflows/replay/replay.test.ts': 3,
+  'test/workflows/replay/replay.test.ts': 1,
   'test/project/package.test.ts': 2,
-  'test/workflows/decisions/upgrade-zone.test.ts': 2,
   'test/workflows/lock-manager.test.ts': 2,
 };
 

@@ -1,9 +1,6 @@
 /** Runs the AWS API proxy in this process, backed by moto and a real S3 server. Network and machines are in memory. */
 import assert from 'node:assert/strict';
-import { spawn, type ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -22,8 +19,9 @@ import type { Network, NetworkModel } from '../../sandbox/network/model.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { createS3StoreFolders, versitygwStoreArguments } from '../../toolchain/versitygw.ts';
 import '../aws-environment.ts';
+import { borrowMoto } from './moto-pool.ts';
+import { killServer, startServer } from './server-process.ts';
 import { loadResponseValidator } from './response-validator.ts';
-import { untilValue } from '../waiting.ts';
 
 export const ADMIN = { accessKeyId: 'AKIASANDBOXADMIN0000', secretAccessKey: 'secret-of-the-administrator' };
 export const ACCOUNT = '123456789012';
@@ -165,13 +163,7 @@ export async function startS3(home: string, largeObjects = false) {
 
 export async function startAwsProxy(profile = QUICK): Promise<TestAwsProxy> {
   const home = mkdtempSync(join(tmpdir(), 'zonewright-front-'));
-  const motoPort = await findFreeLocalPort();
-  const moto = await startServer(
-    await obtainToolByName('moto'),
-    ['-H', '127.0.0.1', '-p', String(motoPort)],
-    {},
-    motoPort,
-  );
+  const moto = await borrowMoto();
   const s3 = await startS3(home);
   const validate = await loadResponseValidator();
   const violations = new Set<string>();
@@ -193,7 +185,7 @@ export async function startAwsProxy(profile = QUICK): Promise<TestAwsProxy> {
     admin: ADMIN,
     machines,
     network,
-    motoUrl: `http://127.0.0.1:${motoPort}`,
+    motoUrl: moto.url,
     s3: { url: s3.url, ...s3.root },
     profile,
     // No real machine exists to pass a health check.
@@ -242,7 +234,7 @@ export async function startAwsProxy(profile = QUICK): Promise<TestAwsProxy> {
       await clearFaults();
       for (const client of Object.values(clients)) client.destroy();
       await front.close();
-      await killServer(moto);
+      moto.release();
       await s3.stop();
       rmSync(home, { recursive: true, force: true });
       assert.deepEqual([...violations], []);
@@ -277,34 +269,4 @@ export async function errorCodeOf(call: Promise<unknown>): Promise<string> {
     return (error as { Code?: string; name: string }).Code ?? (error as Error).name;
   }
   return 'no error';
-}
-
-/** Starts a server and waits until it listens. The server is killed when the test process exits. */
-export async function startServer(
-  command: string,
-  args: string[],
-  env: Record<string, string>,
-  port: number,
-): Promise<ChildProcess> {
-  const child = spawn(command, args, { env: { ...process.env, ...env }, stdio: 'ignore' });
-  // A server that fails to start in time must neither keep the test process alive nor outlive it.
-  child.unref();
-  process.once('exit', () => child.kill('SIGKILL'));
-  await untilValue(() => accepts(port), undefined, 120);
-  return child;
-}
-
-export async function killServer(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  child.ref();
-  child.kill('SIGKILL');
-  await once(child, 'exit');
-}
-
-function accepts(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, '127.0.0.1');
-    socket.once('connect', () => resolve(true)).once('error', () => resolve(false));
-    socket.once('connect', () => socket.destroy());
-  });
 }

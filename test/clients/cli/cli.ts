@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { isBundled } from '../../../bin/run-bundle.mjs';
 import '../../aws-environment.ts';
 
 const root = join(import.meta.dirname, '../../..');
@@ -21,7 +22,9 @@ export interface CliOptions {
 /** Runs `zonewright <args>` without a terminal or stdin. */
 export function zonewright(args: readonly string[], { env = {} }: CliOptions = {}): Promise<CliResult> {
   return new Promise((resolve, reject) => {
-    const main = join(root, 'clients/cli/main.ts');
+    const hasBundle =
+      process.env['ZONEWRIGHT_TEST_CLI_BUNDLE'] && isBundled(args, { ...process.env, ...env });
+    const main = join(root, hasBundle ? 'test/clients/cli/bundled-main.mjs' : 'clients/cli/main.ts');
     const child = spawn(process.execPath, [main, ...args], {
       env: { ...process.env, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],
