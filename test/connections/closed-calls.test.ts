@@ -6,6 +6,24 @@ import { connectTemporal } from '../../connections/temporal.ts';
 import { skippingServer } from '../workflows/toy-runtime.ts';
 import { deadlineMs } from '../waiting.ts';
 
+/** Defines methods of Temporal's gRPC service with raw, unparsed messages. */
+const service = (...names: readonly string[]) =>
+  Object.fromEntries(
+    names.map((name) => [
+      name,
+      {
+        path: `/temporal.api.workflowservice.v1.WorkflowService/${name}`,
+        requestStream: false,
+        responseStream: false,
+        requestSerialize: identity,
+        requestDeserialize: identity,
+        responseSerialize: identity,
+        responseDeserialize: identity,
+      },
+    ]),
+  );
+const identity = (message: Buffer): Buffer => message;
+
 test(
   'closing a connection cancels a call that is waiting to be retried',
   { timeout: deadlineMs(10) },
@@ -51,21 +69,3 @@ test(
     await passing;
   },
 );
-
-/** Defines methods of Temporal's gRPC service with raw, unparsed messages. */
-const service = (...names: readonly string[]) =>
-  Object.fromEntries(
-    names.map((name) => [
-      name,
-      {
-        path: `/temporal.api.workflowservice.v1.WorkflowService/${name}`,
-        requestStream: false,
-        responseStream: false,
-        requestSerialize: identity,
-        requestDeserialize: identity,
-        responseSerialize: identity,
-        responseDeserialize: identity,
-      },
-    ]),
-  );
-const identity = (message: Buffer): Buffer => message;
