@@ -9,7 +9,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { obtainToolByName } from '../../toolchain/index.ts';
-import { silenceSdkLogs } from './toy-runtime.ts';
+import { silenceSdkLogs } from './sdk-logs.ts';
 import { toyBundle } from './toy-bundle.ts';
 import { endSignal, stopSignal, tellSignal, toldQuery, type ToyListener } from './toys-listener.ts';
 import { untilValue } from '../waiting.ts';
