@@ -16,6 +16,7 @@ import { untilValue } from '../waiting.ts';
 
 const TASK_TIMED_OUT = 8;
 const TASK_FAILED = 9;
+const STICKY_QUEUE = 2;
 const ENTRY = 'test/workflows/toys-listener.ts';
 const program = join(import.meta.dirname, 'toy-worker-process.ts');
 const workers = new Set<ChildProcess>();
@@ -77,6 +78,16 @@ const activitiesOf = async (handle: WorkflowHandle) =>
   );
 
 /**
+ * Temporal passes over a sticky queue that has had no recent poll, or in which a query has already timed out. Both happen on a
+ * busy computer, and no query can then overtake the task.
+ */
+async function isSecondTaskSticky(handle: WorkflowHandle): Promise<boolean> {
+  const tasksOf = (events) => events.flatMap((event) => event.workflowTaskScheduledEventAttributes ?? []);
+  const second = await untilValue(async () => tasksOf(await eventsOf(handle))[1]);
+  return second.taskQueue.kind === STICKY_QUEUE;
+}
+
+/**
  * Reproduces a query that overtakes a workflow task. The query is sent while the worker is frozen, and then the
  * toy's activity ends. The query leaves the sticky queue first, while the task for the activity's result is still
  * in it, and the toy is signalled before that task starts. Freezing the worker makes this independent of its speed.
@@ -84,7 +95,7 @@ const activitiesOf = async (handle: WorkflowHandle) =>
 async function queryBetweenTasks(
   queue: string,
   codePath: string,
-  { hasItCached }: { readonly hasItCached: boolean },
+  { hasItCached, attemptsLeft = 3 },
 ): Promise<WorkflowHandle> {
   const first = await startWorker(queue, codePath);
   const handle = await env.client.workflow.start<typeof ToyListener>('ToyListener', {
@@ -99,6 +110,12 @@ async function queryBetweenTasks(
   const answer = handle.query(toldQuery);
   await new Promise((resolve) => setTimeout(resolve, 1_000)); // the query is on its way before the activity ends
   releases.get(queue)?.();
+  if (!(await isSecondTaskSticky(handle))) {
+    answer.catch(() => {});
+    await kill(answering);
+    assert.ok(attemptsLeft > 0, 'Temporal never used the sticky queue');
+    return queryBetweenTasks(`${queue}-again`, codePath, { hasItCached, attemptsLeft: attemptsLeft - 1 });
+  }
   // The query, which is older, has left the sticky queue before the task does.
   await untilValue(
     () => eventsOf(handle),
