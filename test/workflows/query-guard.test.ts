@@ -107,11 +107,13 @@ async function queryBetweenTasks(
   await polls(queue, answering);
   answering.kill('SIGSTOP');
   if (!hasItCached) await kill(first);
-  const answer = handle.query(toldQuery);
+  const givenUp = new AbortController();
+  const answer = env.client.withAbortSignal(givenUp.signal, () => handle.query(toldQuery));
   await new Promise((resolve) => setTimeout(resolve, 1_000)); // the query is on its way before the activity ends
   releases.get(queue)?.();
   if (!(await isSecondTaskSticky(handle))) {
-    answer.catch(() => {});
+    givenUp.abort();
+    await answer.catch(() => {});
     await kill(answering);
     assert.ok(attemptsLeft > 0, 'Temporal never used the sticky queue');
     return queryBetweenTasks(`${queue}-again`, codePath, { hasItCached, attemptsLeft: attemptsLeft - 1 });
