@@ -1,12 +1,12 @@
 /** `control-plane down`: deletes the control plane's machine, network and images. */
 import { DeleteObjectCommand } from '@aws-sdk/client-s3';
-import { ClientError } from '../../connections/errors.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { CONTROL_PLANE_KEYS } from '../../domain/control-plane/installation.ts';
 import { LOGIN_SETTINGS_KEY } from '../../domain/users/login-settings.ts';
 import { removeImage } from '../../planning/images/catalog.ts';
 import { listOperations } from '../../planning/runs/operations.ts';
 import { assertAdministrator } from './account.ts';
+import { assertRunsNoOperation, assertServesNoZone } from './down-refusals.ts';
 import type { ControlPlaneAccount, ControlPlaneChange, Installer } from './installer.ts';
 import { disconnectContextFile } from './local-context.ts';
 import { listRemains } from './remains.ts';
@@ -67,21 +67,9 @@ async function refuseWhileInUse(account: ControlPlaneAccount): Promise<void> {
     found === undefined || isInContext(account)
       ? []
       : await zonesConnectedElsewhere(account, found.address ?? '');
-  const zones = (await existingZones(account)).filter((zone) => !moved.includes(zone));
-  if (zones.length > 0)
-    throw new ClientError(
-      'refused',
-      `Cannot delete the control plane: it backs up and renews the certificates of ${zones.join(', ')}`,
-      {
-        expectation: `no zones; run "zonewright zone destroy ${zones[0]}" first`,
-      },
-    );
+  assertServesNoZone(await existingZones(account), moved);
   // A control plane that does not answer can still be deleted.
   const client = isInContext(account) && (await connectTemporal(account.context).catch(() => undefined));
   if (!client) return;
-  const [open] = await listOperations(client, { limit: 1 }).finally(() => client.connection.close());
-  if (open !== undefined)
-    throw new ClientError('refused', `Cannot delete the control plane: it is running "${open.id}"`, {
-      expectation: `no open operation; wait, or run "zonewright op abort ${open.id}"`,
-    });
+  assertRunsNoOperation(await listOperations(client, { limit: 1 }).finally(() => client.connection.close()));
 }
