@@ -48,7 +48,8 @@ export function dataStoredOnNode(
     .filter((one) => isLocalVolume(one) && (nodesOf(one).length === 0 || nodesOf(one).includes(node)))
     .map((one) => `PersistentVolume ${[one.metadata?.name, boundPvcName(one) ?? []].flat().join(' of ')}`);
   const paths = pods.flatMap(({ metadata, spec }) => {
-    const mounts = spec?.containers.flatMap(({ volumeMounts = [] }) => volumeMounts) ?? [];
+    const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
+    const mounts = containers.flatMap(({ volumeMounts = [] }) => volumeMounts);
     return (spec?.volumes ?? [])
       .filter(({ name }) => mounts.some((mount) => mount.name === name && !mount.readOnly))
       .flatMap(({ hostPath }) => hostPath?.path ?? [])
