@@ -31,7 +31,7 @@ export async function fetchUiPage(
       status.FAILED_PRECONDITION,
     );
   const url = URL.parse(path, ui);
-  if (url?.origin !== new URL(ui).origin || !isAllowed(url, namespace))
+  if (url?.origin !== new URL(ui).origin || !isAllowedUiUrl(url, namespace))
     throw new Refusal(`users cannot read "${path}"`);
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   const response = await fetch(url, { redirect: 'manual', signal }).catch(() => {
@@ -44,7 +44,7 @@ export async function fetchUiPage(
   };
 }
 
-function isAllowed({ pathname, searchParams }: URL, namespace: string): boolean {
+export function isAllowedUiUrl({ pathname, searchParams }: URL, namespace: string): boolean {
   // Colons occur in the ids of scheduled operations. Any other escape could hide part of the path from these checks.
   const path = pathname.replaceAll(/%(25)?3A/gi, ':');
   if (/%|\/\//.test(path)) return false;
