@@ -41,7 +41,7 @@ export const NEW_WORKFLOW_FIELDS = [
 const START_FIELDS = [...NEW_WORKFLOW_FIELDS, 'namespace', 'identity', 'requestId', 'searchAttributes'];
 
 /** The ids of lock managers, watches, queries and Temporal's own workflows. */
-const RESERVED_ID = /^(keeper|watch|spot|look|temporal-sys)-/;
+const RESERVED_ID = /^(keeper|watch|spot|pool-watch|look|temporal-sys)-/;
 
 const inputSchema = z.looseObject({ zone: z.string().optional(), actor: z.string().optional() });
 
