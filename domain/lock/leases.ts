@@ -256,7 +256,5 @@ export const isFenceValid = (open: CurrentLease, fence: Fence): boolean => {
   const { holders = [], ...lease } = open;
   if (fence.turn === undefined)
     return isSameFence(lease, fence) && holders.every(({ turn }) => turn === undefined);
-  return holders.some(
-    ({ turn, over }) => over === undefined && turn && isSameFence({ ...lease, turn }, fence),
-  );
+  return holders.some(({ turn, over }) => over === undefined && isSameFence({ ...lease, turn }, fence));
 };
