@@ -52,7 +52,7 @@ export const cleanUp = (raw: unknown): Promise<CleanUpResult> =>
  * True if the interrupted operation took no zone lock, or Temporal no longer knows it. Other operations list their
  * resources in a zone manifest, so `zone destroy` and `node remove` delete them.
  */
-const worksOnNoZone = ({ type, outcome }: InterruptedOperation): boolean =>
+export const worksOnNoZone = ({ type, outcome }: InterruptedOperation): boolean =>
   outcome === 'unknown' || (type in operations && operations[type as OperationType].conflicts === 'nothing');
 
 async function sweepLeftovers(
