@@ -1,0 +1,245 @@
+/** The files that `npm run mutate` mutates, their tests, and the reasons for the mutants that survive. */
+import type { Target } from './target.ts';
+
+export const TARGETS: readonly Target[] = [
+  // What is deleted: backups, stored documents, Kubernetes objects, machines and zones.
+  {
+    file: 'domain/etcd/retention.ts',
+    tests: ['domain/etcd-retention', 'domain/needed-backups', 'domain/backup-clocks', 'domain/kept-backups'],
+    except: ['count'],
+    reasons: { 'keepByRules: first → true': 'Narrows a type: Map.groupBy makes no empty group.' },
+  },
+  { file: 'domain/etcd/retention-record.ts', tests: ['domain/needed-backups', 'domain/kept-backups'] },
+  { file: 'domain/etcd/content-loss.ts', tests: ['domain/needed-backups', 'domain/kept-backups'] },
+  {
+    file: 'domain/etcd/proof.ts',
+    tests: ['domain/proof-verdict', 'domain/backup-canary', 'domain/proof-checks'],
+  },
+  { file: 'domain/etcd/catalogue.ts', tests: ['domain/backup-clocks', 'domain/proof-checks'] },
+  {
+    file: 'domain/etcd/backup-times.ts',
+    tests: ['domain/backup-clocks', 'domain/backup-dates'],
+    reasons: {
+      'isConfirmed: one → true':
+        'Narrows a type: isBackdated asks only about a backup with a revision, of the same cluster as a backup with a claim.',
+      'backupStartTime: voted < backup.storedAt → true':
+        'Saves a search: voted is never after storedAt, and if they are equal, both branches give that date.',
+      'backupStartTime: voted < backup.storedAt → <=':
+        'If the dates are equal, both branches give that date.',
+    },
+  },
+  { file: 'domain/store/pruning.ts', tests: ['domain/store-pruning'] },
+  { file: 'domain/operations/terminated.ts', tests: ['domain/removal-refusals'] },
+  { file: 'workflows/environment/clean-up.ts', tests: ['domain/removal-refusals'], only: ['worksOnNoZone'] },
+  { file: 'planning/images/catalog.ts', tests: ['planning/image-cleanup'], only: ['imagesToGarbageCollect'] },
+  {
+    file: 'domain/applications/bundle.ts',
+    tests: ['domain/obsolete-objects'],
+    only: ['hasFixedData', 'isFilledAtRunTime', 'isBuiltIn', 'isNeverDeleted'],
+  },
+  { file: 'domain/zone/kubernetes/resource-changes.ts', tests: ['domain/obsolete-objects'] },
+  { file: 'activities/application/pruning.ts', tests: ['activities/application-pruning'] },
+  { file: 'domain/autoscaling/scale-down.ts', tests: ['domain/autoscaling', 'domain/scale-down'] },
+  {
+    file: 'domain/autoscaling/decisions.ts',
+    tests: ['domain/autoscaling', 'domain/scale-down'],
+    except: ['nextJoin', 'JOIN_BACKOFF'],
+  },
+  {
+    file: 'activities/autoscaling/removal-checks.ts',
+    tests: ['activities/pod-needs', 'activities/removal-checks'],
+    reasons: {
+      'whyPodKeepsNode: view.service → true':
+        'Narrows a type: a pod without a service would have to require the placement label of a service named "undefined".',
+    },
+  },
+  {
+    file: 'activities/cloud/kubernetes/persistent-volumes.ts',
+    tests: ['activities/pod-needs', 'activities/removal-checks'],
+  },
+  {
+    file: 'domain/zone/kubernetes/pods.ts',
+    tests: ['domain/drain', 'activities/removal-checks'],
+    only: ['isPodFinished', 'needsEviction'],
+  },
+  {
+    file: 'domain/zone/kubernetes/disruption-budgets.ts',
+    tests: ['domain/drain', 'domain/disruption-budgets'],
+    reasons: {
+      'selectorMatches: value !== undefined → true':
+        'Narrows a type: the values of In never include undefined.',
+      'selectorMatches: value === undefined → false':
+        'Narrows a type: the values of NotIn never include undefined.',
+    },
+  },
+  {
+    file: 'domain/plans/node/remove.ts',
+    tests: ['domain/zone-join', 'domain/director-steps', 'domain/removal-refusals'],
+    reasons: {
+      'planMachineRemoval: role === undefined → false':
+        'Narrows a type: without a role there is no slot either.',
+      'planMachineRemoval: slot === undefined → false':
+        'Narrows a type: without a slot there is no role either.',
+      'assertPoolMayShrink: pool → true': 'Narrows a type: poolScales is false without a pool.',
+    },
+  },
+  {
+    file: 'domain/etcd/quorum.ts',
+    tests: ['domain/quorum', 'domain/replacement-limits'],
+    except: ['unhealthySuffix', 'memberLabel', 'projectLearner', 'projectPromotion', 'unfinished'],
+    reasons: { "obstacles: 'id' in change → true": 'Narrows a type: a missing id reads as undefined.' },
+  },
+  { file: 'domain/zone/automation/watch.ts', tests: ['domain/zone-watch', 'domain/replacement-limits'] },
+  {
+    file: 'domain/zone/state/witnesses.ts',
+    tests: ['domain/zone-watch', 'domain/replacement-limits'],
+    only: ['findDownMachines', 'isConfirmedDown', 'outageReason'],
+  },
+  {
+    file: 'domain/zone/state/control-plane.ts',
+    tests: ['domain/restore-recovery', 'domain/removal-refusals'],
+    only: ['isDataLost', 'lostOnlyDirector'],
+  },
+  {
+    file: 'domain/plans/etcd/restore-checks.ts',
+    tests: ['domain/restore-recovery', 'domain/etcd-restore', 'domain/removal-refusals'],
+  },
+  {
+    file: 'domain/plans/zone/destroy.ts',
+    tests: ['domain/zone-manifest', 'domain/pool-bounds', 'domain/removal-refusals'],
+    reasons: {
+      'nextResourcesToDelete: layer.some → every':
+        'planDestroy makes no empty layer, and none that mixes implicit and explicit deletions.',
+    },
+  },
+  { file: 'domain/plans/zone/wipe.ts', tests: ['domain/removal-refusals'] },
+  { file: 'domain/environment.ts', tests: ['domain/removal-refusals'] },
+  { file: 'domain/resources/undo-protections.ts', tests: ['domain/removal-refusals'] },
+  { file: 'clients/control-plane/down-refusals.ts', tests: ['clients/down-refusals'] },
+
+  // What is committed.
+  { file: 'domain/services/state/committed.ts', tests: ['domain/committed-versions'] },
+  { file: 'domain/compat/committed-versions.ts', tests: ['domain/committed-versions'] },
+  {
+    file: 'domain/services/state/restored.ts',
+    tests: ['domain/restored-services', 'domain/committed-versions'],
+    reasons: {
+      'splitForCommittedVersion: one.first > committed.first → >=':
+        'Two running generations never begin at the same instance number.',
+    },
+  },
+  {
+    file: 'domain/services/health/error-rates.ts',
+    tests: ['domain/release-health', 'domain/roll-guards'],
+    reasons: {
+      'errorRateProblem: bound(next, -1) <= Math.max(overall, lately) + threshold / 100 → <':
+        'Differs only if a statistical estimate equals the limit to the last bit, where either verdict is right.',
+    },
+  },
+  {
+    file: 'domain/services/health/instance-changes.ts',
+    tests: ['domain/release-health', 'domain/roll-guards'],
+  },
+
+  // Which operation may change a zone.
+  { file: 'domain/lock/fence.ts', tests: ['domain/leases', 'domain/lock-joins', 'domain/fencing'] },
+  {
+    file: 'domain/lock/epoch.ts',
+    tests: ['domain/leases', 'domain/fencing'],
+    reasons: {
+      'staleEpochReason: zone.adopted !== undefined → true':
+        'Narrows a type: no date is less than undefined.',
+    },
+  },
+  {
+    file: 'domain/lock/scope.ts',
+    tests: ['domain/leases', 'domain/lock-joins', 'domain/waiting-list', 'domain/fencing'],
+  },
+  {
+    file: 'domain/lock/leases.ts',
+    tests: [
+      'domain/leases',
+      'domain/lock-joins',
+      'domain/lock-urgency',
+      'domain/waiting-list',
+      'domain/fencing',
+    ],
+  },
+  {
+    file: 'domain/lock/urgency.ts',
+    tests: ['domain/lock-urgency', 'domain/fencing'],
+    reasons: {
+      "urgencyOf: 'onlyOff' in input → true": 'Narrows a type: a missing onlyOff is not true.',
+      "urgencyOf: 'urgent' in input → true": 'Narrows a type: a missing urgent is not true.',
+    },
+  },
+
+  // What a user, a pipeline or a border may do.
+  { file: 'domain/approvals/confined-objects.ts', tests: ['domain/confined-releases', 'domain/confinement'] },
+  {
+    file: 'domain/approvals/confined-release.ts',
+    tests: ['domain/confined-releases', 'domain/confinement'],
+    reasons: {
+      'reachOfSpec: committed.from → true':
+        'Narrows a type: a service that gains "from" has already changed a protected setting.',
+      'reachOfSpec: wanted.from → true':
+        'Narrows a type: a service that loses "from" has already changed a protected setting.',
+    },
+  },
+  {
+    file: 'domain/approvals/decisions.ts',
+    tests: ['domain/approval-policy', 'domain/confined-releases', 'domain/user-rights'],
+    except: ['whoMay'],
+  },
+  {
+    file: 'domain/approvals/permissions.ts',
+    tests: ['domain/approval-policy', 'domain/confined-releases', 'domain/user-rights'],
+    except: ['describePermissions', 'describeRule'],
+  },
+  { file: 'domain/approvals/scope.ts', tests: ['domain/approval-policy', 'domain/user-rights'] },
+  {
+    file: 'domain/approvals/same-person.ts',
+    tests: ['domain/approval-policy', 'domain/confined-releases', 'domain/signed-requests'],
+  },
+  { file: 'domain/approvals/proof.ts', tests: ['domain/signed-requests'], except: ['text'] },
+  { file: 'domain/approvals/proof-store.ts', tests: ['domain/signed-requests'] },
+  { file: 'domain/access.ts', tests: ['domain/signed-requests'], only: ['personWithArn'] },
+  { file: 'domain/users/rights.ts', tests: ['domain/user-rights'] },
+  {
+    file: 'clients/slack/policy.ts',
+    tests: ['clients/slack/policy-rules'],
+    except: ['readSlackPolicy', 'types', 'permissionRefusal'],
+    reasons: {
+      'isDestructive: typeNames.includes(type) → true':
+        'Every command starts a known type. Only the tests of the bot, which need Temporal, start another: ToyZone.',
+    },
+  },
+  { file: 'workers/zone-proxy/calls.ts', tests: ['workers/border-calls'] },
+  { file: 'workers/zone-proxy/users/tokens.ts', tests: ['workers/user-tokens'] },
+  { file: 'activities/pki/sts-identity.ts', tests: ['workers/user-tokens'], only: ['isBoundToText'] },
+  {
+    file: 'workers/zone-proxy/users/calls.ts',
+    tests: ['workers/user-calls'],
+    reasons: {
+      "inNamespace: 'identity' in request → true":
+        'The encoder drops an identity that the type of the request does not have.',
+    },
+  },
+  { file: 'workers/zone-proxy/users/starts.ts', tests: ['workers/user-calls'] },
+  {
+    file: 'workers/zone-proxy/users/runs.ts',
+    tests: ['workers/user-calls'],
+    reasons: {
+      'checkRead: execution → true':
+        'Narrows a type: without an execution, Temporal has already refused describeWorkflow.',
+    },
+  },
+  { file: 'workers/zone-proxy/users/schedules.ts', tests: ['workers/user-calls'] },
+  { file: 'workers/zone-proxy/users/refusal.ts', tests: ['workers/user-calls'] },
+  { file: 'workers/zone-proxy/users/user-call.ts', tests: ['workers/user-calls'], only: ['factsOf'] },
+  {
+    file: 'workers/zone-proxy/users/ui.ts',
+    tests: ['workers/user-calls'],
+    except: ['PASSED_HEADERS', 'fetchUiPage'],
+  },
+];
