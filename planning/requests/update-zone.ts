@@ -44,7 +44,7 @@ import {
 import { findMissingAutomation } from '../../connections/state/missing-automation.ts';
 import { assertOutsideAccessPossible } from '../zones/outside-access.ts';
 import { assertPoolsCanGrowAfterUpdate, assertQuotaForUpdate } from '../updates/surge-quotas.ts';
-import { nextOpening, parseWindow, assertWindowIsValid } from '../../domain/maintenance-window.ts';
+import { nextOpening, parseWindow } from '../../domain/maintenance-window.ts';
 import { formatPlanTime } from '../../domain/text/time.ts';
 import { assertImageFitsUpdate } from '../../domain/plans/zone/upgrade-kubernetes.ts';
 import type { StoredUpdatePlan } from '../../domain/plans/zone/replan-update.ts';
@@ -55,6 +55,7 @@ import { scalingLines, scalingRangeOf } from '../../domain/plans/zone/scaling.ts
 import { withLiveSizes } from '../../domain/zone/layout/pool-changes.ts';
 import { withPoolSizes } from '../../domain/zone/spec/pool-size.ts';
 import { assertUpdateFitsVpc } from '../zones/existing-vpc.ts';
+import { checkWindow } from '../compat/time-zones.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepare(
@@ -65,7 +66,7 @@ export async function prepare(
   const zoneFile = requireDocument(input, 'spec', what);
   const healthTimeoutMs = durationMs(input, 'healthTimeout', what);
   const { window } = input;
-  if (window !== undefined) assertWindowIsValid(window, what);
+  if (window !== undefined) checkWindow(window, what);
   const read = await readExistingZoneSpec(zoneFile);
   const file = documentName(zoneFile);
   const { context, tool: resolveTool, progress: onProgress } = sources;
