@@ -372,8 +372,17 @@ suite('slips in a zone file', () => {
     assert.match(lines.join('\n'), /^.*only 512 bytes.*\n.*did you mean "ImageVolume"\?$/);
   });
 
-  test('an emptied "spot" does not mean on demand, nor an empty list of ports all ports', async () => {
-    await refused(() => zone(secondPool('spot: ')), /workers\[1\].spot.*it has no value/);
+  test('an emptied "spot" means on demand, with a warning', async () => {
+    const lines = [];
+    const read = await withWarningsSentTo(
+      (line) => lines.push(line),
+      () => zone(secondPool('spot: ')),
+    );
+    assert.deepEqual(read, await zone(secondPool('')));
+    assert.match(lines.join(), /workers\[1\].spot has no value, so the pool runs on demand/);
+  });
+
+  test('an empty list of ports does not mean all ports', async () => {
     await refused(() => zone(egress('port: []')), /a port from 1 to 65535/);
   });
 });
