@@ -27,7 +27,7 @@ import {
 } from '../../domain/services/spec/deployment.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { readDeployment, EXTENSION_KEY } from './checks.ts';
+import { readDeployment, METADATA_FIELDS } from './checks.ts';
 import type { ManifestObject } from './read.ts';
 import { SERVICE_NAME } from '../../domain/discovery/keys.ts';
 import type { Digests } from './digests.ts';
@@ -142,7 +142,7 @@ function withCopies(
   // This leaves out the keys that only hold YAML anchors.
   const { apiVersion, kind, metadata, spec } = deployment.object;
   const known = Object.fromEntries(
-    Object.entries(metadata).filter(([key]) => !EXTENSION_KEY.test(key)),
+    Object.entries(metadata).filter(([key]) => METADATA_FIELDS.includes(key)),
   ) as typeof metadata;
   return {
     template,

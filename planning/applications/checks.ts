@@ -12,7 +12,7 @@ import { isConfiguration } from '../../domain/applications/bundle.ts';
 import { DNS_LABEL } from '../../domain/kubernetes-names.ts';
 
 const DEPLOYMENT_FIELDS = ['apiVersion', 'kind', 'metadata', 'spec', 'status'];
-const METADATA_FIELDS = [
+export const METADATA_FIELDS: readonly string[] = [
   'name',
   'namespace',
   'labels',
@@ -28,7 +28,7 @@ const METADATA_FIELDS = [
   'selfLink',
 ];
 /** Such keys hold YAML anchors, and are not meant to have an effect. */
-export const EXTENSION_KEY = /^(x-|\.)/;
+const EXTENSION_KEY = /^(x-|\.)/;
 const QUOTED = 'text; put it in quotes';
 
 /** @throws {InvalidInput} naming the file, the object and the field of each problem */
@@ -100,11 +100,12 @@ function unknownFields(
   return Object.keys(fields)
     .filter((key) => !known.includes(key))
     .flatMap((key) => {
-      if (isDeployment(one) && EXTENSION_KEY.test(key)) {
+      const nearest = nearestWord(key, known);
+      const holdsAnchor = EXTENSION_KEY.test(key) || (nearest === undefined && one.anchorKeys?.has(key));
+      if (isDeployment(one) && holdsAnchor) {
         printWarning(`warning: ${labelOf(one)}: ${printable(prefix + key)} is ignored; kubectl refuses it`);
         return [];
       }
-      const nearest = nearestWord(key, known);
       const hint = nearest === undefined ? 'check its indentation' : `did you mean "${nearest}"?`;
       // The value may be a misplaced part of a Secret.
       return { path: prefix + key, value: key, expected: `a field that Kubernetes knows here; ${hint}` };

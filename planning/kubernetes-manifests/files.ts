@@ -9,11 +9,15 @@ import {
   kubernetesObjectSchema,
   type KubernetesObject,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { decodeKubernetesManifest, parseKubernetesManifests } from './text.ts';
+import {
+  decodeKubernetesManifest,
+  parseKubernetesManifests,
+  type KubernetesManifestDocument,
+} from './text.ts';
 import { readPastLimit } from '../input/yaml-file.ts';
 import { isRecord } from '../../domain/applications/references.ts';
 
-export interface ObjectWithOrigin {
+export interface ObjectWithOrigin extends Pick<KubernetesManifestDocument, 'anchorKeys'> {
   readonly object: KubernetesObject;
   /** Where the object is defined, for error messages, e.g. `roles.yaml, line 12, item 2`. */
   readonly origin: string;
@@ -51,7 +55,11 @@ export function kubernetesObjectsIn(bytes: Uint8Array, name: string): ObjectWith
   }
   const documents = parseKubernetesManifests(decodeKubernetesManifest(bytes), name);
   return extractKubernetesObjects(
-    documents.map(({ value, line }) => ({ value: withoutNulls(value), origin: `${name}, line ${line}` })),
+    documents.map(({ value, line, ...rest }) => ({
+      ...rest,
+      value: withoutNulls(value),
+      origin: `${name}, line ${line}`,
+    })),
   );
 }
 
@@ -116,8 +124,7 @@ async function download(url: string): Promise<Uint8Array> {
   return bytes;
 }
 
-export interface DocumentWithOrigin {
-  readonly value: unknown;
+export interface DocumentWithOrigin extends Omit<KubernetesManifestDocument, 'line'> {
   readonly origin: string;
 }
 
@@ -132,7 +139,7 @@ export function extractKubernetesObjects(
   nameFor?: (prefix: string) => string,
 ): ObjectWithOrigin[] {
   const issues: InputIssue[] = [];
-  const objects = documents.flatMap(itemsOf).flatMap(({ value, origin }): ObjectWithOrigin[] => {
+  const objects = documents.flatMap(itemsOf).flatMap(({ value, origin, anchorKeys }): ObjectWithOrigin[] => {
     if (!isRecord(value)) {
       // Report only the type, because the value may be a stray secret.
       const found = Array.isArray(value) ? 'a list' : `a ${typeof value}`;
@@ -141,7 +148,13 @@ export function extractKubernetesObjects(
     }
     const metadata = metadataOf(value['metadata'], nameFor);
     try {
-      return [{ object: parse(kubernetesObjectSchema, { ...value, metadata }, origin), origin }];
+      return [
+        {
+          object: parse(kubernetesObjectSchema, { ...value, metadata }, origin),
+          origin,
+          ...(anchorKeys && { anchorKeys }),
+        },
+      ];
     } catch (error) {
       if (!(error instanceof InvalidInput)) throw error;
       const label = [value['kind'], metadata?.['name']].filter((part) => typeof part === 'string').join(' ');
@@ -155,17 +168,18 @@ export function extractKubernetesObjects(
 }
 
 /** Recursively expands `List`, `RoleList` and the like. The API server omits `kind` from the items of a typed list. */
-function itemsOf({ value, origin }: DocumentWithOrigin): DocumentWithOrigin[] {
-  if (!isRecord(value)) return [{ value, origin }];
+function itemsOf(document: DocumentWithOrigin): DocumentWithOrigin[] {
+  const { value, origin } = document;
+  if (!isRecord(value)) return [document];
   const { apiVersion, kind, metadata, items } = value;
   const hasName = isRecord(metadata) && metadata['name'] !== undefined;
   const isList =
     typeof kind === 'string' && kind.endsWith('List') && (Array.isArray(items) || (!items && !hasName));
-  if (!isList) return [{ value, origin }];
+  if (!isList) return [document];
   return ((items || []) as unknown[]).flatMap((item, at) => {
     const isBare = isRecord(item) && !item['kind'] && !item['apiVersion'] && kind !== 'List';
     const typed = isBare ? { ...item, apiVersion, kind: kind.slice(0, -'List'.length) } : item;
-    return itemsOf({ value: typed, origin: `${origin}, item ${at + 1}` });
+    return itemsOf({ ...document, value: typed, origin: `${origin}, item ${at + 1}` });
   });
 }
 

@@ -12,6 +12,8 @@ export interface KubernetesManifestDocument {
   readonly value: unknown;
   /** The line on which the document starts. */
   readonly line: number;
+  /** The keys, at any depth, whose values define a YAML anchor. Absent if there are none. */
+  readonly anchorKeys?: ReadonlySet<string>;
 }
 
 /** Limit on the values that aliases may add to one document. More would exceed the API server's 3 MiB anyway. */
@@ -37,8 +39,9 @@ export function parseKubernetesManifests(text: string, file: string): Kubernetes
     const part = written.replace(/^(---.*\n)\ufeff/, '$1');
     const lineAt = lineCounter(part, line);
     try {
-      for (const { value, offset } of jsonStream(part) ?? yamlStream(part))
-        if (value !== null) documents.push({ value, line: lineAt(offset) });
+      for (const { value, offset, anchorKeys } of jsonStream(part) ?? yamlStream(part))
+        if (value !== null)
+          documents.push({ value, line: lineAt(offset), ...(anchorKeys?.size && { anchorKeys }) });
     } catch (cause) {
       if (!(cause instanceof ManifestSyntaxError)) throw cause;
       const path = `${file}, line ${lineAt(cause.offset)}`;
@@ -70,8 +73,7 @@ class ManifestSyntaxError extends Error {
   }
 }
 
-interface Located {
-  readonly value: unknown;
+interface Located extends Omit<KubernetesManifestDocument, 'line'> {
   readonly offset: number;
 }
 
@@ -114,7 +116,12 @@ function yamlStream(text: string): Located[] {
   return [...composer.compose(tokens)].map(({ errors, contents }) => {
     const error = errors.find(({ message }) => !message.startsWith('Comments must be separated'));
     if (error !== undefined) throw new ManifestSyntaxError(error.message, error.pos[0]);
-    return { value: new Resolver().resolve(contents), offset: contents?.range[0] ?? 0 };
+    const resolver = new Resolver();
+    return {
+      value: resolver.resolve(contents),
+      offset: contents?.range[0] ?? 0,
+      anchorKeys: resolver.anchorKeys,
+    };
   });
 }
 
@@ -154,6 +161,7 @@ interface Anchored {
 
 /** Turns the nodes of one document into plain values. */
 class Resolver {
+  readonly anchorKeys = new Set<string>();
   readonly #anchors = new Map<string, Anchored>();
   #size = 0;
   #aliased = 0;
@@ -189,7 +197,9 @@ class Resolver {
   /** Resolves a map entry, expanding the `<<` merge key. Later keys win, but within one `<<` the first map wins. */
   #entries(pair: { readonly key: unknown; readonly value: unknown }): [string, unknown][] {
     const key = this.resolve(pair.key);
+    const anchorsBefore = this.#anchors.size;
     const value = this.resolve(pair.value);
+    if (typeof key === 'string' && this.#anchors.size > anchorsBefore) this.anchorKeys.add(key);
     const node = isScalar(pair.key) ? pair.key : undefined;
     const offset = (pair.key as Scalar | null)?.range?.[0] ?? 0;
     if (key === '<<' && node?.type === 'PLAIN') {

@@ -89,6 +89,28 @@ test('a key that only holds a YAML anchor is ignored with a warning', async () =
   assert.match(warnings.join(), /x-labels is ignored; kubectl refuses it/);
 });
 
+test('a key of any name can hold an anchor, unless it is a misspelt field', async () => {
+  const plain = asYaml([deployment('web')]);
+  const inMetadata = (line) => plain.replace('metadata:\n', `metadata:\n  ${line}\n`);
+  const readText = (text) => readServices(file('anchors.yaml', text));
+  for (const text of [
+    `common: &image web:1\n${plain.replace('web:1', '*image')}`,
+    `common: { unused: &unused { a: b } }\n${plain}`,
+    inMetadata('common: &unused { a: b }'),
+    `apiVersion: v1\nkind: List\nitems:\n- common: &unused 1\n${plain.replaceAll(/^/gm, '  ')}`,
+  ]) {
+    const warnings = [];
+    const services = await withWarningsSentTo(
+      (line) => warnings.push(line),
+      () => readText(text),
+    );
+    assert.deepEqual(services, await readText(plain));
+    assert.match(warnings.join(), /common is ignored; kubectl refuses it/);
+  }
+  await assert.rejects(readText(`common: { a: b }\n${plain}`), /check its indentation/);
+  await assert.rejects(readText(inMetadata('lables: &labels { a: b }')), /did you mean "labels"/);
+});
+
 test('a services file that mentions apiVersion is still a services file', async () => {
   const containers = [
     { name: 'web', image: 'web:1', port: 80, environment: { apiVersion: 'v1', kind: 'Pod' } },
