@@ -206,7 +206,7 @@ const contextFields = z.strictObject({
       }),
       checkReachability: z.boolean().exactOptional().meta({
         description:
-          'Whether "doctor" and the creation of a zone check that "address" can be reached from the internet. Set it to false if only borders can reach the proxy. Default: true.',
+          'Whether "doctor" and the creation of a zone check that "address" can be reached from the internet. Set it to false if only borders can reach the proxy. If it is not set, they only warn, unless the context has "users" or "temporal.awsIdentity".',
       }),
       certFile: file.exactOptional().meta({
         description: `PEM file of the proxy's server certificate. Required unless "temporal.awsIdentity" is set.`,

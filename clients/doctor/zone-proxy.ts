@@ -8,6 +8,7 @@ import { zoneQueue } from '../../domain/queues.ts';
 import {
   checksReachability,
   findReachabilityProblem,
+  warnOfUnreachableProxy,
   zonesBehindProxy,
 } from '../../planning/account/proxy-reachability.ts';
 import {
@@ -17,6 +18,7 @@ import {
 } from '../../planning/account/temporal-identity.ts';
 import { listZoneManifests } from '../../planning/zones/zone-manifests.ts';
 import type { SkippedCheckReporter } from './skipping.ts';
+import { mayHavePrivateProxy } from '../../planning/compat/private-zone-proxy.ts';
 
 export async function findBorderConnectionIssues(
   context: ZonewrightContext,
@@ -34,7 +36,10 @@ export async function findBorderConnectionIssues(
   if (problem === undefined) return tlsIssues;
   // Other checks report a zone store or a Temporal that does not respond.
   const isReached = await isAnyBorderConnected(context, aws).catch(() => false);
-  return isReached ? tlsIssues : [...tlsIssues, problem.issue];
+  if (isReached) return tlsIssues;
+  if (!mayHavePrivateProxy(context)) return [...tlsIssues, problem.issue];
+  warnOfUnreachableProxy(problem.issue);
+  return tlsIssues;
 }
 
 /** A connected border shows that the address works, whatever this computer sees of it. */

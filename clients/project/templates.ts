@@ -82,6 +82,7 @@ environment:
 zoneProxy:
   address: ${scalar(zoneProxy)} # ${aboutAddress}
   listen: 0.0.0.0:${splitHostPort(zoneProxy).port}
+  checkReachability: true # false if only borders can reach the address
   ${certificateLines(settings)}
 
 # Who may use "zone tunnel", "zone ssh" and "service logs". The ARN is what "aws sts get-caller-identity" prints.

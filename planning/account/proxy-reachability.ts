@@ -18,6 +18,7 @@ import { probePrefix } from '../../domain/plans/zone/proxy-probe.ts';
 import type { ProxyEndpoint } from '../../domain/zone/layout/facts.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { certificateDaysLeft, PLANNING_TIMEOUT_MS } from './temporal-identity.ts';
+import { mayHavePrivateProxy } from '../compat/private-zone-proxy.ts';
 
 const DNS_TIMEOUT_MS = 5_000;
 
@@ -52,13 +53,17 @@ export async function checkProxyForNewZone(
   if (!checksReachability(context)) return { isProxyUntried: false };
   const isProxyUntried = zonesBehindProxy(context, manifests).length === 0;
   const problem = await findReachabilityProblem(context, PLANNING_TIMEOUT_MS);
-  if (problem !== undefined) {
-    const { issue, isConclusive } = problem;
-    if (isConclusive && isProxyUntried) throw new InvalidInput(`context "${context.name}"`, [issue]);
-    printWarning(`warning: ${issue.path}: ${JSON.stringify(issue.value)} — expected ${issue.expected}`);
-  }
-  return { isProxyUntried };
+  if (problem === undefined) return { isProxyUntried };
+  const { issue, isConclusive } = problem;
+  if (isConclusive && isProxyUntried && !mayHavePrivateProxy(context))
+    throw new InvalidInput(`context "${context.name}"`, [issue]);
+  warnOfUnreachableProxy(issue);
+  // An instance outside the zone cannot reach a private proxy.
+  return { isProxyUntried: isProxyUntried && !isConclusive };
 }
+
+export const warnOfUnreachableProxy = ({ path, value, expected }: InputIssue): void =>
+  printWarning(`warning: ${path}: ${JSON.stringify(value)} — expected ${expected}`);
 
 /** True if the latest probe has connected within the last hour, such as the probe before the zone's bake. */
 export async function wasProxyJustReached(

@@ -26,7 +26,7 @@ async function check(address: string, { manifests = [], ...settings } = {}) {
   const context = {
     name: 'prod',
     temporal: { namespace: 'prod' },
-    zoneProxy: { address, ...settings },
+    zoneProxy: { address, checkReachability: true, ...settings },
     dns: { resolvers: [`127.0.0.1:${nameServer.address().port}`] },
   };
   const warnings: string[] = [];
@@ -52,6 +52,14 @@ test('the private ranges end where RFC 1918 and RFC 6598 say', () => {
 
 test('if this computer cannot look the name up, the instance in AWS decides', async () => {
   assert.deepEqual(await check('refused.test:7234'), { isProxyUntried: true, warnings: 1 });
+});
+
+test('a context of 0.4.0 gets a warning for a private address, and no probe', async () => {
+  const unset = { checkReachability: undefined };
+  for (const address of ['local.test:7234', 'missing.test:7234'])
+    assert.deepEqual(await check(address, unset), { isProxyUntried: false, warnings: 1 });
+  assert.deepEqual(await check('refused.test:7234', unset), { isProxyUntried: true, warnings: 1 });
+  await assert.rejects(check('local.test:7234', { ...unset, users: {} }), /no route/);
 });
 
 test('the context can turn the checks off', async () => {

@@ -65,7 +65,7 @@ test('doctor tries the advertised address, whether the proxy runs on this comput
     const issuesAt = (address: string) =>
       withAws(context, (aws) =>
         findBorderConnectionIssues(
-          { ...given, zoneProxy: { ...given.zoneProxy, address } },
+          { ...given, zoneProxy: { ...given.zoneProxy, address, checkReachability: true } },
           aws,
           assert.fail,
         ),

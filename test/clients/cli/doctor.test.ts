@@ -28,6 +28,7 @@ import {
 import { createTestUser } from './cli.ts';
 import { runInProcess } from './in-process.ts';
 import { AwsProxyControl } from '../../faults/harness/aws-proxy-control.ts';
+import { withWarningsSentTo } from '../../../connections/deprecation.ts';
 
 const BUCKET = 'doctor-store';
 const EXAMPLE = join(import.meta.dirname, '../../../examples/zone.yaml');
@@ -88,8 +89,8 @@ interface Changes {
   readonly aws?: object;
   readonly people?: object;
   readonly host?: string;
-  /** Off by default, because the proxy of these tests has a loopback address. */
-  readonly checkReachability?: boolean;
+  /** Off by default, because the proxy of these tests has a loopback address. `null` leaves the setting out. */
+  readonly checkReachability?: boolean | null;
   /** The role of the machine's instance profile; default: the administrator's credentials. */
   readonly as?: string;
 }
@@ -107,7 +108,13 @@ async function runAsUser(
   const address = `${host ?? '127.0.0.1'}:${zoneProxy.port}`;
   const context = {
     temporal: { address: '127.0.0.1:1', namespace: 'dev' },
-    zoneProxy: { address, listen: address, ...files, caFile: files.certFile, checkReachability },
+    zoneProxy: {
+      address,
+      listen: address,
+      ...files,
+      caFile: files.certFile,
+      checkReachability: checkReachability ?? undefined,
+    },
     aws: { region: REGION, endpoint: cloud.front.url, roles: { aws: ROLE }, ...aws },
     store: { bucket: BUCKET },
     people,
@@ -189,6 +196,16 @@ test('doctor and zone plan refuse a proxy that answers, but at an address that n
   const { code, stderr } = await runAsUser(t, changes, 'zone', 'plan', EXAMPLE);
   assert.equal(code, 2);
   assert.match(stderr, /a border has no route to 127\.0\.0\.1.*zoneProxy\.checkReachability: false/);
+});
+
+test('doctor only warns about a private proxy in a context of 0.4.0', async (t) => {
+  const warnings = [];
+  const found = await withWarningsSentTo(
+    (line) => warnings.push(line),
+    () => missing(t, { checkReachability: null }),
+  );
+  assert.deepEqual(found, [DELEGATION]);
+  assert.match(warnings.join(), /warning: zoneProxy\.address.*no route to 127\.0\.0\.1/);
 });
 
 test('doctor reports a zone that exceeds the vCPU quota', async (t) => {
