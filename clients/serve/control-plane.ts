@@ -30,6 +30,7 @@ import { SupervisedProcess } from './supervised-process.ts';
 import { programForDatabase } from './temporal-program.ts';
 import { keepAttachedSchedules } from '../schedules/attached-schedules.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
+import { withMergedProcesses } from './compat/merged-processes.ts';
 
 /** How long the embedded Temporal's built-in namespace keeps closed workflows, and how long it should. */
 const RETENTION_SECONDS = { builtIn: 86_400, wanted: 30 * 86_400 } as const;
@@ -94,6 +95,7 @@ class ControlPlane {
   #loops: Promise<unknown> | undefined;
   #temporal: SupervisedProcess | undefined;
   #client: Client | undefined;
+  #isMonitoring = false;
 
   constructor(settings: ServeSettings, log: (line: string) => void) {
     this.#settings = settings;
@@ -106,11 +108,15 @@ class ControlPlane {
 
   async health(): Promise<HealthReport> {
     const [credentials, overdueBackups] = await Promise.all([this.#checkCredentials(), this.#checkBackups()]);
-    return checkHealth(
-      this.#client,
-      () => [this.#temporal ?? [], this.#essential, this.#auxiliary].flat().map(({ status }) => status),
-      credentials,
-      overdueBackups,
+    return checkHealth(this.#client, () => this.#statuses(), credentials, overdueBackups);
+  }
+
+  #statuses(): HealthReport['processes'] {
+    const supervised = [this.#temporal ?? [], this.#essential, this.#auxiliary].flat();
+    return withMergedProcesses(
+      this.#settings,
+      supervised.map(({ status }) => status),
+      this.#isMonitoring,
     );
   }
 
@@ -130,7 +136,7 @@ class ControlPlane {
       keepAttachedSchedules(context, this.#log, signal),
       isBackupOnlyContext(context) &&
         import('./monitoring.ts').then(({ runMonitoring }) =>
-          runMonitoring(this.#settings, this.#log, signal),
+          runMonitoring(this.#settings, this.#log, signal, () => (this.#isMonitoring = true)),
         ),
     ]);
     return this.#loops;
