@@ -288,8 +288,14 @@ export interface OperationInputs {
   };
 }
 
+/** `exact` also checks the fields whose forms differ between releases. A later release may add forms to them. */
+type Checking = 'compatible' | 'exact';
+
+// oxlint-disable-next-line typescript/no-explicit-any -- no other type suits the readers and writers of every release
+type IfExact<C extends Checking, T> = C extends 'exact' ? T : any;
+
 /** The contents of a zone file. */
-export interface ZoneFile {
+export interface ZoneFile<C extends Checking = 'compatible'> {
   /** The environment that the zone belongs to: a group of zones under one DNS domain. */
   readonly environment: {
     /** Display name, e.g. "prod". */
@@ -400,7 +406,8 @@ export interface ZoneFile {
               /** Protocol to allow. Default: "tcp" with a "port", otherwise "all". */
               readonly protocol?: ('all' | 'tcp' | 'udp' | 'ALL' | 'TCP' | 'UDP' | (string & {})) | undefined;
               /** Destination port, a range such as "9092-9094", or a list of them, each of which counts as a rule. Default: all ports. */
-              readonly port?: number | string | `${number}` | readonly (number | string)[] | undefined;
+              readonly port?:
+                IfExact<C, number | string | `${number}` | readonly (number | string)[]> | undefined;
             }[]
           | null
           | undefined;
@@ -434,7 +441,8 @@ export interface ZoneFile {
                           ('all' | 'tcp' | 'udp' | 'ALL' | 'TCP' | 'UDP' | (string & {})) | undefined;
                         /** Destination port, a range such as "9092-9094", or a list of them, each of which counts as a rule. Default: all ports. */
                         readonly port?:
-                          number | string | `${number}` | readonly (number | string)[] | undefined;
+                          | IfExact<C, number | string | `${number}` | readonly (number | string)[]>
+                          | undefined;
                       }[]
                     | null
                     | undefined;
@@ -448,7 +456,8 @@ export interface ZoneFile {
                           ('all' | 'tcp' | 'udp' | 'ALL' | 'TCP' | 'UDP' | (string & {})) | undefined;
                         /** Destination port, a range such as "9092-9094", or a list of them, each of which counts as a rule. Default: all ports. */
                         readonly port?:
-                          number | string | `${number}` | readonly (number | string)[] | undefined;
+                          | IfExact<C, number | string | `${number}` | readonly (number | string)[]>
+                          | undefined;
                       }[]
                     | null
                     | undefined;
@@ -584,15 +593,18 @@ export interface ZoneFile {
     readonly instanceTypes?: readonly string[] | undefined;
     /** Run the pool on spot instances: true, or { instanceTypes, onDemandFallback }. Changing it replaces the nodes. Default: false. */
     readonly spot?:
-      | boolean
-      | {
-          /** Types to try, in order, if EC2 has no spot capacity for the pool's "instanceType". Default: none. */
-          readonly instanceTypes?: readonly string[] | undefined;
-          /** Launch an on-demand instance if no type has spot capacity. Default: true. */
-          readonly onDemandFallback?: boolean | ('true' | 'false') | undefined;
-        }
-      | ('true' | 'false')
-      | false
+      | IfExact<
+          C,
+          | boolean
+          | {
+              /** Types to try, in order, if EC2 has no spot capacity for the pool's "instanceType". Default: none. */
+              readonly instanceTypes?: readonly string[] | undefined;
+              /** Launch an on-demand instance if no type has spot capacity. Default: true. */
+              readonly onDemandFallback?: boolean | ('true' | 'false') | undefined;
+            }
+          | ('true' | 'false')
+          | false
+        >
       | undefined;
     /** A volume mounted at /srv/data that outlives the instance. "node replace" passes it to the replacement, and "node remove" deletes it. Default: none. */
     readonly dataVolume?:
@@ -611,7 +623,7 @@ export interface ZoneFile {
       | false
       | undefined;
     /** Number of worker nodes in the pool. With "min" and "max" it is optional, and only the size at which the zone is created. Default: "min". */
-    readonly count?: number | `${number}` | undefined;
+    readonly count?: IfExact<C, number | `${number}`> | undefined;
     /** Fewest nodes of a pool that scales with demand. Needs "max". Changing it replaces no machine. Default: the pool has a fixed "count". */
     readonly min?: number | `${number}` | undefined;
     /** Most nodes of a pool that scales with demand. Needs "min". Approving the plan approves scaling up to it. Changing it replaces no machine. Default: the pool has a fixed "count". */
@@ -624,7 +636,8 @@ export interface ZoneFile {
     readonly securityGroups?: readonly (string | boolean)[] | null | undefined;
     /** Kubernetes taints of the nodes. Services whose "scheduling_group" is in "groups" tolerate them. Changing them replaces the nodes. Default: none. */
     readonly taints?:
-      | readonly (
+      | readonly IfExact<
+          C,
           | {
               /** Key of the taint. */
               readonly key: string | number | boolean;
@@ -634,7 +647,7 @@ export interface ZoneFile {
               readonly effect: 'NoSchedule' | 'PreferNoSchedule' | 'NoExecute' | (string & {});
             }
           | string
-        )[]
+        >[]
       | null
       | undefined;
     /** How many nodes of the pool an update replaces at a time; a wave has at most 20. Changing it replaces no machine. Default: 1. */
@@ -841,7 +854,7 @@ export interface ZoneFile {
 }
 
 /** The contents of a services file: services by name. */
-export type ServicesFile = Readonly<
+export type ServicesFile<C extends Checking = 'compatible'> = Readonly<
   Record<
     string,
     {
@@ -1034,10 +1047,10 @@ export type ServicesFile = Readonly<
                   readonly instances?: number | string | `${number}` | undefined;
                   /** The canary's share of the traffic, in steps such as [5, 25, 50]. The roll pauses at each, with at least that share of the instances started. Default: one step, in which every instance gets an equal share. */
                   readonly traffic_percent?:
-                    | readonly (number | `${number}`)[]
-                    | number
-                    | string
-                    | readonly (number | string)[]
+                    | IfExact<
+                        C,
+                        readonly (number | `${number}`)[] | number | string | readonly (number | string)[]
+                      >
                     | undefined;
                   /** Seconds that the canary serves before the roll continues. Default: until a user approves. */
                   readonly pause_seconds?: number | `${number}` | undefined;
