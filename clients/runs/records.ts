@@ -14,8 +14,13 @@ import {
   operationIndexStart,
   parseOperationIndexKey,
 } from '../../domain/store/operation-index.ts';
-import { operationFolder, OPERATIONS_FOLDER } from '../../domain/store/operation-text.ts';
+import {
+  isOperationRecordKey,
+  operationFolder,
+  OPERATIONS_FOLDER,
+} from '../../domain/store/operation-text.ts';
 import { warnUnreadableDocument } from '../unreadable.ts';
+import { zoneOfApplyId } from './compat/apply-ids.ts';
 
 export const operationRecordSchema = z.looseObject({
   /** Workflow id and the last eight characters of its first run's id. */
@@ -43,8 +48,6 @@ export const operationRecordSchema = z.looseObject({
 });
 export type OperationRecord = z.output<typeof operationRecordSchema>;
 
-/** Matches a record's key, but not the plan that is stored in the same folder. */
-const RECORD = /\/\d+\.json$/;
 /** Number of records to read concurrently. */
 const READ_CONCURRENCY = 16;
 /**
@@ -62,6 +65,8 @@ export interface OperationRecordFilter {
   readonly except?: ReadonlySet<string>;
   /** Only this operation: a workflow id, optionally with a run suffix. */
   readonly name?: string;
+  /** With the `name` `services-ZONE`: also the releases of that zone's applications. */
+  readonly includesApplications?: boolean;
   /** Only operations whose id starts with this, such as those of one schedule. */
   readonly idPrefix?: string;
 }
@@ -81,7 +86,9 @@ async function listRecords(
   since: Date | undefined,
 ): Promise<RecordLocation[]> {
   return (await listObjects(aws, bucket, OPERATIONS_FOLDER + prefix))
-    .filter(({ key, modifiedAt }) => RECORD.test(key) && (since === undefined || modifiedAt >= since))
+    .filter(
+      ({ key, modifiedAt }) => isOperationRecordKey(key) && (since === undefined || modifiedAt >= since),
+    )
     .map(({ key, modifiedAt }) => ({
       operation: key.slice(OPERATIONS_FOLDER.length, key.lastIndexOf('/')),
       key,
@@ -114,10 +121,11 @@ async function listIndexedRecords({ s3 }: Store, Bucket: string, since: Date): P
 export async function* readOperationRecords(
   aws: Store,
   bucket: string,
-  { since, except, name, idPrefix = '' }: OperationRecordFilter,
+  { since, except, name, includesApplications, idPrefix = '' }: OperationRecordFilter,
 ): AsyncGenerator<OperationRecord> {
   const { workflowId, run } = parseOperationName(name ?? '');
-  const prefix = name === undefined ? idPrefix : `${workflowId}.${run === undefined ? '' : `${run}/`}`;
+  const isPrefix = name === undefined || includesApplications;
+  const prefix = isPrefix ? (name ?? idPrefix) : `${workflowId}.${run === undefined ? '' : `${run}/`}`;
   const found =
     prefix === '' && since !== undefined && (await indexCovers(aws, bucket, since))
       ? await listIndexedRecords(aws, bucket, since)
@@ -137,7 +145,7 @@ export async function* readOperationRecords(
       ),
     );
     // The prefix also matches longer workflow ids that start with this id and a dot.
-    for (const one of read) if (one && (name === undefined || one.workflowId === workflowId)) yield one;
+    for (const one of read) if (one && (isPrefix || one.workflowId === workflowId)) yield one;
   }
 }
 
@@ -147,7 +155,8 @@ export async function findOperationRecord(
   bucket: string,
   name: string,
 ): Promise<OperationRecord | undefined> {
-  for await (const record of readOperationRecords(aws, bucket, { name })) return record;
+  const includesApplications = zoneOfApplyId(name) !== undefined;
+  for await (const record of readOperationRecords(aws, bucket, { name, includesApplications })) return record;
   return undefined;
 }
 

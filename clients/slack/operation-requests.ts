@@ -28,8 +28,9 @@ export class OperationRequests {
     return renderOperationList(await listOperations(this.#session.client, { limit: MAX_LISTED }));
   }
 
-  async explain(id: string, user: string): Promise<SlackMessage> {
+  async explain(name: string, user: string): Promise<SlackMessage> {
     await this.#permissions.mustBeListed(user);
+    const { id } = await OperationHandle.named(this.#session, name, 'read');
     // Temporal may have deleted the operation. The handle then explains it from its record.
     const found = await describeOperation(this.#session.client, id).catch((error: unknown) => {
       if (error instanceof UnknownOperation) return undefined;

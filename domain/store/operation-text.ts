@@ -5,6 +5,9 @@ export const OPERATIONS_FOLDER = 'operations/';
 /** The folder of an operation's plan, records and the state that one run passes to the next. */
 export const operationFolder = (operation: string): string => `${OPERATIONS_FOLDER}${operation}/`;
 
+/** True for a record's key, but not for the plan that is stored in the same folder. */
+export const isOperationRecordKey = (key: string): boolean => /\/\d+\.json$/.test(key);
+
 /** The page length in characters, chosen so that an escaped page fits in one payload. */
 const PAGE_LENGTH = 16_000;
 

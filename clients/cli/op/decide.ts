@@ -51,8 +51,11 @@ const withQuestion = (command: CliCommand): CliCommand =>
 
 async function decide(output: Output, id: string, choice: string, options: DecideOptions): Promise<void> {
   const { OperationHandle } = await import('../../library/operation-handle.ts');
-  const { question, reply: answer } = await withTemporal((session) =>
-    new OperationHandle(session, id).answer(choice, { question: options.question, reason: options.reason }),
+  const { question, reply: answer } = await withTemporal(async (session) =>
+    (await OperationHandle.named(session, id, 'control')).answer(choice, {
+      question: options.question,
+      reason: options.reason,
+    }),
   );
   output.result({ format: 'decision/1', operation: id, question, choice, answer }, answer);
 }
@@ -94,6 +97,8 @@ async function send(
   reason: string,
 ): Promise<void> {
   const { OperationHandle } = await import('../../library/operation-handle.ts');
-  const answer = await withTemporal((session) => new OperationHandle(session, id)[control]({ reason }));
+  const answer = await withTemporal(async (session) =>
+    (await OperationHandle.named(session, id, 'control'))[control]({ reason }),
+  );
   output.result({ format: 'control/1', operation: id, control, answer }, answer);
 }
