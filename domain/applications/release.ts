@@ -31,6 +31,7 @@ export interface DeploymentTarget extends DeploymentName {
   readonly port: number;
   readonly isPublished: boolean;
   readonly isStatic: boolean;
+  /** Makes `maxSurge` default to 100% for the trial. Batches set it too. */
   readonly hasCanary: boolean;
   readonly maxSurge?: CountOrPercentage | undefined;
   readonly maxUnavailable?: CountOrPercentage | undefined;

@@ -12,6 +12,7 @@ import type { RequestDependencies } from '../sources.ts';
 import { runQueryWorkflow } from '../zones/inspect.ts';
 import { trySign } from '../../connections/proofs.ts';
 import { startSubject } from '../../domain/approvals/proof.ts';
+import { requestForBorder } from '../../domain/plans/application/batches.ts';
 
 export interface ComparedRelease {
   readonly plan: ReleasePlan;
@@ -91,9 +92,10 @@ async function uploadUnlessDenied(
 
 async function ask(
   sources: RequestDependencies,
-  { zone, request }: ReleasePlan,
+  plan: ReleasePlan,
   bundles: PendingBundles | undefined,
 ): Promise<LivePlan | undefined> {
+  const [{ zone }, request] = [plan, requestForBorder(plan)];
   const [client, type, input] = [await sources.temporal(), 'LookAtApplication', { zone, request }];
   const prove = async (workflowId: string): Promise<unknown> =>
     (await trySign(client, startSubject({ workflowId, type }, input))).proof;

@@ -100,6 +100,34 @@ suite('the rollout of a Deployment', { concurrency: 4 }, () => {
     assert.deepEqual(await app.serving(), ['2', '2', '2', '2']);
   });
 
+  test('an installation, a trial and a scale-up start in batches, and a bad first batch is the last', async (t) => {
+    const app = new TestApplication(lab, 'batched');
+    const sizes = [];
+    lab.afterActivity = async (activity, input) => {
+      const release = input?.release;
+      if (!/^application\.(start|ready)$/.test(activity) || release.application !== 'batched') return;
+      const set = await app.get('replicaset', `batched-${release.live.deployments[0].hash}`);
+      if (activity === 'application.ready' || release.live.deployments[0].method === 'trial')
+        sizes.push(set.spec.replicas);
+    };
+    t.after(() => (lab.afterActivity = async () => undefined));
+    const steps = () => [...new Set(sizes.splice(0))];
+    const version = (tag, replicas) => [deployment('batched', { tag, spec: { replicas } })];
+    await app.apply(version('1', 3), { options: { batch: 2 } });
+    assert.deepEqual(steps(), [2, 3]);
+    await app.apply(version('1', 5), { options: { batch: 1 } });
+    assert.deepEqual(steps(), [4, 5]);
+    const more = { batched: { strategy: { batch: '40%', canary: { instances: 1, pause_seconds: 1 } } } };
+    await app.apply(version('2', 5), { more });
+    assert.deepEqual(steps(), [1, 3, 5]);
+    const planned = await app.plan(version('3', 5), { options: { batch: 3 } });
+    assert.match(planned.text, /batches +up to 3, then 5 of 5 pods/);
+    await app.apply([], { planned });
+    assert.deepEqual(steps(), [3, 5]);
+    await app.fails(version('crash-loop', 5), /cannot run/, { options: { batch: 1 } });
+    assert.deepEqual([steps(), (await app.serving()).join('')], [[1], '33333']);
+  });
+
   test('a trial whose pods keep crashing is deleted, with the objects that came with it', async () => {
     const app = new TestApplication(lab, 'crashing');
     const version = (tag) => application('crashing', { tag, spec: FULL });

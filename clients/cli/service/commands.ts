@@ -14,7 +14,7 @@ const withRollOptions = (command: CliCommand): CliCommand =>
   command
     .option(
       '--batch <count>',
-      `service instances to start at a time, e.g. 5 or 25% (default: "batch" in the service's strategy, or 25% but at least 10)`,
+      `service instances to start at a time, e.g. 5 or 25% (default: "batch" in the service's strategy, or else a Deployment's maxSurge, or 25% but at least 10)`,
       parseCountOrPercent,
     )
     .option(

@@ -16,6 +16,7 @@ import {
   type HookPhase,
   type LivePlan,
 } from '../../applications/release.ts';
+import { batchOf, batchSizesOf } from './batches.ts';
 
 export const objectLabel = ({ kind, name, namespace = SERVICES_NAMESPACE }: ObjectRef): string =>
   printable(`${kind} ${namespace === SERVICES_NAMESPACE ? '' : `${namespace}/`}${name}`);
@@ -78,7 +79,7 @@ function serviceLines(
     ),
     ...(change?.lines ?? []).map((text) => `  ${text}`),
     ...routing,
-    ...(change ? rolloutLines(plan, one, change) : []),
+    ...(change ? [...rolloutLines(plan, one, change), ...batchLines(plan, one, change)] : []),
   ];
 }
 
@@ -107,6 +108,14 @@ function rolloutLines(plan: ReleasePlan, one: ReleasedService, change: Deploymen
     ...(onFailure === 'roll-back' ? [line('failure', 'rolls back without asking')] : []),
     line('soak', `${soakSecondsOf(one.spec.strategy, options)} s`),
   ];
+}
+
+function batchLines(plan: ReleasePlan, one: ReleasedService, change: DeploymentChange): string[] {
+  const sizes = batchSizesOf(plan, one, change);
+  if (sizes.length > 0)
+    return [line('batches', `up to ${sizes.join(', then ')} of ${podsText(change.count)}`)];
+  const isIgnored = change.method === 'kubernetes' && batchOf(plan, one) !== undefined;
+  return isIgnored ? [line('batches', "none: the Deployment's strategy sets the pace")] : [];
 }
 
 function methodText({ method, reason, count, trialSize }: DeploymentChange): string {

@@ -181,7 +181,7 @@ export function rolloutSettingsText({
 }
 
 /** The maximum number of batches in a roll. Each batch adds events to the workflow history, whose size is limited. */
-const MAX_BATCHES = 50;
+export const MAX_BATCHES = 50;
 
 /**
  * The cumulative number of instances after each batch. The last entry is `count`.

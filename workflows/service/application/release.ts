@@ -31,6 +31,7 @@ import { serviceWaitOptions, stepDeadlineMs, waitUntilPodsDrained } from '../wai
 import { ReleaseRecorder, podsOf } from './record.ts';
 import { Rollout } from './rollout.ts';
 import { releaseWaitOptions } from './waits.ts';
+import { requestForBorder } from '../../../domain/plans/application/batches.ts';
 
 export interface ServiceResult {
   /** `rolled` if its pods were replaced or started. */
@@ -39,10 +40,8 @@ export interface ServiceResult {
 }
 
 /** Changes nothing in the cluster, and so needs no approval. */
-export async function compareWithCluster(
-  operation: Operation,
-  { zone, request, options }: ReleasePlan,
-): Promise<LivePlan> {
+export async function compareWithCluster(operation: Operation, plan: ReleasePlan): Promise<LivePlan> {
+  const [{ zone, options }, request] = [plan, requestForBorder(plan)];
   const { application, bundle, deployments, removed } = request;
   if (operation.input.applications?.includes(application) === false)
     throw ApplicationFailure.nonRetryable(

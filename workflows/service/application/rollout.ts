@@ -22,6 +22,7 @@ import { serviceWaitOptions, waitUntilPodsDrained } from '../waits.ts';
 import { ReleaseGuard, type Rolled } from './guard.ts';
 import { runHooks, warnOfMigrations } from './hooks.ts';
 import { releaseWaitOptions } from './waits.ts';
+import { ReleaseBatches } from './batches.ts';
 
 export class Rollout {
   /** By service, the routers whose connections were still open at the drain timeout. */
@@ -33,6 +34,7 @@ export class Rollout {
   readonly #release: Release;
   readonly #rolled: readonly Rolled[];
   readonly #name: string;
+  readonly #batches: ReleaseBatches;
 
   constructor(operation: Operation, plan: ReleasePlan, live: LivePlan, release: Release) {
     this.#operation = operation;
@@ -44,6 +46,7 @@ export class Rollout {
       .map((one, at) => ({ ...one, change: live.deployments[at] as DeploymentChange }))
       .filter(({ change }) => startsNewPods(change) || change.numbered.length > 0)
       .map((one) => ({ ...one, canary: canaryStepsOf(plan, one, one.change) }));
+    this.#batches = new ReleaseBatches(plan, release);
     this.guard = new ReleaseGuard(operation, plan, release, this.#rolled);
   }
 
@@ -71,22 +74,14 @@ export class Rollout {
   }
 
   async #tryAndHandOver(): Promise<void> {
-    const [operation, release, all] = [this.#operation, this.#release, this.#rolled];
+    const [operation, all] = [this.#operation, this.#rolled];
     const first = sizesOf(all, ({ canary, change }) => canary[0]?.count ?? change.trialSize);
-    let trials = await operation.asStep(`start ${this.#name}`, async () => {
-      await operation.waitOrThrow['application.start'](
-        { release, sizes: first },
-        this.#wait(`the objects of ${this.#name} to be applied`),
-      );
-      // Like Helm, run these hooks before the pods are ready, because some pods need the hooks in order to become ready.
-      await runHooks(operation, this.#plan, this.#release, this.#live.hooks.after);
-      return this.guard.watchingRequests(() => this.#untilReady(first));
-    });
+    let trials = await operation.asStep(`start ${this.#name}`, () => this.#start(first));
     for (let step = 0; all.some(({ service, canary }) => service in trials && step < canary.length); step++)
       trials = await this.#tryCanary(step, trials);
     const planned = sizesOf(all, ({ change }) => change.trialSize);
     if (!isEqualJson(first, planned))
-      trials = await this.guard.watching(trials, () => this.#untilReady(planned));
+      trials = await this.guard.watching(trials, () => this.#growTrials(trials, planned));
     const complete = all.filter(
       ({ service, change }) => change.numbered.length > 0 || (trials[service] ?? -1) >= change.count,
     );
@@ -107,6 +102,39 @@ export class Rollout {
     });
     if (Object.keys(trials).length > 0)
       await operation.asStep(`hand over ${this.#name}`, () => this.#handOver(trials, complete));
+  }
+
+  /** Applies the objects, and waits until all workloads are ready and the trials have the `wanted` sizes. */
+  async #start(wanted: TrialSizes): Promise<TrialSizes> {
+    const sizes = this.#batches.nextTrialSizes({}, wanted);
+    const apply = (release: Release): Promise<void> =>
+      this.#operation.waitOrThrow['application.start'](
+        { release, sizes },
+        this.#wait(`the objects of ${this.#name} to be applied`),
+      );
+    await apply(this.#batches.firstRelease());
+    // Like Helm, run these hooks before the pods are ready, because some pods need the hooks in order to become ready.
+    await runHooks(this.#operation, this.#plan, this.#release, this.#live.hooks.after);
+    return this.guard.watchingRequests(async () => {
+      let trials = await this.#growTrials({}, wanted);
+      for (const release of this.#batches.laterReleases()) {
+        await apply(release);
+        trials = await this.#untilReady(trials);
+      }
+      return trials;
+    });
+  }
+
+  /** Scales the trials up batch by batch. A trial that finds no room for a whole batch stops growing. */
+  async #growTrials(current: TrialSizes, wanted: TrialSizes): Promise<TrialSizes> {
+    const sizes = this.#batches.nextTrialSizes(current, wanted);
+    const trials = await this.#untilReady(sizes);
+    const growing = Object.entries(wanted).filter(
+      ([service, size]) => trials[service] === sizes[service] && sizes[service] !== size,
+    );
+    return growing.length === 0
+      ? trials
+      : this.#growTrials(trials, { ...trials, ...Object.fromEntries(growing) });
   }
 
   async #handOver(trials: TrialSizes, complete: readonly Rolled[]): Promise<void> {
@@ -172,7 +200,8 @@ export class Rollout {
       .join(', ');
     return this.#operation.asStep(`try ${text}`, async () => {
       const sizes = { ...before, ...sizesOf(some, (one) => stepOf(one).count) };
-      const trials = step === 0 ? before : await this.guard.watching(before, () => this.#untilReady(sizes));
+      const trials =
+        step === 0 ? before : await this.guard.watching(before, () => this.#growTrials(before, sizes));
       await this.guard.watching(trials, () => this.guard.shift(some, trials, (one) => stepOf(one).percent));
       const pauses = some.map(({ spec }) => spec.strategy?.canary?.pause_seconds ?? Infinity);
       const seconds = Math.max(...pauses);
