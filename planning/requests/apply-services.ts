@@ -21,7 +21,7 @@ import { olderBorderNotes } from '../../domain/plans/service/border-support.ts';
 import type { PendingBundles } from '../applications/bundles.ts';
 import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
 import { withRunningServices } from '../services/running-services.ts';
-import { readFileInZone } from '../services/applications-in-zone.ts';
+import { readFileInZone, type FileInZone } from '../services/applications-in-zone.ts';
 import { compareWithZone } from '../applications/live-plan.ts';
 import { applicationOf } from '../../domain/services/spec/deployment.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
@@ -30,6 +30,7 @@ import { computePlan } from '../compute-plan.ts';
 import { serviceUrls } from '../../domain/services/state/urls.ts';
 import { routingDefinitionWithFqdns } from '../../domain/plans/service/roll.ts';
 import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
+import { findDroppedServices, unprunedServicesNotes } from '../compat/stateful-set-manifests/pruning.ts';
 
 interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
@@ -73,18 +74,11 @@ async function prepareApplyServices(
   servicesFile: UserDocument,
   flags: ApplyServicesOptions,
 ): Promise<OperationRequest<'ApplyServices'>> {
-  const { zoneState, services, bundles, concerns } = await readFileInZone(
-    sources,
-    servicesFile,
-    'ApplyServices',
-    flags,
-  );
+  const read = await readFileInZone(sources, servicesFile, 'ApplyServices', flags);
+  const { zoneState, services, bundles, concerns } = read;
   const file = documentName(servicesFile);
   assertNoUrlCredentialsInServices(services, zoneState.recorded, file, sources.progress);
-  const all = Object.entries({ ...zoneState.recorded, ...services });
-  const known = Object.fromEntries(all.filter(([service]) => concerns?.includes(service) ?? true));
-  for (const service of flags.only ?? [])
-    requireService(known, service, concerns ? `"${file}"` : `${zoneState.zone} or "${file}"`);
+  assertSelectable(flags.only ?? [], read, file);
   const versioned = await withSecretVersions(
     sources.context,
     withOAuth2ClientVersions(zoneState, services),
@@ -96,8 +90,43 @@ async function prepareApplyServices(
     application === undefined
       ? { id: `services-${zone}`, question: `Change services of ${domain}?` }
       : { id: `services-${zone}-${application}`, question: `Release ${application} to ${domain}?` };
-  const only = flags.only ?? (concerns && [...concerns]);
-  return requestApply(sources, zoneState, versioned, { ...flags, ...defined({ only }) }, naming, bundles);
+  const only = flags.only ?? (await servicesOfManifests(sources, read));
+  const request = await requestApply(
+    sources,
+    zoneState,
+    versioned,
+    { ...flags, ...defined({ only }) },
+    naming,
+    bundles,
+  );
+  const notes = flags.prune && !flags.only && only ? unprunedServicesNotes(zoneState, only) : [];
+  return { ...request, plan: [...notes, request.plan].join('\n') };
+}
+
+/** With Kubernetes manifests, `--only` cannot name the services of another application. */
+function assertSelectable(
+  only: readonly string[],
+  { zoneState, services, concerns }: FileInZone,
+  file: string,
+): void {
+  const recorded = Object.entries(zoneState.recorded).filter(
+    ([service, { spec }]) => applicationOf(spec) === undefined || (concerns?.includes(service) ?? true),
+  );
+  const known = { ...Object.fromEntries(recorded), ...services };
+  for (const service of only)
+    requireService(known, service, concerns ? `"${file}"` : `${zoneState.zone} or "${file}"`);
+}
+
+/** The services that the manifests define or used to define. `undefined` for a services file, which covers the zone. */
+async function servicesOfManifests(
+  { context }: RequestDependencies,
+  { zoneState, services, concerns }: FileInZone,
+): Promise<string[] | undefined> {
+  if (concerns === undefined) return undefined;
+  const dropped = await withAws(context, (aws) =>
+    findDroppedServices(aws, context.store.bucket, zoneState, services),
+  );
+  return [...concerns, ...dropped];
 }
 
 /** Plans the removal of a service from a zone. @throws {ClientError} if the zone has no such service */
