@@ -108,6 +108,7 @@ export async function planDeployment(
     hash: same ? templateHashOf(same) : newTemplateHash(`${operation} ${target.service}`, running),
     count: (scope === 'routing' ? live : content)?.spec.replicas ?? 0,
     formerCount: (live?.spec.replicas ?? 0) + elsewhere,
+    maxUnavailable: maxUnavailableOf(content),
     numbered,
   };
   const isTaken = marker !== undefined && namespace !== target.namespace;
@@ -121,6 +122,11 @@ export async function planDeployment(
     notes: notesOn(target, wanted, change),
   };
 }
+
+const maxUnavailableOf = (deployment: Deployment): number =>
+  deployment.spec.strategy?.type === 'Recreate'
+    ? (deployment.spec.replicas ?? 1)
+    : rollingUpdateLimits(deployment).unavailable;
 
 function notesOn(
   target: DeploymentTarget,

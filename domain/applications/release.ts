@@ -90,6 +90,8 @@ export interface DeploymentChange {
   readonly count: number;
   readonly formerCount: number;
   readonly trialSize: number;
+  /** The Deployment's `maxUnavailable`, in pods. Borders report it since 0.6.0. */
+  readonly maxUnavailable?: number;
   /** The StatefulSets that the Deployment replaces. */
   readonly numbered: readonly Generation[];
 }

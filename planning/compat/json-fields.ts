@@ -9,15 +9,9 @@ import type { BakeInputs } from '../../domain/image/bake.ts';
 import type { Recipe } from '../../domain/recipe.ts';
 import type { ApplyPlan } from '../../domain/plans/service/apply.ts';
 import type { InPlaceServiceChange, ServiceChange } from '../../domain/plans/service/change.ts';
-import { defaultSoakSeconds, soakSecondsOf } from '../../domain/plans/service/rollout-settings.ts';
+import { defaultSoakSeconds } from '../../domain/plans/service/rollout-settings.ts';
 import type { RollPlan } from '../../domain/plans/service/roll.ts';
 import type { BlockedPod, NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
-import type { ComparedRelease } from '../applications/live-plan.ts';
-import { startsNewPods, type DeploymentChange } from '../../domain/applications/release.ts';
-import type { ReleasedService } from '../../domain/plans/application/plan.ts';
-import { WHOLE_DEPLOYMENT } from '../../domain/discovery/deployment-pods.ts';
-import type { Generation } from '../../domain/services/state/record.ts';
-import { servicePodSettingsOf } from '../../domain/services/kubernetes/shape.ts';
 
 /** `etcd backup --every`: adds `retention`, a copy of the zone's retention rules. */
 export const deprecatedScheduleFields = (plan: object): { readonly retention?: Retention } =>
@@ -41,7 +35,7 @@ export function withSnapshotHashes({ snapshot, ...backup }: Backup): BackupWithH
 
 type RollWithOldFields = RollPlan & { readonly shape: { readonly group?: string } };
 
-const withSoakOption = <P extends ServiceChange>(plan: P): P => ({
+export const withSoakOption = <P extends Pick<ServiceChange, 'spec' | 'options'>>(plan: P): P => ({
   ...plan,
   options: {
     ...plan.options,
@@ -71,69 +65,6 @@ export const withDeprecatedApplyFields = (
   rolls: plan.rolls.map(withOldRollFields),
   adjustments: plan.adjustments.map(withSoakOption),
 });
-
-/** Describes a Deployment's release in the JSON fields of a StatefulSet roll or adjustment, where those fields still apply. */
-export function releasedServiceFields(
-  { plan, live }: ComparedRelease,
-  at: number,
-): { readonly service: string; readonly change?: DeploymentChange | undefined } {
-  const [{ zone, options }, change] = [plan, live?.deployments[at]];
-  const { service, spec, version, definition, definedAs } = plan.services[at] as ReleasedService;
-  const pods = (count = 0): Generation => ({
-    generation: WHOLE_DEPLOYMENT,
-    first: WHOLE_DEPLOYMENT,
-    version,
-    count,
-  });
-  const counts =
-    change === undefined || startsNewPods(change)
-      ? { old: change?.formerCount ? [pods(change.formerCount)] : [], next: pods(change?.count) }
-      : { runs: pods(change.formerCount), count: change.count };
-  const timing = { drainSeconds: spec.drain_seconds, soakSeconds: soakSecondsOf(spec.strategy, options) };
-  const fields = {
-    zone,
-    spec,
-    shape: servicePodSettingsOf(spec),
-    definition,
-    definedAs,
-    options,
-    ...counts,
-    ...timing,
-  };
-  return { service, ...fields, change };
-}
-
-/** `service plan`: lists the services of applications among `rolls`, `adjustments` and `unchanged` too, and adds `live` to each release. */
-export function withReleasedServices(
-  plan: ReturnType<typeof withDeprecatedApplyFields>,
-  releases: readonly ComparedRelease[],
-): typeof plan {
-  if (releases.length === 0) return plan;
-  const all = releases.flatMap((one) => one.plan.services.map((_, at) => releasedServiceFields(one, at)));
-  const {
-    rolls = [],
-    adjustments = [],
-    unchanged = [],
-  } = Object.groupBy(all, ({ change }) =>
-    change === undefined || startsNewPods(change)
-      ? 'rolls'
-      : change.method === 'apply'
-        ? 'adjustments'
-        : 'unchanged',
-  );
-  const gone = [
-    ...releases.flatMap((one) => one.plan.request.removed.map(({ service }) => service)),
-    ...(plan.left ?? []),
-  ];
-  return {
-    ...plan,
-    rolls: [...plan.rolls, ...rolls],
-    adjustments: [...plan.adjustments, ...adjustments],
-    unchanged: [...plan.unchanged, ...unchanged.map(({ service }) => service)],
-    gone: [...plan.gone, ...gone.map((service) => ({ service, generations: [] }))],
-    releases: releases.map((one) => ({ ...one.plan, live: one.live })),
-  } as typeof plan;
-}
 
 /** `image bake --plan`: adds `content.rootDevice` and `content.recipe.test`. */
 export const withDeprecatedBakeFields = (

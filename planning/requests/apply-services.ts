@@ -16,7 +16,7 @@ import { documentName, type UserDocument } from '../input/yaml-file.ts';
 import type { OperationRequest } from '../request.ts';
 import { parseRollFlags, type RollFlags, rollFlagsOf } from '../services/roll-options.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
-import { withDeprecatedApplyFields, withReleasedServices } from '../compat/json-fields.ts';
+import { withDeprecatedApplyFields } from '../compat/json-fields.ts';
 import { olderBorderNotes } from '../../domain/plans/service/border-support.ts';
 import type { PendingBundles } from '../applications/bundles.ts';
 import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
@@ -31,6 +31,7 @@ import { serviceUrls } from '../../domain/services/state/urls.ts';
 import { routingDefinitionWithFqdns } from '../../domain/plans/service/roll.ts';
 import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 import { findDroppedServices, unprunedServicesNotes } from '../compat/stateful-set-manifests/pruning.ts';
+import { withDeployments } from '../compat/deployment-fields.ts';
 
 interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
@@ -198,7 +199,7 @@ async function requestApply(
       ...(prune ? gone.map((service) => `service ${service}`) : []),
       ...compared.releases.flatMap(({ live }) => live?.deletions.map(objectLabel) ?? []),
     ],
-    document: { plan: withReleasedServices(withDeprecatedApplyFields(plan), compared.releases), hash },
+    document: { plan: withDeployments(withDeprecatedApplyFields(plan), compared, ground), hash },
     hash,
     already: hasChangesToApply(plan) || compared.hasChanges ? undefined : noChangeResult,
     input: {

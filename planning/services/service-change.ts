@@ -23,14 +23,15 @@ import type { PlanningState } from './running-services.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { withDeprecatedServiceChangeFields, releasedServiceFields } from '../compat/json-fields.ts';
+import { withDeprecatedServiceChangeFields } from '../compat/json-fields.ts';
 import { olderBorderNotes } from '../../domain/plans/service/border-support.ts';
 import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
-import { compareWithZone, type ComparedRelease } from '../applications/live-plan.ts';
+import { compareWithZone } from '../applications/live-plan.ts';
 import type { ServiceReleasePlan } from '../../domain/plans/application/plan.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { PendingBundles } from '../applications/bundles.ts';
 import { computePlan } from '../compute-plan.ts';
+import { deploymentFields, type DeploymentFields } from '../compat/deployment-fields.ts';
 
 type Request = OperationRequest<'RollingServiceUpdate'>;
 
@@ -94,8 +95,7 @@ interface PlannedChange {
   /** The plan's text, and then any notes. */
   readonly lines: readonly string[];
   readonly hash: string;
-  readonly plan:
-    ReturnType<typeof withDeprecatedServiceChangeFields> | ReturnType<typeof releasedServiceFields>;
+  readonly plan: ReturnType<typeof withDeprecatedServiceChangeFields> | DeploymentFields;
   readonly applications?: string[] | undefined;
 }
 
@@ -118,19 +118,17 @@ async function describeNumberedChange(
 /** @throws {ZonewrightError} `Conflict` if the Deployment already matches its spec */
 async function describeRelease(
   sources: RequestDependencies,
-  { zone, recorded }: ZoneState,
+  zoneState: ZoneState,
   planned: ServiceReleasePlan,
   { service, bundles, isQueued }: Pick<WantedChange, 'service' | 'bundles'> & { readonly isQueued: boolean },
 ): Promise<PlannedChange> {
+  const { zone, recorded } = zoneState;
   const claims = planned.releases.flatMap(({ services }) =>
     services.map((one) => [one.service, one.definition] as const),
   );
   assertNamesAndPortsFree(zone, Object.fromEntries(claims), routingClaimsByService(recorded));
-  const { releases, lines, hash, hasChanges, applications } = await compareWithZone(
-    sources,
-    planned,
-    bundles,
-  );
+  const compared = await compareWithZone(sources, planned, bundles);
+  const { lines, hash, hasChanges, applications } = compared;
   const version = recorded[service]?.version;
   if (!hasChanges && !isQueued)
     throw new ZonewrightError(
@@ -140,13 +138,11 @@ async function describeRelease(
         details: { zone, service, version, isUnchanged: true },
       },
     );
-  const isOwn = (one: { readonly service: string }): boolean => one.service === service;
-  const own = releases.find(({ plan }) => plan.services.some(isOwn)) as ComparedRelease;
   return {
     lines: [lines.join('\n')],
     hash,
     applications,
-    plan: releasedServiceFields(own, own.plan.services.findIndex(isOwn)),
+    plan: deploymentFields(compared, zoneState).find((one) => one.service === service) as DeploymentFields,
   };
 }
 

@@ -15,6 +15,7 @@ import { committedVersionOf } from '../../../domain/services/state/committed.ts'
 import { formatServiceLeftovers, type ServiceLeftovers } from '../../../domain/services/state/leftovers.ts';
 import { findServiceLeftovers } from '../../services/leftovers.ts';
 import { isSurgePodNumber } from '../../../domain/discovery/traffic.ts';
+import { deploymentPlacementField } from '../../../planning/compat/deployment-fields.ts';
 
 export async function printService(output: Output, name: string, service: string): Promise<void> {
   const state = await readZoneState(loadContext(), name);
@@ -30,6 +31,7 @@ export async function printService(output: Output, name: string, service: string
       format: 'service/1',
       zone,
       service,
+      ...deploymentPlacementField(recorded),
       ...recorded,
       ...attempted,
       urls,

@@ -5,6 +5,7 @@ import {
   rolloutSettingsOf,
   rolloutSettingsText,
   assertMetricGateHasPrometheus,
+  totalInstances,
   type RolloutSettings,
 } from './rollout-settings.ts';
 import { specInEffect, type FormerlyIgnoredChoice } from '../../compat/formerly-ignored.ts';
@@ -138,8 +139,6 @@ export function planRoll(request: RollRequest): RollPlan {
     first: highestInstanceNumber(running) + 1,
     count,
   };
-  const after = minAvailableOf(spec, count);
-  const oldCount = old.reduce((sum, one) => sum + one.count, 0);
   const plan = {
     zone,
     service,
@@ -152,7 +151,7 @@ export function planRoll(request: RollRequest): RollPlan {
     placement,
     ...(placedAt === undefined ? {} : { placedAt }),
     object: statefulSet({ service, ...next, shape, placement }),
-    budget: { during: old.length === 0 ? after : Math.min(after, oldCount), after },
+    budget: rollBudgetOf(spec, count, old),
     definition: routingDefinitionWithFqdns(service, specInEffect(request), request.domain),
     ...(definedAs === undefined ? {} : { definedAs }),
     drainSeconds: spec.drain_seconds,
@@ -194,6 +193,15 @@ export const highestInstanceNumber = (running: readonly Pick<Generation, 'first'
 /** The disruption budget: how many instances must keep serving during evictions. */
 export const minAvailableOf = ({ min_available: wanted }: ServiceSpec, count: number): number =>
   resolveInstanceCount(wanted ?? count, count);
+
+export function rollBudgetOf(
+  spec: ServiceSpec,
+  count: number,
+  old: readonly Generation[],
+): RollPlan['budget'] {
+  const after = minAvailableOf(spec, count);
+  return { during: old.length === 0 ? after : Math.min(after, totalInstances(old)), after };
+}
 
 /** Returns a service's routing definition with full host names. Its own name is omitted, as that is always routed. */
 export function routingDefinitionWithFqdns(

@@ -82,16 +82,33 @@ export function rolloutSettingsOf({
   old,
 }: RolloutOverrides): RolloutSettings {
   assertUsableGateAddress(service, strategy.gate);
-  const canary = old.length === 0 || options.rollback ? undefined : canaryOf(strategy, count);
+  const checks = rolloutChecksOf({ strategy, options, count, old });
+  const { canary } = checks;
   const room = surgeLimitsOf(strategy, count);
   assertRoomForCanary(service, strategy, canary?.steps?.at(-1), count + room.surge - totalInstances(old));
   const isTight = old.length > 0 && (strategy.surge !== undefined || room.missing > 0);
   return {
     batches: cumulativeRollBatchSizes(service, count, options.batch ?? strategy.batch, canary?.count),
-    ...(canary ? { canary } : {}),
-    ...(strategy.gate && !options.skipGate && !options.rollback ? { gate: strategy.gate } : {}),
     ...(isTight ? { moves: planSurgeSteps(service, count, old, room) } : {}),
     least: count - room.missing,
+    ...checks,
+  };
+}
+
+/** How a roll checks the new version, and what it does if a check fails. */
+export function rolloutChecksOf({
+  strategy = {},
+  options,
+  count,
+  old,
+}: Omit<RolloutOverrides, 'service'>): Pick<
+  RolloutSettings,
+  'canary' | 'gate' | 'soakSeconds' | 'onFailure'
+> {
+  const canary = old.length === 0 || options.rollback ? undefined : canaryOf(strategy, count);
+  return {
+    ...(canary ? { canary } : {}),
+    ...(strategy.gate && !options.skipGate && !options.rollback ? { gate: strategy.gate } : {}),
     soakSeconds: soakSecondsOf(strategy, options),
     ...(strategy.on_failure === 'roll-back' ? { onFailure: strategy.on_failure } : {}),
   };
