@@ -77,6 +77,7 @@ export const GATE_FILES = {
     'test/planning/charts.test.ts': 0.1,
     'test/planning/kubernetes-upgrade.test.ts': 0.4,
     'test/planning/url-credentials.test.ts': 0.3,
+    'test/releases/same-script.test.ts': 9,
     'test/services/application-faults.test.ts': 2.5,
     'test/services/stateful-set-manifests.test.ts': 1.5,
     'test/services/roll.test.ts': 1.5,

@@ -8,16 +8,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CreateAliasCommand, CreateKeyCommand } from '@aws-sdk/client-kms';
 import { Worker } from '@temporalio/worker';
-import { createFencingTokenReader, createZoneLockCheckCache } from '../../activities/cloud/fences.ts';
-import { createZoneActivities } from '../../activities/zone.ts';
 import { createSigningRequest } from '../../agents/host/key-pairs.ts';
 import { decryptForMachine } from '../../agents/host/open-sealed.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { readObjectText, writeObjectText } from '../../connections/zone-store.ts';
 import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
 import { zoneQueue } from '../../domain/queues.ts';
-import { recordHollowZone } from '../../sandbox/hollow-zone/store.ts';
-import { HollowZone, INSTANCE_IDS } from '../../sandbox/hollow-zone/zone.ts';
 import { startCloud } from '../activities/emulator.ts';
 import { zonewright } from '../clients/cli/cli.ts';
 import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
@@ -30,7 +26,13 @@ import { LOGIN_SETTINGS_KEY } from '../../domain/users/login-settings.ts';
 export const RESOLVER = '127.65.0.53';
 export const bucket = 'pipeline-store';
 
-async function startZone({ clients }, temporal, defer) {
+/** @param checkout the source of the zone's agents and activities */
+export async function startZone({ clients }, temporal, defer, checkout = join(import.meta.dirname, '../..')) {
+  const load = (path) => import(join(checkout, path));
+  const { createFencingTokenReader, createZoneLockCheckCache } = await load('activities/cloud/fences.ts');
+  const { createZoneActivities } = await load('activities/zone.ts');
+  const { recordHollowZone } = await load('sandbox/hollow-zone/store.ts');
+  const { HollowZone, INSTANCE_IDS } = await load('sandbox/hollow-zone/zone.ts');
   const zone = await HollowZone.make();
   defer(() => zone.stop());
   await zone.start();
@@ -103,10 +105,8 @@ async function serverContext(folder, cloud, temporal) {
   };
 }
 
-/** bob may do everything. The pipeline may release the service `hello` and the application `shop` in zone03. */
-export async function startTeam(defer) {
-  const folder = mkdtempSync(join(tmpdir(), 'zonewright-pipeline-'));
-  defer(() => rmSync(folder, { recursive: true, force: true }));
+/** Temporal, and the AWS emulator with a zone store and its KMS key. */
+export async function startServers(defer) {
   const [cloud, temporal] = await Promise.all([startCloud(), realServer()]);
   defer(() => Promise.all([cloud.stop(), temporal.teardown()]));
   await cloud.bucket(bucket);
@@ -114,6 +114,14 @@ export async function startTeam(defer) {
   await cloud.clients.kms.send(
     new CreateAliasCommand({ AliasName: 'alias/zonewright', TargetKeyId: KeyMetadata.KeyId }),
   );
+  return { cloud, temporal };
+}
+
+/** bob may do everything. The pipeline may release the service `hello` and the application `shop` in zone03. */
+export async function startTeam(defer) {
+  const folder = mkdtempSync(join(tmpdir(), 'zonewright-pipeline-'));
+  defer(() => rmSync(folder, { recursive: true, force: true }));
+  const { cloud, temporal } = await startServers(defer);
 
   const envs = { server: { ZONEWRIGHT_CONTEXT: 'server' } };
   const envOf = (user) => ({
