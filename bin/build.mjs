@@ -76,12 +76,19 @@ function buildDeclaration(path) {
   writeFileSync(join(DIST, path.replace(/\.ts$/, '.d.ts')), text);
 }
 
+async function buildPriceList() {
+  const { parse } = await import('yaml');
+  const prices = parse(readFileSync(join(ROOT, 'planning/account/prices.yaml'), 'utf8'), { merge: true });
+  writeFileSync(join(DIST, 'planning/account/prices.json'), JSON.stringify(prices));
+}
+
 await runLauncher(async () => {
   // `npm pack` and `npm install --global` run `prepare` without installing the dependencies first.
   if (!hasPackages()) installPackages();
   rmSync(DIST, { recursive: true, force: true });
   await Promise.all(shippedFiles().map(buildFile));
   DECLARATIONS.forEach(buildDeclaration);
+  await buildPriceList();
   mkdirSync(join(DIST, DEVELOPMENT_TOOLS));
   writeFileSync(join(DIST, DEVELOPMENT_TOOLS, 'index.js'), 'export const DEVELOPMENT_TOOLS = {};\n');
   const { name, version, type, dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));

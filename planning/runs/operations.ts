@@ -3,7 +3,7 @@ import type { Client, WorkflowExecutionInfo } from '@temporalio/client';
 import type { RecordedActor } from '../../domain/approvals/actors.ts';
 import type { Explanation } from '../../domain/explain.ts';
 import { operationIdOfRun, type WorkflowRunInfo } from '../../domain/operations/operation-id.ts';
-import { operations } from '../../domain/operations.ts';
+import { OPERATION_TRAITS } from '../../domain/operations/traits.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import type { OperationOutcome, OperationState } from '../../domain/operations/states.ts';
 import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts';
@@ -70,7 +70,7 @@ export async function listOperations(client: Client, filter: OperationFilter): P
 }
 
 /** Visibility query term for all operations. It also matches by type, as new workflows lack the search attribute. */
-const IS_OPERATION = `(${SEARCH_ATTRIBUTES.operation} IS NOT NULL OR WorkflowType IN ('${Object.keys(operations).join("', '")}'))`;
+const IS_OPERATION = `(${SEARCH_ATTRIBUTES.operation} IS NOT NULL OR WorkflowType IN ('${Object.keys(OPERATION_TRAITS).join("', '")}'))`;
 const OPEN = "ExecutionStatus = 'Running'";
 
 function queryOf({ zone, type, actor: by, state, outcome, since, until, all }: OperationFilter): string {

@@ -24,6 +24,7 @@ import { after, before, test } from 'node:test';
 import { buildSync } from 'esbuild';
 import { isBundled } from '../../bin/run-bundle.mjs';
 import project from '../../package.json' with { type: 'json' };
+import { readPrices } from '../../planning/account/prices.ts';
 import { workflowBundleVersion } from '../../workers/version.ts';
 import { createTestUser, useTemporal } from '../clients/cli/cli.ts';
 import { CHECKOUT, copyCheckout, pack } from './checkout-copy.ts';
@@ -197,6 +198,10 @@ test('the bundle prints what the unbundled code prints, with an empty, a filled,
   assert.equal(printed(cache, command), expected);
   assert.ok(!readFileSync(code).equals(damaged));
   assert.equal(printed('/dev/null/cache', command), expected);
+});
+
+test("the package's built price list has the prices of the source", async () => {
+  assert.deepEqual(call(LOCAL, 'planning/account/prices.js', 'readPrices()'), await readPrices());
 });
 
 test('the bundle comes with the licenses of its packages, and names no folder of the build', () => {

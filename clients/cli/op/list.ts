@@ -170,8 +170,9 @@ async function hasOperations(zone: string): Promise<boolean> {
 
 /** @throws {ClientError} if the type is unknown, because an empty list would hide the typo */
 async function checkOperationType(type: string | undefined): Promise<void> {
+  if (type === undefined) return;
   const { operations } = await import('../../../domain/operations.ts');
-  if (type === undefined || Object.hasOwn(operations, type)) return;
+  if (Object.hasOwn(operations, type)) return;
   const { nearestWord } = await import('../../../domain/text/spelling.ts');
   const types = Object.keys(operations);
   const nearest = nearestWord(type, types);
