@@ -12,5 +12,3 @@ export function canarySteps(services: ServicesFile): readonly (number | string)[
   const canary = services['web']?.strategy?.canary;
   return canary ? canary.traffic_percent : undefined;
 }
-
-export const onDemand: ZoneFile['workers'] = [{ instanceType: 't3.medium', count: 2, spot: null }];

@@ -9,4 +9,4 @@ export const taintKeys = ({ taints }: Pool) =>
   taints?.map((one) => (typeof one === 'string' ? one.split('=')[0] : one.key));
 
 export const spotTypes = ({ spot }: Pool): readonly string[] | undefined =>
-  typeof spot === 'object' ? spot.instanceTypes : undefined;
+  typeof spot === 'object' ? spot.instanceTypes?.map((type) => type.trim()) : undefined;
