@@ -8,7 +8,8 @@ const idleUrls: string[] = [];
 
 /** Returns an empty moto that only the caller uses until it calls `release`. The server ends with the test process. */
 export async function borrowMoto(): Promise<{ url: string; release: () => void }> {
-  const url = await (idleUrls.length > 0 ? reset(idleUrls.pop()) : start());
+  const idle = idleUrls.pop();
+  const url = await (idle === undefined ? start() : reset(idle));
   return { url, release: () => void (idleUrls.includes(url) || idleUrls.push(url)) };
 }
 
