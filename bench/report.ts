@@ -1,14 +1,16 @@
-/** Renders `bench/results.json` as `docs/reference/benchmarks.md` and its chart. To run it alone: `node bench/report.ts`. */
+/** Renders `bench/results.json` as `docs/reference/benchmarks.md`, its chart and the README's figures. To run it alone: `node bench/report.ts`. */
 import { execFileSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { drawChart } from './chart.ts';
+import { headlineTable } from './headlines.ts';
 import { formatValue, measurementKey, median, type BenchResult, type Measurement } from './measurement.ts';
 import { readResults, RESULTS_FILE, type Entry, type Figure, type Results } from './results.ts';
 import { SECTIONS, type Section } from './sections.ts';
 
 const ROOT = join(import.meta.dirname, '..');
 export const PAGE_FILE = join(ROOT, 'docs/reference/benchmarks.md');
+export const README_FILE = join(ROOT, 'README.md');
 export const CHART_FILE = join(ROOT, 'docs/pictures/benchmarks.svg');
 
 const INTRODUCTION = `# Benchmarks
@@ -36,11 +38,17 @@ per zone), 2 s for a NAT gateway and 1.5 s for an image.
 export function writeReport(): void {
   const results = readResults();
   writeFileSync(PAGE_FILE, renderPage(results));
+  writeFileSync(README_FILE, renderReadme(results));
   const rollouts = results.benchmarks['hollow-roll'];
   if (rollouts) writeFileSync(CHART_FILE, drawChart(rollouts));
   const prettier = join(ROOT, 'node_modules/.bin/prettier');
-  execFileSync(prettier, ['--write', '--log-level', 'warn', PAGE_FILE, RESULTS_FILE]);
+  execFileSync(prettier, ['--write', '--log-level', 'warn', PAGE_FILE, README_FILE, RESULTS_FILE]);
 }
+
+export const renderReadme = (results: Results): string =>
+  readFileSync(README_FILE, 'utf8').replace(/^\| Task .*\n(\|.*\n)+/m, () =>
+    renderTable(headlineTable(results), '---'),
+  );
 
 export function renderPage({ benchmarks, manual }: Results): string {
   return [
@@ -80,8 +88,11 @@ function renderConditions({ month, release, computer, load, figures }: Entry): s
   ].join('; ');
 }
 
-function renderTable([head = [], ...rows]: readonly (readonly string[])[]): string {
-  const alignment = head.map((_, index) => (index === 0 ? '---' : '--:'));
+function renderTable(
+  [head = [], ...rows]: readonly (readonly string[])[],
+  ofFigures: string = '--:',
+): string {
+  const alignment = head.map((_, index) => (index === 0 ? '---' : ofFigures));
   return [head, alignment, ...rows].map((cells) => `| ${cells.join(' | ')} |\n`).join('');
 }
 

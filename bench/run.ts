@@ -62,7 +62,7 @@ async function main(): Promise<number> {
     if (!given.json) process.stdout.write(`${formatResult(result)}\n`);
   }
   if (given.json) process.stdout.write(`${JSON.stringify(results, undefined, 2)}\n`);
-  process.stderr.write('Updated bench/results.json and docs/reference/benchmarks.md\n');
+  process.stderr.write('Updated bench/results.json, docs/reference/benchmarks.md and README.md\n');
   return 0;
 }
 

@@ -7,7 +7,14 @@ import { countCalls } from '../../bench/calls.ts';
 import { drawChart } from '../../bench/chart.ts';
 import { stage } from '../../bench/history.ts';
 import { Measurements, median, type BenchResult, type Measurement } from '../../bench/measurement.ts';
-import { CHART_FILE, formatResult, PAGE_FILE, renderPage } from '../../bench/report.ts';
+import {
+  CHART_FILE,
+  formatResult,
+  PAGE_FILE,
+  README_FILE,
+  renderPage,
+  renderReadme,
+} from '../../bench/report.ts';
 import { readResults, RESULTS_FILE, saveResult } from '../../bench/results.ts';
 
 const resultOf = (bench: string, measurements: readonly Measurement[]): BenchResult => ({
@@ -73,10 +80,12 @@ test('a run replaces the figures of its benchmark and keeps all others', (t) => 
   );
 });
 
-test('the page and its chart are current (to update them: node bench/report.ts)', () => {
+test('the page, its chart and the README are current (to update them: node bench/report.ts)', () => {
   const results = readResults();
   const withoutPadding = (page: string): string => page.replace(/ +/g, ' ').replace(/--+/g, '--');
   assert.equal(withoutPadding(readFileSync(PAGE_FILE, 'utf8')), withoutPadding(renderPage(results)));
+  assert.equal(withoutPadding(readFileSync(README_FILE, 'utf8')), withoutPadding(renderReadme(results)));
+  assert.doesNotMatch(renderReadme(results), /not measured/);
   assert.equal(readFileSync(CHART_FILE, 'utf8'), drawChart(results.benchmarks['hollow-roll']!));
 });
 
