@@ -115,7 +115,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   commands: {
     method:
-      'Times two short commands of the installed package, as whole processes, by turns with those of release 0.5.0, which has no bundle. Each command has run before, so its compiled code is cached. `op list` asks a local Temporal that has no open operation. `validate` reads `examples/zone.yaml` and `examples/services.yml`. The start of Node alone is the floor.',
+      "Times two short commands of the installed package, as whole processes, by turns with those of release 0.5.0, which has no bundle. Each command has run before, so its compiled code is cached. `op list` asks a local Temporal that has a worker and no open operation. `validate` reads `examples/zone.yaml` and `examples/services.yml`. The rest of the time goes mostly to the start of Node and its built-in modules, to reading the cached code, and to building the Temporal SDK's protocol types or the files' schemas.",
     tables: [
       rowPerGroup('command', same('op list', 'validate'), same('time', 'release 0.5.0', 'ratio')),
       list('', same('start of Node alone')),
@@ -169,7 +169,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   'hollow-roll': {
     method:
-      "Compares a roll with the rolling update of a Deployment and with a blue-green Argo Rollout, under 100 requests per second. Machines and kubelets are simulated: a pod is ready after 500 ms, and cuts its connections when it stops. The baselines' pods have an HTTP readiness probe and a `preStop` sleep of 5 s. A roll drains its old instances instead, and has no soak here. The Deployment has the same limits as the roll: 100% surge and no unavailable pods. Each rollout starts in a settled zone, with the request limits of a director's controller manager and scheduler. A roll's traffic has moved when every router has confirmed it. Both baselines run behind kube-proxy and wait for no router: their time ends when their controller reports completion. Argo keeps its old pods for another 30 s.",
+      "Compares a roll with the rolling update of a Deployment and with a blue-green Argo Rollout, under 100 requests per second. Machines and kubelets are simulated: a pod is ready after 500 ms, and cuts its connections when it stops. The baselines' pods have an HTTP readiness probe and a `preStop` sleep of 5 s. A roll drains its old instances instead, and has no soak here. The clients keep their connections open, so a baseline can still lose a request as an old pod stops; an application that shuts down gracefully may lose none. The Deployment has the same limits as the roll: 100% surge and no unavailable pods. Each rollout starts in a settled zone, with the request limits of a director's controller manager and scheduler. A roll's traffic has moved when every router has confirmed it. Both baselines run behind kube-proxy and wait for no router: their time ends when their controller reports completion. Argo keeps its old pods for another 30 s.",
     tables: [
       comparison([5, 20], ROLLOUT_TOOLS),
       list('zonewright', {
@@ -229,7 +229,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   application: {
     method:
-      'In the zone of [hollow-roll](#hollow-roll), the same Deployment, with a `maxSurge` of 100% and a Service, is updated once as it is and once as a published application. The time of the release includes its plan, and ends when the routers send all requests to the new pods, and the old pods have been told to leave the Service. The old pods wait 5 s before they stop. Both cores are busy throughout. Kubernetes and etcd take 44 s of CPU time for the release and 24 s for the plain update, which alone rules out the target: each new pod must pass a readiness gate, and each old pod is deregistered before it stops. The agents, the Temporal workers, the simulated kubelets and HAProxy take another 20 s. In the way back, 5 pods of an old version take 20 s to start, and requests go through the router.',
+      'In the zone of [hollow-roll](#hollow-roll), the same Deployment, with a `maxSurge` of 100% and a Service, is updated once as it is and once as a published application. The time of the release includes its plan, and ends when the routers send all requests to the new pods, and the old pods have been told to leave the Service. In both, the old pods wait 5 s before they stop. Both cores are busy throughout, mostly with Kubernetes and etcd: in a release, each new pod must pass a readiness gate, and each old pod is deregistered before it stops. In the way back, 5 pods of an old version take 20 s to start, and requests go through the router.',
     tables: [
       comparison([500], ROLLOUT_TOOLS.slice(0, 2)),
       list('', {

@@ -1,4 +1,5 @@
 import { TestWorkflowEnvironment } from '@temporalio/testing';
+import { Worker } from '@temporalio/worker';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,6 +11,13 @@ import { useTemporal } from '../../test/clients/cli/cli.ts';
 import { installPackage } from '../../test/project/installed-package.ts';
 import { obtainCheckout } from '../../test/system/old-checkout.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
+import { workflowBundle } from '../../workers/bundle.ts';
+import {
+  pinnedDeploymentOptions,
+  registerTemporalWorkerVersion,
+  workflowBundleVersion,
+} from '../../workers/version.ts';
 import type { Bench } from '../bench.ts';
 import { Measurements, type Measurement } from '../measurement.ts';
 
@@ -28,13 +36,26 @@ export const commands: Bench = {
     const temporal = await TestWorkflowEnvironment.createLocal({ server: { executable } });
     try {
       await setUpTemporalNamespace(temporal.client);
-      return await measure(home, temporal.address, repeat * RUNS_PER_REPETITION);
+      return await withWorker(temporal, () => measure(home, temporal.address, repeat * RUNS_PER_REPETITION));
     } finally {
       await temporal.teardown();
       rmSync(home, { recursive: true });
     }
   },
 };
+
+/** A user's Temporal has a worker. Without any worker version, `op list` waits a moment and asks again. */
+async function withWorker<T>(temporal: TestWorkflowEnvironment, body: () => Promise<T>): Promise<T> {
+  const bundle = await workflowBundle();
+  const version = workflowBundleVersion(bundle);
+  const worker = await Worker.create({
+    connection: temporal.nativeConnection,
+    taskQueue: TASK_QUEUES.workflows,
+    workflowBundle: bundle,
+    workerDeploymentOptions: pinnedDeploymentOptions(version),
+  });
+  return worker.runUntil(() => registerTemporalWorkerVersion(temporal.client, version).then(body));
+}
 
 async function measure(home: string, address: string, runs: number): Promise<readonly Measurement[]> {
   const current = installPackage(join(home, 'current'));
