@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { execFileSync } from 'node:child_process';
-import { findTests, selectTests, type TestFile } from '../runner/files.ts';
+import { findTests, isStory, selectTests, type TestFile } from '../runner/files.ts';
 import { parseOptions } from '../runner/options.ts';
 import { minutesOf, shardOf } from '../runner/schedule.ts';
 import { TestRun } from '../runner/test-run.ts';
@@ -62,6 +62,16 @@ test('shards hold every gate file once, in order, and differ by less than a minu
   assert.deepEqual(shards.map(inOrder), shards);
   const minutes = shards.map((shard) => shard.reduce((sum, file) => sum + minutesOf(file), 0));
   assert.ok(Math.max(...minutes) - Math.min(...minutes) < 1, minutes.join());
+});
+
+test('no number of shards splits a story', () => {
+  const files = selectTests(findTests(join(import.meta.dirname, '../..')), 'gate');
+  const storiesOf = (some) => [...new Set(some.map(({ stage }) => stage).filter(isStory))];
+  assert.notDeepEqual(storiesOf(files), []);
+  for (let count = 2; count < 12; count++) {
+    const shards = Array.from({ length: count }, (_, at) => shardOf(files, at + 1, count));
+    assert.deepEqual(shards.flatMap(storiesOf).toSorted(), storiesOf(files).toSorted());
+  }
 });
 
 test('a budget goes to what failed, then to what changes touch, then to what has not run for longest', (t) => {

@@ -7,8 +7,10 @@ import { GATE_FILES } from './gate-files.ts';
  * The stages of a run, in order. Unit tests run in parallel and all others one at a time. The sandbox is taken down
  * after each stage, so that its machines do not slow down the next one; baked images are kept.
  */
-export const STAGES = ['unit', 'sandbox', 'shared zone', 'own zone', 'alone'] as const;
-export type Stage = (typeof STAGES)[number];
+export const STAGES = Object.keys(GATE_FILES) as Stage[];
+export type Stage = keyof typeof GATE_FILES;
+
+export const isStory = (stage: Stage): boolean => stage.startsWith('story: ');
 
 /** `test` is `npm test`, `quick` a part of it, `all` adds the gate's unit tests to it, and `exhaustive` is every file without sampling. */
 export type Suite = 'quick' | 'test' | 'all' | 'gate' | 'exhaustive';
@@ -49,13 +51,16 @@ export function findTests(root: string): TestFile[] {
   return STAGES.flatMap((stage) => files.filter((file) => file.stage === stage));
 }
 
-/** The files of a suite. With `filters`, the files whose path contains one of them, whichever suite they belong to. */
+/** The files of a suite. With `filters`, the files whose path contains one of them or whose story has that name, whichever suite they belong to. */
 export function selectTests(
   files: readonly TestFile[],
   suite: Suite,
   filters: readonly string[] = [],
 ): TestFile[] {
-  if (filters.length > 0) return files.filter(({ path }) => filters.some((filter) => path.includes(filter)));
+  if (filters.length > 0)
+    return files.filter(({ path, stage }) =>
+      filters.some((filter) => path.includes(filter) || (isStory(stage) && stage === filter)),
+    );
   return files.filter(({ stage, gateMinutes }) => {
     const isGateFile = gateMinutes !== undefined;
     switch (suite) {

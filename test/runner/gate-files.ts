@@ -138,25 +138,35 @@ export const GATE_FILES = {
     'test/zone/missing-automation.test.ts': 0.5,
     'test/zone/disturbed.test.ts': 26.6,
   },
+  // The steps of a story use one zone in this order, and the last step destroys it. See `test/zone/stories.ts`.
+  'story: default settings': {
+    'test/zone/adopted.test.ts': 9.3,
+    'test/zone/failover.test.ts': 7,
+    'test/zone/service-options.test.ts': 3.6,
+    'test/zone/hardening.test.ts': 7.3,
+  },
+  'story: optional settings': {
+    'test/zone/hosts.test.ts': 5.3,
+    'test/zone/node-router.test.ts': 2.1,
+    'test/zone/changes.test.ts': 4.3,
+  },
+  'story: three directors': {
+    'test/zone/encryption.test.ts': 6.8,
+    'test/zone/lost-directors.test.ts': 6.5,
+  },
+  'story: outages': {
+    'test/zone/mishaps.test.ts': 5.7,
+    'test/zone/resiliency.test.ts': 9.4,
+  },
   // These need a zone with other settings, or damage their zone for good.
   'own zone': {
-    'test/zone/failover.test.ts': 7,
     'test/zone/options.test.ts': 3.7,
-    'test/zone/encryption.test.ts': 6.8,
-    'test/zone/hardening.test.ts': 7.3,
     'test/zone/rotation.test.ts': 16.2,
     'test/zone/kubernetes-upgrade.test.ts': 9.9,
     'test/zone/five-directors.test.ts': 2.4,
-    'test/zone/lost-directors.test.ts': 6.5,
-    'test/zone/changes.test.ts': 4.3,
     'test/zone/production.test.ts': 12.2,
-    'test/zone/resiliency.test.ts': 9.4,
-    'test/zone/mishaps.test.ts': 5.7,
     'test/zone/reboots.test.ts': 3.3,
-    'test/zone/hosts.test.ts': 5.3,
     'test/zone/genesis.test.ts': 5.7,
-    'test/zone/node-router.test.ts': 2.1,
-    'test/zone/service-options.test.ts': 3.6,
     'test/zone/monitoring.test.ts': 6.4,
     'test/zone/settings.test.ts': 11.6,
     'test/zone/existing-vpc.test.ts': 10.8,
@@ -169,7 +179,6 @@ export const GATE_FILES = {
     'test/zone/public-domain.test.ts': 6.3,
     'test/zone/hollow-nodes.test.ts': 10.8,
     'test/zone/autoscaling.test.ts': 15.2,
-    'test/zone/adopted.test.ts': 9.3,
   },
   // Last, because the hostile account removes the baked images.
   alone: {

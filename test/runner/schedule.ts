@@ -1,5 +1,5 @@
 /** Divides test files between computers, and chooses those that fit into a time budget. */
-import type { TestFile } from './files.ts';
+import { isStory, type TestFile } from './files.ts';
 
 /** The estimates were measured with this many unit tests at once. A shard must not depend on the computer that runs it. */
 const PARALLEL_UNIT_TESTS = 3;
@@ -17,14 +17,16 @@ export function minutesOf({ path, stage, gateMinutes = SLOW_FILES[path] }: TestF
   return stage === 'unit' ? (gateMinutes ?? 0.2) / PARALLEL_UNIT_TESTS : (gateMinutes ?? 0.7);
 }
 
-/** The files of shard `index`, counted from 1, in their original order. All shards take about equally long. */
+/** The files of shard `index`, counted from 1, in their original order. All shards take about equally long, and a story stays whole. */
 export function shardOf(files: readonly TestFile[], index: number, count: number): TestFile[] {
   const minutes = Array<number>(count).fill(0);
   const chosen = new Set<TestFile>();
-  for (const file of files.toSorted((a, b) => minutesOf(b) - minutesOf(a) || (a.path < b.path ? -1 : 1))) {
+  const groups = Map.groupBy(files, ({ stage, path }) => (isStory(stage) ? stage : path));
+  const timeOf = (name: string): number => groups.get(name).reduce((sum, file) => sum + minutesOf(file), 0);
+  for (const name of [...groups.keys()].toSorted((a, b) => timeOf(b) - timeOf(a) || (a < b ? -1 : 1))) {
     const shortest = minutes.indexOf(Math.min(...minutes));
-    minutes[shortest]! += minutesOf(file);
-    if (shortest === index - 1) chosen.add(file);
+    minutes[shortest]! += timeOf(name);
+    if (shortest === index - 1) for (const file of groups.get(name)) chosen.add(file);
   }
   return files.filter((file) => chosen.has(file));
 }

@@ -1,27 +1,26 @@
 /** A zone with machines survives the loss of Temporal's database during a roll, and restores of older copies of it. */
 import assert from 'node:assert/strict';
-import { after, before, suite, test } from 'node:test';
+import { before, suite, test } from 'node:test';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import type { AdoptionPlan } from '../../domain/plans/zone/adopt.ts';
 import { zoneWatchWorkflowId } from '../../domain/zone/automation/watch.ts';
-import { kubectl, powerCut } from '../system/machines.ts';
+import { kubectl, powerCut, powerOn } from '../system/machines.ts';
 import { awsProxy, good, json, operations, run, until } from '../system/cli.ts';
 import { copyTemporal, loseTemporal } from '../system/temporal-database.ts';
 import { assertRequests } from '../request-loss.ts';
-import { OwnZone } from './own-zone.ts';
-import { sharedSandbox } from './shared-zone.ts';
+import { StoryZone } from './stories.ts';
 
 suite('a zone with machines whose Temporal database is lost', { timeout: 2_400_000 }, () => {
-  const zone = new OwnZone(9);
+  const zone = new StoryZone('default settings');
   let restoreOriginal: () => Promise<void>;
   before(async () => {
-    await sharedSandbox();
+    // One test needs a database from before the zone's creation.
+    await zone.discard();
     restoreOriginal = await copyTemporal();
-    await zone.create({});
+    await zone.open();
     await zone.serve(2, 'strategy: { canary: { instances: 1 } }');
   });
-  after(() => zone.destroy());
 
   /** Lists the account's resources, except for the zone store. */
   const listResources = async () =>
@@ -110,7 +109,9 @@ suite('a zone with machines whose Temporal database is lost', { timeout: 2_400_0
     await good('zone', 'watch', zone.name, '--after', '1s');
     const restoreCopy = await copyTemporal();
     await good('zone', 'watch', zone.name, '--end');
-    await powerCut(await zone.machine('worker-1'));
+    const worker = await zone.machine('worker-1');
+    await powerCut(worker);
+    t.after(() => powerOn(worker).then(() => zone.waitUntilHealthy()));
     await restoreCopy();
     const client = await connectTemporal(loadContext('sandbox'));
     t.after(() => client.connection.close());

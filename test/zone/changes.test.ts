@@ -12,12 +12,12 @@ import { discoveryAccess, ETCDCTL } from '../faults/harness/discovery-keys.ts';
 import { inside, powerCut } from '../system/machines.ts';
 import { good, json, sandbox, until } from '../system/cli.ts';
 import { assertRequests } from '../request-loss.ts';
-import { OwnZone } from './own-zone.ts';
+import { StoryZone } from './stories.ts';
 
 suite('a zone that is changed', { timeout: 2_400_000 }, () => {
-  const zone = new OwnZone(11);
+  const zone = new StoryZone('optional settings');
   before(async () => {
-    await zone.create({ 'dns.privateZone': true });
+    await zone.open();
     await zone.serve(2);
   });
   after(() => zone.destroy());

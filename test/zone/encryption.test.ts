@@ -1,26 +1,27 @@
 /** A zone of three directors starts to encrypt its Secrets. The tests build on each other. */
 import { GetObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
-import { after, before, suite, test } from 'node:test';
+import { before, suite, test } from 'node:test';
 import { withAws } from '../../connections/aws.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { backupFolder, backupKeys } from '../../domain/etcd/backup.ts';
 import { good, json, run } from '../system/cli.ts';
 import { kubectl, machinesOf } from '../system/machines.ts';
-import { OwnZone } from './own-zone.ts';
+import { StoryZone } from './stories.ts';
 import { assertCanaries, createCanaries, runWithKilledWorkers, type Canaries } from './recovery-checks.ts';
 
 const NO_QUESTIONS = ['--yes', '--on-failure', 'roll-back'];
 
 suite('the encryption of Secrets', { timeout: 1_800_000 }, () => {
-  const zone = new OwnZone(10);
+  const zone = new StoryZone('three directors');
   let canaries: Canaries;
   let plainBackup: string;
   before(async () => {
-    await zone.create({ 'director.count': 3, 'kubernetes.encryptSecrets': false });
+    // No update can turn the encryption off.
+    await zone.discard();
+    await zone.open({ 'kubernetes.encryptSecrets': false });
     canaries = await createCanaries(zone);
   });
-  after(() => zone.destroy());
 
   /** Takes a backup, and searches its stored snapshot for the canaries' values. */
   async function backUpAndSearch() {

@@ -5,10 +5,10 @@ import { after, before, suite, test } from 'node:test';
 import { stringify } from 'yaml';
 import { awsProxy, good, run, sandbox, until } from '../system/cli.ts';
 import { inside, kubectl, machinesOf, powerCut, powerOn } from '../system/machines.ts';
-import { OwnZone } from './own-zone.ts';
+import { StoryZone } from './stories.ts';
 
 suite('a service with one instance', { timeout: 1_800_000 }, () => {
-  const zone = new OwnZone(12);
+  const zone = new StoryZone('default settings');
 
   /** The routed container listens on `address`, and another container has the health check. */
   function applyArguments(address: string): string[] {
@@ -22,13 +22,13 @@ suite('a service with one instance', { timeout: 1_800_000 }, () => {
         `trap exit TERM; hostname > /tmp/index.html; httpd -f -h /tmp -p ${host}:${port} & wait`,
       ],
     });
-    const web = {
+    const solo = {
       num_instances: 1,
-      public_endpoints: [{ name: 'web', port: 8080, scheme: 'http' }],
+      public_endpoints: [{ name: 'solo', port: 8080, scheme: 'http' }],
       health: { port: 8081 },
-      containers: [container('web', address, 8080), container('health', '0.0.0.0', 8081)],
+      containers: [container('solo', address, 8080), container('health', '0.0.0.0', 8081)],
     };
-    const file = zone.write('services.yml', stringify({ web }));
+    const file = zone.write('services.yml', stringify({ solo }));
     return [
       'service',
       'apply',
@@ -46,20 +46,20 @@ suite('a service with one instance', { timeout: 1_800_000 }, () => {
   async function answer(): Promise<string> {
     const { publicIp } = await zone.machine('border-0');
     return (
-      await (await fetch(`http://${publicIp}/web/`, { signal: AbortSignal.timeout(10_000) })).text()
+      await (await fetch(`http://${publicIp}/solo/`, { signal: AbortSignal.timeout(10_000) })).text()
     ).trim();
   }
 
   before(async () => {
-    await zone.create({ 'workers.0.count': 2 });
+    await zone.open({ 'workers.0.count': 2 });
     await good(...applyArguments('0.0.0.0'));
   });
-  after(() => zone.destroy());
+  after(() => zone.waitUntilHealthy());
 
   test('keeps its version if the next one listens only on loopback', async () => {
     const { code, stdout, stderr } = await run(...applyArguments('127.0.0.1'));
-    assert.match(stdout + stderr, /cannot\s+connect\s+to\s+web@2:\s+Connection\s+refused/);
-    assert.deepEqual([code, await answer()], [1, 'web-g1-1']);
+    assert.match(stdout + stderr, /cannot\s+connect\s+to\s+solo@2:\s+Connection\s+refused/);
+    assert.deepEqual([code, await answer()], [1, 'solo-g1-1']);
   });
 
   test('leaves a partitioned node while Temporal and the border are down, and stops there when it returns', async (t) => {
@@ -79,7 +79,7 @@ suite('a service with one instance', { timeout: 1_800_000 }, () => {
       effect,
       tolerationSeconds: 5,
     }));
-    await kubectl(border, 'patch', 'pod', 'web-g1-1', '-p', JSON.stringify({ spec: { tolerations } }));
+    await kubectl(border, 'patch', 'pod', 'solo-g1-1', '-p', JSON.stringify({ spec: { tolerations } }));
 
     const temporal = sandbox().processes.find(({ name }) => name === 'temporal')!;
     await powerCut(border);
@@ -107,6 +107,6 @@ suite('a service with one instance', { timeout: 1_800_000 }, () => {
       await powerOn(border);
     }
     await until('the old instance to stop', 240, async () => !(await runsOnLostNode()), 2_000);
-    await until('the service to answer', 240, async () => (await answer()) === 'web-g1-1', 2_000);
+    await until('the service to answer', 240, async () => (await answer()) === 'solo-g1-1', 2_000);
   });
 });

@@ -1,24 +1,23 @@
-/** A new zone is hardened, and its border runs the operations with limited permissions. The tests build on each other. */
+/** A zone is hardened by default, and its border runs the operations with limited permissions. The tests build on each other. */
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import type { AuditEvent } from '../../domain/logs/audit-events.ts';
 import { BORDER_KUBECONFIG } from '../system/admin-kubeconfig.ts';
-import { good, json, root, until } from '../system/cli.ts';
+import { good, json, until } from '../system/cli.ts';
 import { inside, kubectl, machinesOf } from '../system/machines.ts';
-import { healthProblems, OwnZone } from './own-zone.ts';
+import { healthProblems } from './own-zone.ts';
+import { StoryZone } from './stories.ts';
 import { assertCanaries, assertServiceAnswers, createCanaries, type Canaries } from './recovery-checks.ts';
 
 const NO_QUESTIONS = ['--yes', '--on-failure', 'keep'];
 
 suite('a hardened zone', { timeout: 1_800_000 }, () => {
-  const zone = new OwnZone(8);
+  const zone = new StoryZone('default settings');
   let canaries: Canaries;
-  before(() =>
-    zone.create({ resources: [{ name: 'web', path: join(root, 'examples/resources/team-web.yaml') }] }),
-  );
+  before(() => zone.open());
   after(() => zone.destroy());
 
+  const workers = () => machinesOf(zone.name, 'worker-*');
   const asAdmin = async (...args: string[]) => kubectl(await zone.machine('border-0'), ...args);
   const asBorder = async (...args: string[]) =>
     inside(await zone.machine('border-0'), 'kubectl', '--kubeconfig', BORDER_KUBECONFIG, ...args);
@@ -46,7 +45,8 @@ suite('a hardened zone', { timeout: 1_800_000 }, () => {
   });
 
   test('runs hardened kubelets', async () => {
-    const node = `${(await zone.machine('worker-0')).id}.worker.zone.local`;
+    const [{ id }] = (await workers()).values();
+    const node = `${id}.worker.zone.local`;
     const { kubeletconfig } = JSON.parse(
       await asAdmin('get', '--raw', `/api/v1/nodes/${node}/proxy/configz`),
     ) as {
@@ -62,9 +62,11 @@ suite('a hardened zone', { timeout: 1_800_000 }, () => {
   });
 
   test('joins a node, and drains and removes another', async () => {
+    const [old] = (await workers()).keys();
     await good('node', 'join', zone.name, ...NO_QUESTIONS);
-    await good('node', 'remove', zone.name, 'worker-0', ...NO_QUESTIONS);
-    assert.deepEqual([...(await machinesOf(zone.name, 'worker-*')).keys()], ['worker-1']);
+    const joined = [...(await workers()).keys()].find((name) => name !== old);
+    await good('node', 'remove', zone.name, old, ...NO_QUESTIONS);
+    assert.deepEqual([...(await workers()).keys()], [joined]);
     await assertServiceAnswers(zone);
   });
 

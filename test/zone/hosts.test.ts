@@ -13,7 +13,7 @@ import { kubectl } from '../system/machines.ts';
 import { awsProxy, good, run, until } from '../system/cli.ts';
 import { bootExternalHost, HOST_ADDRESS as ADDRESS, tokenIn, type ExternalHost } from './external-host.ts';
 import { textIn } from './history-text.ts';
-import { OwnZone } from './own-zone.ts';
+import { StoryZone } from './stories.ts';
 import { killAndRestart } from './web-service.ts';
 
 const PAGE = {
@@ -36,7 +36,7 @@ const PAGE = {
 };
 
 suite('a host outside EC2', { timeout: 2_400_000 }, () => {
-  const zone = new OwnZone(14);
+  const zone = new StoryZone('optional settings');
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-host-'));
   let host: ExternalHost;
   const script = (out: string, ...more: string[]) =>
@@ -76,15 +76,12 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
   };
 
   before(async () => {
-    await zone.create({
-      hosts: { cidr: '192.168.10.0/24', proxy: { url: 'http://proxy.example.com:3128' }, packages: ['tar'] },
-    });
+    await zone.open();
     host = await bootExternalHost(zone.domain);
   });
   after(async () => {
     await host.remove();
     rmSync(folder, { recursive: true });
-    await zone.destroy();
   });
 
   test('cannot join with an expired token, and nothing is installed or left behind', async () => {

@@ -5,7 +5,7 @@ import type { EtcdRestoreResult } from '../../domain/operations/etcd.ts';
 import { sample } from '../sampling.ts';
 import { good, run } from '../system/cli.ts';
 import { kubectl, machinesOf } from '../system/machines.ts';
-import { OwnZone } from './own-zone.ts';
+import { StoryZone } from './stories.ts';
 import {
   assertCanaries,
   assertServiceAnswers,
@@ -24,7 +24,7 @@ for (const [disks, settings] of sample('lost directors', Object.entries(DISKS), 
   suite(`a zone of three directors with ${disks}`, { timeout: 1_800_000 }, () => declareTests(settings));
 
 function declareTests(settings: object): void {
-  const zone = new OwnZone(14);
+  const zone = new StoryZone('three directors');
   const id = `restore-${zone.name}`;
   const restore = ['etcd', 'restore', zone.name, 'latest', '--yes', '--on-failure', 'roll-back'];
   let canaries: Canaries;
@@ -34,9 +34,11 @@ function declareTests(settings: object): void {
   const machines = (names: readonly string[]) => Promise.all(names.map((name) => zone.machine(name)));
 
   before(async () => {
-    await zone.create({ 'director.count': 3, ...settings });
+    // A new zone is quicker than replacing three directors.
+    if ('director.etcdVolume' in settings) await zone.discard();
+    await zone.open(settings);
     await zone.serve(2);
-    canaries = await createCanaries(zone);
+    canaries = await createCanaries(zone, 'lost-directors');
     await good('etcd', 'backup', zone.name);
     await ask('create', 'configmap', 'after-backup');
   });

@@ -8,14 +8,14 @@ import { drawPoints, onlyIfSampled, sample } from '../sampling.ts';
 import { inside, machinesOf } from '../system/machines.ts';
 import { good, until } from '../system/cli.ts';
 import { bootWithoutMetadata, OUTAGES, waitForEvent, type Machines } from './mishaps.ts';
-import { OwnZone } from './own-zone.ts';
+import { StoryZone } from './stories.ts';
 
 suite('an operation survives an outage', { timeout: 4_800_000 }, () => {
-  const zone = new OwnZone(15);
+  const zone = new StoryZone('outages');
   let client: Client;
   let machines: Machines;
   before(async () => {
-    await zone.create({ 'director.etcdVolume': { sizeGib: 8 } });
+    await zone.open();
     const first = (role: string) => zone.machine(`${role}-0`);
     machines = {
       border: await first('border'),
@@ -24,10 +24,7 @@ suite('an operation survives an outage', { timeout: 4_800_000 }, () => {
     };
     client = await connectTemporal(loadContext('sandbox'));
   });
-  after(async () => {
-    await client.connection.close();
-    await zone.destroy();
-  });
+  after(() => client.connection.close());
 
   /** `by` is the latest history event at which the outage starts. `running` is the final number of machines. */
   const OPERATIONS = [

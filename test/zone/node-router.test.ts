@@ -1,45 +1,25 @@
 /** With a router on every node, containers reach services through their own node and do not need a border. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import { bootTime, inside, machinesOf, powerCut, powerOn, reboot, type Machine } from '../system/machines.ts';
 import { good, json, root, until } from '../system/cli.ts';
-import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
-
-const ZONE = 'zone10';
-const folder = mkdtempSync(join(tmpdir(), 'zonewright-node-router-'));
-
-function fileOf(name: string, text: string): string {
-  const file = join(folder, name);
-  writeFileSync(file, text);
-  return file;
-}
-
-/** The shared zone's file with its own number and CIDR blocks, and a router on every node. */
-const zoneText = readFileSync(ZONE_FILE, 'utf8')
-  .replace('zone: 5', 'zone: 10\nrouter: every-node')
-  .replace('10.65.0.0/16', '10.70.0.0/16')
-  .replace('10.97.0.0/16', '10.102.0.0/16')
-  .replace(/recipe: (.*)/, (_, path: string) => `recipe: ${resolve(ZONE_FILE, '..', path)}`);
+import { StoryZone } from './stories.ts';
 
 suite('a router on every node', { timeout: 1_200_000 }, () => {
+  const zone = new StoryZone('optional settings');
   let machines: Map<string, Machine>;
   before(async () => {
-    await sharedSandbox();
-    await good('zone', 'create', fileOf('zone.yaml', zoneText), '--yes');
-    machines = await machinesOf(ZONE);
+    await zone.open({ 'workers.0.count': 2 });
+    machines = await machinesOf(zone.name);
   });
   after(async () => {
-    rmSync(folder, { recursive: true });
-    // Destroying the zone needs its border, to clean up inside the cluster.
     await powerOn(machines.get('border-0')!);
-    await good('zone', 'destroy', ZONE, '--yes');
+    await zone.waitUntilHealthy();
   });
 
-  const routes = () => json<DiscoveryState>('service', 'routes', ZONE);
+  const routes = () => json<DiscoveryState>('service', 'routes', zone.name);
   /** Runs a Node.js program in a `web` container on a worker node, without going through the border. */
   async function inContainer(worker: string, program: string): Promise<string> {
     const machine = machines.get(worker)!;
@@ -67,7 +47,7 @@ suite('a router on every node', { timeout: 1_200_000 }, () => {
 
   test('containers reach services by the name of their own node, by host name and path', async (t) => {
     const file = join(root, 'examples/services.yml');
-    await good('service', 'apply', file, '--zone', ZONE, '--yes', '--soak', '1s');
+    await good('service', 'apply', file, '--zone', zone.name, '--yes', '--soak', '1s');
     assert.deepEqual((await routes()).nodeRouters, { count: 2, upToDate: 2, late: {} });
     for (const worker of ['worker-0', 'worker-1'])
       for (const url of ['http://web.node.zone.local/', 'http://node.zone.local/web/'])

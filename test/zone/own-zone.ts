@@ -43,7 +43,7 @@ export async function healthProblems(zone: string): Promise<string[]> {
 }
 
 /** Values of a zone file by dotted path, such as `border.count`. */
-type Changes = Readonly<Record<string, unknown>>;
+export type Changes = Readonly<Record<string, unknown>>;
 
 export class OwnZone {
   readonly name: string;

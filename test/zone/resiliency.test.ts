@@ -12,14 +12,15 @@ import { bootTime, inside, kubectl, machinesOf, powerCut, reboot } from '../syst
 import { awsProxy, good, json, run, until } from '../system/cli.ts';
 import { assertRequests } from '../request-loss.ts';
 import { sampleCases } from '../sampling.ts';
-import { healthProblems, OwnZone } from './own-zone.ts';
+import { healthProblems } from './own-zone.ts';
+import { StoryZone } from './stories.ts';
 import { killAndRestart } from './web-service.ts';
 
 /** These tests do not depend on each other, and no other test depends on them. */
 const ifSampled = sampleCases('resiliency', ['failed join', 'partition', 'first director', 'reboot'], 1);
 
 suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
-  const zone = new OwnZone(12);
+  const zone = new StoryZone('outages');
   const running = async () => [...(await machinesOf(zone.name)).keys()].toSorted().join(' ');
   const ALL = 'border-0 director-0 director-1 director-2 worker-0 worker-1 worker-2';
 
@@ -48,10 +49,7 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
     );
 
   const pool = { instanceType: 't3.medium' };
-  const acl = { ingress: [{ action: 'deny', cidr: '0.0.0.0/0', protocol: 'tcp', ports: [22, 22] }] };
-  before(() =>
-    zone.create({ 'network.acl': acl, 'director.etcdVolume': {}, selfReplace: { afterSeconds: 30 } }),
-  );
+  before(() => zone.open({ selfReplace: { afterSeconds: 30 } }));
   after(() => zone.destroy());
 
   test('two directors and two workers join the first', async () => {

@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { good, root, until } from '../system/cli.ts';
 import { bootTime, inside, kubectl, reboot, type Machine } from '../system/machines.ts';
-import { healthProblems, OwnZone } from './own-zone.ts';
+import { healthProblems } from './own-zone.ts';
+import { StoryZone } from './stories.ts';
 
 const SERVE = 'hostname >index.html; touch healthy; trap exit TERM; httpd -f -p 8080 & wait';
 const service = (name: string, type: string, options: string) => ({
@@ -46,11 +47,11 @@ interface Pod {
 }
 
 suite('services and network policies in a default zone', { timeout: 2_400_000 }, () => {
-  const zone = new OwnZone(11);
+  const zone = new StoryZone('default settings');
   let border: Machine;
 
   before(async () => {
-    await zone.create({ 'workers.0.count': 2 });
+    await zone.open({ 'workers.0.count': 2 });
     border = await zone.machine('border-0');
     const file = zone.write('services.yml', JSON.stringify(SERVICES));
     await good(
@@ -66,7 +67,7 @@ suite('services and network policies in a default zone', { timeout: 2_400_000 },
       'keep',
     );
   });
-  after(() => zone.destroy());
+  after(() => kubectl(border, 'delete', 'networkpolicies', '--all'));
 
   /** Waits until both instances of a service are ready. */
   const podsOf = (name: string): Promise<Pod[]> =>
