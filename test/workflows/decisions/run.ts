@@ -113,10 +113,11 @@ export class Run {
     const { zone, machine } = isChild ? {} : this.startOptions.args[0];
     const isOwnZone =
       zone === undefined ? taskQueue.startsWith(zoneQueue('')) : taskQueue === zoneQueue(zone);
-    if (isOwnZone && !isDeclared({ type, machine }, activityType))
-      this.#testFailure.reject(
-        new Error(`Declare "${activityType}" for ${type} in domain/zone/state/border-needs.ts`),
-      );
+    if (!isOwnZone || isDeclared({ type, machine }, activityType)) return;
+    const error = new Error(`Declare "${activityType}" for ${type} in domain/zone/state/border-needs.ts`);
+    // No test waits for this operation after its end, so a child that outlives it fails the whole file.
+    if (this.state === 'ended') void Promise.reject(error);
+    else this.#testFailure.reject(error);
   }
 
   /** How much time may be skipped without missing the deadline of a question that is to be answered. */
