@@ -74,6 +74,24 @@ export function parseCron(expression: string): Cron {
   return cron;
 }
 
+/**
+ * Rewrites an expression so that Kubernetes reads it as `parseCron` does. Kubernetes knows neither long names nor Sunday as 7, and
+ * runs on the days of either day field unless one of them is `*`.
+ */
+export function portableCron(expression: string): string {
+  if (/^([\d*,/-]+ ){4}\*$/.test(expression)) return expression;
+  const { minute, hour, dayOfMonth, month, dayOfWeek } = parseCron(expression);
+  const field = (values: readonly number[], all: number): string =>
+    values.length === all ? '*' : values.join();
+  return [
+    field(minute, 60),
+    field(hour, 24),
+    field(dayOfMonth, 31),
+    field(month, 12),
+    field(dayOfWeek, 7),
+  ].join(' ');
+}
+
 const ascending = (values: readonly number[]): number[] => [...new Set(values)].toSorted((a, b) => a - b);
 
 /** Parses `*` (or `?`), `5` or `1-5`, each with an optional `/step`. */

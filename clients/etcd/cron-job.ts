@@ -10,6 +10,7 @@ import { manifestsYaml } from '../../domain/objects/yaml.ts';
 import { cronCadence, cronProblem, scheduleTimeouts } from '../../domain/schedules.ts';
 import type { AttachResult } from './attach.ts';
 import { isLoopbackAddress } from '../../domain/network/host-port.ts';
+import { portableCron } from '../../domain/cron.ts';
 
 export interface CronJobSettings {
   readonly schedule: string;
@@ -21,6 +22,7 @@ const CONTEXT = 'backups';
 const ETCD_FILES = ['caFile', 'certFile', 'keyFile'] as const;
 const CONTROL_PLANE = 'node-role.kubernetes.io/control-plane';
 const KEY_FILE = 'backup.key';
+const RECEIVERS_FILE = 'receivers.yaml';
 
 /** Returns `undefined` if no CronJob is asked for. @throws {ClientError} if the options are invalid */
 export function parseCronJobSettings(
@@ -32,7 +34,7 @@ export function parseCronJobSettings(
   const problem = cronProblem(schedule);
   if (problem !== undefined)
     throw new ClientError('usage', `Cannot use --cron-job "${schedule}"`, { expectation: problem });
-  if (image !== undefined && /^\w[\w./:@-]*$/.test(image)) return { schedule, image };
+  if (image !== undefined && /^\w[\w./:@-]*$/.test(image)) return { schedule: portableCron(schedule), image };
   throw new ClientError(
     'usage',
     `Cannot print a CronJob ${image === undefined ? 'without --image' : `with --image "${image}"`}`,
@@ -68,6 +70,8 @@ export function renderCronJob(
     ...(attachment.snapshotKeyFile === undefined
       ? []
       : [`  ${create}-key --from-file=${KEY_FILE}=${attachment.snapshotKeyFile}`]),
+    "For notifications, put your receivers' secrets into backup.env too, and run:",
+    `  ${create}-notify --from-file=${RECEIVERS_FILE}=${process.env['ZONEWRIGHT_NOTIFY'] || RECEIVERS_FILE} --from-literal=path=/notify/${RECEIVERS_FILE}`,
   ];
   return { yaml: manifestsYaml(objects), steps };
 }
@@ -123,7 +127,7 @@ const cronJobSpec = ({ schedule }: CronJobSettings, pod: object): object => ({
   concurrencyPolicy: 'Forbid',
   jobTemplate: {
     spec: {
-      // A second attempt would hide a reported loss of content behind a successful Job.
+      // An open problem would fail a second attempt too, which would only add a backup.
       backoffLimit: 0,
       activeDeadlineSeconds: Math.floor(scheduleTimeouts(cronCadence(schedule).everyMs).runMs / 1000),
       template: { spec: pod },
@@ -145,6 +149,7 @@ function podSpec(
       configMap: { name: own, items: paths.map((path) => ({ key: keyOfPath(path), path })) },
     },
     { at: '/tmp', name: 'scratch', emptyDir: {} },
+    { at: '/notify', name: 'notify', secret: { secretName: `${own}-notify`, optional: true } },
     // Single files, because their folders also hold the keys of the CAs.
     ...ETCD_FILES.map((file) => ({
       at: `/etcd/${file}`,
@@ -159,11 +164,16 @@ function podSpec(
     name: 'backup',
     image,
     args: ['etcd', 'backup', name, '--strict'],
-    env: Object.entries({
-      ZONEWRIGHT_HOME: '/config',
-      ZONEWRIGHT_CONTEXT: CONTEXT,
-      ZONEWRIGHT_ACTOR: `cronjob:${own}`,
-    }).map(([variable, value]) => ({ name: variable, value })),
+    env: [
+      { name: 'ZONEWRIGHT_HOME', value: '/config' },
+      { name: 'ZONEWRIGHT_CONTEXT', value: CONTEXT },
+      { name: 'ZONEWRIGHT_ACTOR', value: `cronjob:${own}` },
+      // Without this Secret, the variable is not set.
+      {
+        name: 'ZONEWRIGHT_NOTIFY',
+        valueFrom: { secretKeyRef: { name: `${own}-notify`, key: 'path', optional: true } },
+      },
+    ],
     envFrom: [{ secretRef: { name: own } }],
     resources: { requests: { cpu: '100m', memory: '600Mi' }, limits: { cpu: '1', memory: '1536Mi' } },
     // Only root can read etcd's client key on a kubeadm node.

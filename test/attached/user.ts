@@ -51,9 +51,12 @@ export class ClusterUser {
   /** The user's environment variables, which a test may change. */
   readonly env: NodeJS.ProcessEnv = this.#options.env;
 
-  /** @param command how the user starts zonewright */
-  constructor(command = FROM_CHECKOUT) {
-    this.#command = [...AS_NON_ROOT, ...command];
+  /**
+   * @param command how the user starts zonewright
+   * @param wrapper a command that runs it elsewhere, such as in a network namespace
+   */
+  constructor(command = FROM_CHECKOUT, wrapper: string[] = []) {
+    this.#command = [...wrapper, ...AS_NON_ROOT, ...command];
   }
 
   readonly start = (...args: string[]) =>
