@@ -14,6 +14,7 @@ import type { Bench } from './bench.ts';
 import { attachedBackup } from './benches/attached-backup.ts';
 import { application } from './benches/application.ts';
 import { autoscaling } from './benches/autoscaling.ts';
+import { assessment } from './benches/assessment.ts';
 
 export const BENCHES: readonly Bench[] = [
   start,
@@ -28,6 +29,7 @@ export const BENCHES: readonly Bench[] = [
   application,
   backup,
   attachedBackup,
+  assessment,
   openSnapshot,
   limits,
   load,

@@ -121,6 +121,17 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
       list('', same('start of Node alone')),
     ],
   },
+  assessment: {
+    method:
+      'Runs the retention of 1,000 hourly backups with 60 kinds each, on a bucket in memory, so the times leave out the network. The first run has seen none of the backups before. The baseline only lists the backups and reads their documents, which retention needs in any case. The added requests read and write `retention.json`; an attached cluster needs one more, for its record.',
+    tables: [
+      rowPerGroup(
+        '',
+        same('first run', 'later run'),
+        same('reading and assessing', 'reading alone', 'added requests'),
+      ),
+    ],
+  },
   operations: {
     method:
       'Runs each operation through the CLI on `examples/zone.yaml`: one director, two worker nodes and one border. Calls are those of the CLI and the Temporal workers, without those of machines. The baselines are the boot and the termination of a plain instance in the same sandbox. The roll replaces five instances under 200 requests per second, with a soak of one second; its baseline is the part of the roll in which the new instances start. The backup includes its test restore, and the restore replaces the director. This etcd is almost empty: see [backup](#backup) for a large one.\n\nAll machines, Temporal and the emulator share the two cores, so an operation takes at least half its CPU time. A creation also waits 15 s for its instance profiles before any machine can boot. A join needs a boot, certificates, the kubelet and a test pod, one after another. A restore first proves a safety backup, and stops the old director before the new etcd starts.',

@@ -90,7 +90,10 @@ async function fetchBackup(
   const context = await contextOfStoreOptions(request);
   const { bucket } = context.store;
   const zone = await findZoneOfBackups(name, context);
-  const chosen = await chooseBackupToRead(context, zone, request.snapshot, isProven);
+  const chosen = await chooseBackupToRead(context, zone, request.snapshot, {
+    orElse: isProven,
+    keyFile: request.keyFile,
+  });
   for (const warning of chosen.warnings) report(`warning: ${warning}`);
   const { backup, folder, state, snapshot: record } = chosen.backup;
   const keyFile = request.keyFile ?? readAttachment(context.name, zone)?.snapshotKeyFile;

@@ -122,7 +122,7 @@ async function gatherEvidence(
         const { version } = await etcd.maintenance.status();
         const compared = { object, restored: await stateOf(etcd, record), etcd: version };
         if (proofVerdict(checkRestoredSnapshot(record, compared)) === 'not proven') return compared;
-        const evidence = { ...compared, contents: await readBackupContents(etcd, signal) };
+        const evidence = { ...compared, contents: await readBackupContents(etcd, record.startedAt, signal) };
         if (apiServer === undefined) return evidence;
         const [{ CORE_API_SERVED, withScratchApiServer }, { readCanary }] = await Promise.all([
           loadApiServer(),

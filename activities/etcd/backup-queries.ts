@@ -31,8 +31,9 @@ export const backupQueries = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
       if (attached !== undefined) return { name: zone, uid: attached.uid };
       const backups = await readBackups(s3BackupStore(s3, bucket, signal), zone, Date.now());
       const uid = backups.find(
-        ({ state, claim, snapshot }) =>
-          state === 'proven' && claim?.zoneCreatedAt === zoneCreatedAt && snapshot?.clusterUid,
+        // The documents name the cluster even if the snapshot is gone.
+        ({ proofs: [proof], claim, snapshot }) =>
+          proof?.verdict === 'proven' && claim?.zoneCreatedAt === zoneCreatedAt && snapshot?.clusterUid,
       )?.snapshot?.clusterUid;
       return uid === undefined ? null : { name: zone, uid };
     },

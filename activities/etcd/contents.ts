@@ -1,53 +1,25 @@
-/** Lists what a restored backup holds, from its keys alone. */
+/** Lists what a restored backup holds. */
 import type { Etcd3 } from 'etcd3';
 import type { BackupContents } from '../../domain/etcd/backup.ts';
-import { parseRegistryKey } from '../../domain/objects/registry-keys.ts';
+import { ContentCounter } from '../../domain/etcd/content-counts.ts';
+import { creationTimeOfStoredNamespace } from '../../domain/etcd/identity.ts';
 import { keysBelow } from './keys.ts';
 
 const PREFIX = '/registry/';
-/** Kinds whose number follows the load or the time of day. */
-const TRANSIENT_KINDS = new Set([
-  'certificatesigningrequests',
-  'ciliumendpoints',
-  'ciliumidentities',
-  'controllerrevisions',
-  'csinodes',
-  'endpoints',
-  'endpointslices',
-  'events',
-  'jobs',
-  'leases',
-  'nodes',
-  'pods',
-  'replicasets',
-  'volumeattachments',
-]);
-/** The list passes through the workflow's history, whose payloads stay below 32 KiB. */
-const MAX_LISTED_CHARACTERS = 12_000;
+const NAMESPACES = `${PREFIX}namespaces/`;
 
-export async function readBackupContents(etcd: Etcd3, signal: AbortSignal): Promise<BackupContents> {
-  const names: string[] = [];
-  const counts = new Map<string, number>();
-  let [objects, applicationObjects] = [0, 0];
-  for await (const key of keysBelow(etcd, PREFIX, signal)) {
-    const parsed = parseRegistryKey(key.slice(PREFIX.length));
-    if (parsed === undefined || TRANSIENT_KINDS.has(parsed.plural)) continue;
-    const { folder, namespace, name } = parsed;
-    objects += 1;
-    if (folder === 'namespaces') names.push(name);
-    if (namespace === undefined) continue;
-    counts.set(namespace, (counts.get(namespace) ?? 0) + 1);
-    if (!namespace.startsWith('kube-')) applicationObjects += 1;
+/** @param takenAt when the snapshot was taken, in ISO 8601 */
+export async function readBackupContents(
+  etcd: Etcd3,
+  takenAt: string,
+  signal: AbortSignal,
+): Promise<BackupContents> {
+  const createdAt = new Map<string, number>();
+  for await (const key of keysBelow(etcd, NAMESPACES, signal)) {
+    const time = creationTimeOfStoredNamespace((await etcd.get(key).string('latin1')) ?? '');
+    if (time !== undefined) createdAt.set(key.slice(NAMESPACES.length), time);
   }
-  let room = MAX_LISTED_CHARACTERS;
-  const namespaces = names
-    .toSorted((a, b) => (counts.get(b) ?? 0) - (counts.get(a) ?? 0))
-    .filter((name) => (room -= name.length + 3) >= 0);
-  const unlisted = names.length - namespaces.length;
-  return {
-    objects,
-    applicationObjects,
-    namespaces: namespaces.toSorted(),
-    ...(unlisted > 0 && { unlisted }),
-  };
+  const counter = new ContentCounter(createdAt, Date.parse(takenAt));
+  for await (const key of keysBelow(etcd, PREFIX, signal)) counter.add(key.slice(PREFIX.length));
+  return counter.contents();
 }

@@ -5,7 +5,6 @@ import { Context } from '@temporalio/activity';
 import { createHash } from 'node:crypto';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
-import { readBackups } from '../../connections/backups/catalogue.ts';
 import { requireProvenSnapshot } from '../../domain/plans/etcd/restore.ts';
 import { assertKubernetesCompatible, restoreRefusal } from '../../domain/plans/etcd/restore-checks.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
@@ -15,7 +14,7 @@ import { describeBackup, s3BackupStore, type BackupName } from '../cloud/store/b
 import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { latestBackup } from '../../domain/etcd/latest.ts';
+import { readAssessment } from '../../connections/backups/assessment.ts';
 
 export const restoreQueries = ({ s3, ec2 }: Pick<WorkerAwsClients, 's3' | 'ec2'>) => ({
   /** Fails with `InvalidInput` if a new director could not be launched, or could not start from this backup. */
@@ -50,8 +49,10 @@ export async function describeBackupToRestore(
   signal: AbortSignal,
 ): ReturnType<typeof describeBackup> {
   if (name.backup !== 'latest') return describeBackup(s3, name, signal);
-  const all = await readBackups(s3BackupStore(s3, name.bucket, signal), name.zone, Date.now());
-  const latest = latestBackup(all);
+  const { latest } = await readAssessment(s3BackupStore(s3, name.bucket, signal), {
+    zone: name.zone,
+    now: Date.now(),
+  });
   if (latest !== undefined) return describeBackup(s3, { ...name, backup: latest.backup }, signal);
   throw new ZonewrightError('InvalidInput', `Cannot restore zone "${name.zone}": it has no proven backup`);
 }

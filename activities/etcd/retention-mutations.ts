@@ -1,8 +1,6 @@
 import { Context } from '@temporalio/activity';
 import { backupKeys, type ProofRecord, type SnapshotRecord } from '../../domain/etcd/backup.ts';
-import { type Backup, isProven } from '../../domain/etcd/catalogue.ts';
-import { updateRetentionRecord, readBackups } from '../../connections/backups/catalogue.ts';
-import { mergeRetentionRules, planRetention, type Retention } from '../../domain/etcd/retention.ts';
+import type { Retention } from '../../domain/etcd/retention.ts';
 import { s3BackupStore, type ZoneBackupsRef } from '../cloud/store/backups.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import {
@@ -15,12 +13,21 @@ import { abortUploads } from '../cloud/store/upload.ts';
 import { removeBackup } from './backup-handlers.ts';
 import { minOfLocalAndTemporalNow, temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { contentLossText, withLossesPinned } from '../../domain/etcd/content-loss.ts';
+import {
+  expireBackups,
+  recordAssessment,
+  type AssessmentRequest,
+} from '../../connections/backups/assessment.ts';
+import type { BackupAssessment } from '../../domain/etcd/assessment.ts';
+import type { EtcdBackupResult } from '../../domain/operations/etcd.ts';
 
 interface BackupFolder {
   readonly bucket: string;
   readonly folder: string;
 }
+
+/** `proven` names the backup that the operation has just proven. */
+type AssessmentInput = ZoneBackupsRef & Pick<AssessmentRequest, 'proven'>;
 
 /** Records and deletes backups. These run outside the zone, so a compromised border cannot alter a backup. */
 export const retentionMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
@@ -57,12 +64,17 @@ export const retentionMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
     },
   ),
 
-  /**
-   * Pins the last backup from before a loss of content, and deletes the backups that no retention rule or pin keeps,
-   * oldest first. The selection is based on the current
-   * listing and is recorded before the first deletion; from then on, those backups cannot be pinned.
-   */
-  'backup.retain': asActivity('remove old backups', (backups: ZoneBackupsRef) =>
+  /** Assesses the backups, and pins those from before a loss, a restore or a change of key. */
+  'backup.assess': asActivity(
+    'assess the backups',
+    async (input: AssessmentInput): Promise<AssessmentOutcome> => {
+      const store = s3BackupStore(s3, input.bucket, Context.current().cancellationSignal);
+      return outcomeOf(await recordAssessment(store, requestOf(input)));
+    },
+  ),
+
+  /** Like `backup.assess`, and then deletes the backups that no retention rule or pin keeps. */
+  'backup.retain': asActivity('remove old backups', (backups: AssessmentInput) =>
     removeOldBackups(s3, backups),
   ),
 
@@ -72,53 +84,43 @@ export const retentionMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
    */
   'backup.retainAtLeast': asActivity(
     'remove old backups',
-    ({ rules, ...backups }: ZoneBackupsRef & { readonly rules: Retention }) =>
+    ({ rules, ...backups }: AssessmentInput & { readonly rules: Retention }) =>
       removeOldBackups(s3, backups, rules),
   ),
 });
 
-export interface RetentionOutcome {
-  readonly removed: readonly string[];
-  /** The number of expired backups that Object Lock still protects. */
-  readonly locked?: number;
-  readonly contentLoss?: string;
+export type AssessmentOutcome = Pick<EtcdBackupResult, 'problems' | 'warnings' | 'contentLoss'>;
+export type RetentionOutcome = AssessmentOutcome & Pick<EtcdBackupResult, 'removed' | 'locked'>;
+
+/** The outcome passes through the workflow's history. `etcd backups` lists everything. */
+const MAX_REPORTED = 5;
+
+function outcomeOf({ problems, warnings }: BackupAssessment): AssessmentOutcome {
+  const loss = problems.find(({ kind }) => kind === 'loss');
+  return {
+    ...(problems.length > 0 && { problems: problems.slice(0, MAX_REPORTED) }),
+    ...(warnings.length > 0 && { warnings: warnings.slice(0, MAX_REPORTED) }),
+    ...(loss && { contentLoss: loss.text }),
+  };
 }
+
+const requestOf = ({ zone, proven }: AssessmentInput): AssessmentRequest => ({
+  zone,
+  proven,
+  now: Math.max(Date.now(), temporalNow()),
+  earliestNow: minOfLocalAndTemporalNow(),
+});
 
 async function removeOldBackups(
   s3: WorkerAwsClients['s3'],
-  { bucket, zone }: ZoneBackupsRef,
+  input: AssessmentInput,
   alsoKeep?: Retention,
 ): Promise<RetentionOutcome> {
-  const signal = Context.current().cancellationSignal;
-  const store = s3BackupStore(s3, bucket, signal);
-  let backups: readonly Backup[] = [];
-  let expired: readonly Backup[] = [];
-  const { contentCheck } = await updateRetentionRecord(store, zone, async (stored) => {
-    // Use the earlier of the two clocks, so a fast clock cannot make a running backup look abandoned.
-    backups = await readBackups(store, zone, minOfLocalAndTemporalNow());
-    const now = Math.max(Date.now(), temporalNow());
-    const record = withLossesPinned(stored, backups, now);
-    const rules = alsoKeep === undefined ? record.rules : mergeRetentionRules(record.rules, alsoKeep);
-    const { remove } = planRetention(backups, { ...record, rules }, now);
-    expired = backups.filter(({ backup }) => remove.includes(backup)).toReversed();
-    if (remove.length === 0) return record;
-    const still = record.removing.filter((name) => backups.some(({ backup }) => backup === name));
-    return { ...record, removing: [...new Set([...still, ...remove])] };
-  });
-  const [removed, locked]: [string[], string[]] = [[], []];
-  for (const { backup, folder } of expired)
-    ((await removeBackup(s3, bucket, folder, signal)) ? removed : locked).push(backup);
-  // A locked backup can be pinned again.
-  if (locked.length > 0)
-    await updateRetentionRecord(store, zone, (record) => ({
-      ...record,
-      removing: record.removing.filter((name) => !locked.includes(name)),
-    }));
-  const loss = contentCheck?.lastLoss;
-  const isNew = loss !== undefined && loss.foundAfter === backups.find(isProven)?.backup;
-  return {
-    removed,
-    ...(locked.length > 0 && { locked: locked.length }),
-    ...(isNew && { contentLoss: contentLossText(zone, loss) }),
-  };
+  const [{ bucket }, signal] = [input, Context.current().cancellationSignal];
+  const { assessment, removed, locked } = await expireBackups(
+    s3BackupStore(s3, bucket, signal),
+    { ...requestOf(input), alsoKeep },
+    ({ folder }) => removeBackup(s3, bucket, folder, signal),
+  );
+  return { removed, ...(locked.length > 0 && { locked: locked.length }), ...outcomeOf(assessment) };
 }

@@ -180,10 +180,14 @@ async function inspect(
 export async function readEtcdKeyCountAndHash(
   { client, endpoint, dbBytes }: SnapshotSourceMember,
   revision: string,
-): Promise<Pick<SnapshotRecord, 'keys' | 'hash' | 'sample' | 'lastRevision'>> {
+): Promise<Pick<SnapshotRecord, 'keys' | 'hash' | 'sample' | 'lastRevision' | 'raftIndex'>> {
   try {
-    const { header } = await client.maintenance.status();
-    const state = { lastRevision: header.revision, keys: await countKeysAtRevision(client, revision) };
+    const { header, raftIndex } = await client.maintenance.status();
+    const state = {
+      lastRevision: header.revision,
+      raftIndex,
+      keys: await countKeysAtRevision(client, revision),
+    };
     return dbBytes > MAX_HASHED_BYTES
       ? { ...state, hash: HASH_NOT_TAKEN, sample: await sampleAtRevision(client, revision) }
       : { ...state, hash: await hashAtRevision(client, revision) };

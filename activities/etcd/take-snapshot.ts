@@ -47,7 +47,7 @@ export async function takeSnapshot(
   const attempt = newAttemptId();
   const key = backupKeys(folder).snapshot(attempt);
   const { clusterUid, caveat } = await identifyCluster(member, cluster, acceptsOtherCluster === true);
-  const [secret] = snapshotKeyFile === undefined ? [] : await readSnapshotKeys(snapshotKeyFile);
+  const [secret, ...others] = snapshotKeyFile === undefined ? [] : await readSnapshotKeys(snapshotKeyFile);
   const reader = new SnapshotReader(member, mark, signal);
   const upload = async (workDir: string) => {
     await requireDiskSpace(scratch.folder, member.dbBytes);
@@ -63,7 +63,9 @@ export async function takeSnapshot(
     attempt,
     key,
     ...uploaded,
-    ...(secret && { encryption: { format: 'age', keyId: secret.id } }),
+    ...(secret && {
+      encryption: { format: 'age', keyId: secret.id, otherKeyIds: others.map(({ id }) => id) },
+    }),
     ...(compresses && { compression: { format: 'zstd', bytes: reader.bytes } }),
     ...(clusterUid && { clusterUid }),
     ...mark,

@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
 import { updateRetentionRecord } from '../../connections/backups/catalogue.ts';
-import { withBackupPinned, withBackupUnpinned } from '../../domain/etcd/retention-record.ts';
+import { withBackupPinned } from '../../domain/etcd/retention-record.ts';
 import { servicesKey, serializeServicesSpec } from '../../domain/services/spec/spec.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
@@ -8,6 +8,7 @@ import { s3BackupStore, type BackupName } from '../cloud/store/backups.ts';
 import { planStore, readPlan } from '../cloud/store/plans.ts';
 import { readActiveZoneState } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { withTemporaryPinRemoved } from '../../domain/etcd/findings.ts';
 
 interface OperationPin extends BackupName {
   readonly operation: string;
@@ -39,7 +40,7 @@ export const recoveryMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
     'unpin the backup',
     async ({ bucket, zone, backup, operation }: OperationPin) => {
       await updateRetentionRecord(s3BackupStore(s3, bucket, signalOf()), zone, (record) =>
-        record.pins[backup]?.actor === operation ? withBackupUnpinned(record, backup) : record,
+        record.pins[backup]?.actor === operation ? withTemporaryPinRemoved(record, backup) : record,
       );
     },
   ),

@@ -45,10 +45,15 @@ export function attachedClusterCard(
   check: ZoneCheck | undefined,
   schedules: readonly ScheduleSummary[] | undefined,
 ): string {
-  const backups = check && documentOf(check.output, 'backups/1')?.backups;
+  const { backups, problems } = (check && documentOf(check.output, 'backups/1')) ?? {};
   const unread = check ? status('warning', 'unknown', [check.output.said]) : status('neutral', 'checking…');
   const backup = backups
-    ? backupStatus({ zone: name, createdAt: attachedAt }, backups.find(isProven) ?? null, schedules)
+    ? backupStatus(
+        { zone: name, createdAt: attachedAt },
+        backups.find((one) => isProven(one) && !one.ofCopy) ?? null,
+        schedules,
+        problems,
+      )
     : unread;
   return card(name, `attached on ${host}`, { 'Proven backup': backup }, check);
 }
@@ -92,7 +97,7 @@ function activeZoneStatuses(
     'Proven backup':
       shown.retention === undefined
         ? status('warning', 'unknown')
-        : backupStatus(shown, shown.backups.proven, schedules),
+        : backupStatus(shown, shown.backups.proven, schedules, shown.backupProblems),
     Certificates: certificateStatus(shown.certificates),
   };
 }
@@ -109,7 +114,14 @@ function backupStatus(
   zone: Pick<ShownZone, 'zone' | 'createdAt'>,
   proven: ShownZone['backups']['proven'],
   schedules: readonly ScheduleSummary[] | undefined,
+  problems: ShownZone['backupProblems'] = [],
 ): Status {
+  if (problems.length > 0)
+    return status(
+      'bad',
+      'open problem',
+      problems.map(({ text }) => text),
+    );
   // An older backup belongs to an earlier zone with the same name.
   const own = proven !== null && proven.startedAt >= zone.createdAt ? [proven] : [];
   const schedule = schedules?.find(({ id }) => id === backupScheduleId(zone.zone));

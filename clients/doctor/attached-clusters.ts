@@ -13,7 +13,7 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { zoneQueue } from '../../domain/queues.ts';
 import { backupScheduleId } from '../../domain/schedules.ts';
 import { findSchedule } from '../../connections/state/schedules.ts';
-import { listZoneBackups } from '../../planning/etcd/backups.ts';
+import { assessZoneBackups } from '../../planning/etcd/backups.ts';
 import type { SkippedCheckReporter } from './skipping.ts';
 import { pathToFileURL } from 'node:url';
 import { modulePath } from '../../bin/installation.ts';
@@ -22,6 +22,8 @@ import { mayTemporalBeUp } from '../../connections/temporal-probe.ts';
 import { withAws } from '../../connections/aws.ts';
 import { readScheduleCopy } from '../schedules/stored-schedules.ts';
 import { latestBackup } from '../../domain/etcd/latest.ts';
+import type { Backup } from '../../domain/etcd/catalogue.ts';
+import { backupProblemIssues } from './backups.ts';
 
 const EXPIRY_WARNING_DAYS = 30;
 
@@ -63,19 +65,26 @@ async function findEtcdIssues(cluster: ExpectedCluster, etcd: EtcdConnection): P
   return [...issues, { path, value: `${etcd.certFile} expires at ${expiresAt.toISOString()}`, expected }];
 }
 
-/** Checks the cluster's Temporal worker, its schedule and the age of its newest proven backup. */
+/** Checks the cluster's Temporal worker, its schedule, the age of its newest proven backup, and its open problems. */
 export async function findClusterBackupIssues(
   context: ZonewrightContext,
   cluster: AttachedCluster,
 ): Promise<InputIssue[]> {
-  if (!(await mayTemporalBeUp(context))) return findIssuesWithoutServe(context, cluster);
-  const { name, host, attachedAt } = cluster;
+  const assessment = await assessZoneBackups(context, { zone: cluster.name });
+  const findIssues = (await mayTemporalBeUp(context)) ? findIssuesWithServe : findIssuesWithoutServe;
+  return [...(await findIssues(context, cluster, assessment.own)), ...backupProblemIssues(assessment)];
+}
+
+async function findIssuesWithServe(
+  context: ZonewrightContext,
+  { name, host, attachedAt }: AttachedCluster,
+  backups: readonly Backup[],
+): Promise<InputIssue[]> {
   const client = await connectTemporal(context);
   try {
-    const [isPolled, schedule, backups] = await Promise.all([
+    const [isPolled, schedule] = await Promise.all([
       isTaskQueuePolled(client, zoneQueue(name), 'activities'),
       findSchedule(client.schedule, backupScheduleId(name)),
-      listZoneBackups(context, name),
     ]);
     const issues = backupWarnings({ zone: name, createdAt: attachedAt }, schedule, backups, Date.now()).map(
       (value) => ({ path: name, value, expected: 'scheduled, proven backups' }),
@@ -93,11 +102,11 @@ export async function findClusterBackupIssues(
 async function findIssuesWithoutServe(
   context: ZonewrightContext,
   { name }: AttachedCluster,
+  backups: readonly Backup[],
 ): Promise<InputIssue[]> {
-  const [schedule, backups] = await Promise.all([
-    withAws(context, (aws) => readScheduleCopy(aws, context.store.bucket, backupScheduleId(name))),
-    listZoneBackups(context, name),
-  ]);
+  const schedule = await withAws(context, (aws) =>
+    readScheduleCopy(aws, context.store.bucket, backupScheduleId(name)),
+  );
   if (schedule !== undefined)
     return [
       {

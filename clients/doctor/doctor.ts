@@ -36,6 +36,7 @@ import { ATTACHED_CLUSTERS_PREFIX, type AttachedCluster } from '../../domain/att
 import { listAttachedClusters } from '../../planning/etcd/attached-clusters.ts';
 import { findClusterAccessIssues, findClusterBackupIssues } from './attached-clusters.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import { findZoneBackupIssues } from './backups.ts';
 
 export interface DoctorIssue extends InputIssue {
   /** Name of the check that failed, e.g. `store`. */
@@ -96,7 +97,10 @@ export async function runDoctorChecks(
       ({ check, issues }) =>
         check === 'store' && !issues.some(({ path }) => path === 'store' || path === 'store.bucket'),
     );
-    const clusters = hasStore && !onWorker ? await checkAttachedClusters(context) : [];
+    const clusters =
+      hasStore && !onWorker
+        ? [...(await checkZoneBackups(context)), ...(await checkAttachedClusters(context))]
+        : [];
     return { ...(caller && { caller }), ...reportOf([...outcomes, ...clusters]) };
   });
 }
@@ -122,6 +126,16 @@ async function checkBackupOnlyContext(context: ZonewrightContext): Promise<Docto
     ...namespace,
     ...(store.issues.length === 0 ? await checkAttachedClusters(context) : []),
   ]);
+}
+
+/** The check is listed only if it has something to say, because `doctor` is often run before there is a zone. */
+async function checkZoneBackups(context: ZonewrightContext): Promise<Outcome[]> {
+  const outcome = await runCheck(
+    context,
+    ['backups of zones', (skip) => findZoneBackupIssues(context, skip)],
+    true,
+  );
+  return outcome.issues.length + outcome.skipped.length > 0 ? [outcome] : [];
 }
 
 async function checkAttachedClusters(context: ZonewrightContext): Promise<Outcome[]> {

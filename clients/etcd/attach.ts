@@ -24,7 +24,8 @@ import { parse } from '../../domain/input/parse.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { currentUserIdentity } from '../runs/actor.ts';
 import { contextForAttaching } from './attach-context.ts';
-import { listZoneBackups } from '../../planning/etcd/backups.ts';
+import { assessBackupsWith, listZoneBackups, readKeyIds } from '../../planning/etcd/backups.ts';
+import { checkKeyFile, type KeyChoice } from './attach-key.ts';
 
 export interface AttachOptions extends StoreOptions {
   readonly endpoints?: string;
@@ -34,6 +35,7 @@ export interface AttachOptions extends StoreOptions {
   readonly kubeconfig?: string | false;
   readonly encryptionConfig?: string;
   readonly keyFile?: string;
+  readonly replaceKey?: boolean;
   readonly scratchDir?: string;
 }
 
@@ -59,16 +61,15 @@ export async function attachCluster(
   parse(attachedClusterNameSchema, name, "the cluster's name");
   const { context, save } = await contextForAttaching(options);
   const { bucket } = context.store;
-  const attachment = withOptions(
-    readAttachment(context.name, name) ?? kubeadmDefaults(context.name, name, options),
-    options,
-  );
+  const saved = readAttachment(context.name, name);
+  const attachment = withOptions(saved ?? kubeadmDefaults(context.name, name, options), options);
   // Loaded by path, because `clients/` must not import `workers/`.
   const { inspectCluster } = (await import(pathToFileURL(modulePath('workers/inspect-cluster.ts')).href)) as {
     inspectCluster: InspectCluster;
   };
   const { facts, members, kubeconfig, warnings } = await inspectCluster(attachment, report);
-  const cluster = await storeRecord(context, {
+  const { snapshotKeyFile: keyFile } = attachment;
+  const wanted: AttachedCluster = {
     format: 1,
     name,
     environment: context.environment.name,
@@ -77,8 +78,14 @@ export async function attachCluster(
     actor: currentUserIdentity(),
     host: hostname(),
     ...facts,
-    snapshotsEncrypted: attachment.snapshotKeyFile !== undefined,
-  });
+    snapshotsEncrypted: keyFile !== undefined,
+    keyId: keyFile && (await readKeyIds(keyFile))[0],
+  };
+  const keys =
+    keyFile === undefined
+      ? undefined
+      : { keyFile, earlierFile: saved?.snapshotKeyFile, replaceKey: options.replaceKey === true };
+  const { cluster, changes } = await storeRecord(context, wanted, keys);
   save();
   writeAttachment(context.name, name, { ...attachment, members: [...members], kubeconfig });
   return {
@@ -87,6 +94,7 @@ export async function attachCluster(
     cluster,
     warnings: [
       ...warnings,
+      ...changes,
       ...readableSecretsWarnings(cluster, bucket),
       ...(await readableBackupsWarnings(context, cluster)),
     ],
@@ -153,19 +161,35 @@ function withOptions(
   };
 }
 
-const storeRecord = (context: ZonewrightContext, wanted: AttachedCluster): Promise<AttachedCluster> =>
+/** Returns the stored record, and warnings about what has changed. */
+const storeRecord = (
+  context: ZonewrightContext,
+  wanted: AttachedCluster,
+  keys: KeyChoice | undefined,
+): Promise<{ cluster: AttachedCluster; changes: string[] }> =>
   withAws(context, async (aws) => {
     const [{ bucket }, key] = [context.store, attachedClusterKey(wanted.name)];
     await assertStoreUsable(aws.s3, bucket);
     for (;;) {
       const stored = await readTextWithEtag(aws, bucket, key);
-      const record = stored
-        ? replacing(parseStoredJsonText(attachedClusterSchema, stored.text, `"${key}"`), wanted)
-        : wanted;
-      if (await writeTextIfUnchanged(aws, { bucket, key }, JSON.stringify(record), stored?.etag))
-        return record;
+      const earlier = stored && parseStoredJsonText(attachedClusterSchema, stored.text, `"${key}"`);
+      const cluster = earlier ? replacing(earlier, wanted) : wanted;
+      const changes = earlier?.attachedAt === cluster.attachedAt ? restoreWarnings(earlier, cluster) : [];
+      if (keys && earlier?.state === 'attached')
+        changes.push(
+          ...(await checkKeyFile(await assessBackupsWith(aws, context, { zone: wanted.name }), keys)),
+        );
+      if (await writeTextIfUnchanged(aws, { bucket, key }, JSON.stringify(cluster), stored?.etag))
+        return { cluster, changes };
     }
   });
+
+const restoreWarnings = (earlier: AttachedCluster, { name, etcd }: AttachedCluster): string[] =>
+  earlier.etcd.clusterId === etcd.clusterId
+    ? []
+    : [
+        `this is not the etcd that was attached as ${name} on ${earlier.host}. After a restore, that is as it should be. If this is a copy and the original still runs, take no backup, and attach the copy under another name`,
+      ];
 
 /** A different cluster gets a new `attachedAt`, so that retention can tell the two clusters' backups apart. */
 function replacing(earlier: AttachedCluster, wanted: AttachedCluster): AttachedCluster {

@@ -46,7 +46,7 @@ export async function downloadBackupToFile(request: DownloadRequest): Promise<Do
   const context = await contextOfStoreOptions(request);
   const zone = await findZoneOfBackups(name, context);
   const keyFile = request.keyFile ?? readAttachment(context.name, zone)?.snapshotKeyFile;
-  const { backup: found, warnings } = await chooseBackupToRead(context, zone, selector);
+  const { backup: found, warnings } = await chooseBackupToRead(context, zone, selector, { keyFile });
   const { backup, state, snapshot: record } = found;
   if (record === undefined)
     throw new ClientError('refused', `Cannot download backup "${backup}": it is ${state}`, {

@@ -209,7 +209,7 @@ export interface OperationInputs {
     readonly keepWeekly?: number | undefined;
     /** Set the zone's retention rule: the number of monthly backups to keep. */
     readonly keepMonthly?: number | undefined;
-    /** Fail, but keep the backup, if it is only partly proven or the cluster has lost much content. */
+    /** Fail, but keep the backup, if it is only partly proven or the backups have an open problem. */
     readonly strict?: boolean | undefined;
   };
   readonly ProveBackup: {
@@ -593,15 +593,18 @@ export interface ZoneFile<C extends Checking = 'compatible'> {
     readonly instanceTypes?: readonly string[] | undefined;
     /** Run the pool on spot instances: true, or { instanceTypes, onDemandFallback }. Changing it replaces the nodes. Default: false. */
     readonly spot?:
-      | boolean
-      | {
-          /** Types to try, in order, if EC2 has no spot capacity for the pool's "instanceType". Default: none. */
-          readonly instanceTypes?: readonly string[] | undefined;
-          /** Launch an on-demand instance if no type has spot capacity. Default: true. */
-          readonly onDemandFallback?: boolean | ('true' | 'false') | undefined;
-        }
-      | ('true' | 'false')
-      | false
+      | IfExact<
+          C,
+          | boolean
+          | {
+              /** Types to try, in order, if EC2 has no spot capacity for the pool's "instanceType". Default: none. */
+              readonly instanceTypes?: readonly string[] | undefined;
+              /** Launch an on-demand instance if no type has spot capacity. Default: true. */
+              readonly onDemandFallback?: boolean | ('true' | 'false') | undefined;
+            }
+          | ('true' | 'false')
+          | false
+        >
       | undefined;
     /** A volume mounted at /srv/data that outlives the instance. "node replace" passes it to the replacement, and "node remove" deletes it. Default: none. */
     readonly dataVolume?:
@@ -1314,7 +1317,17 @@ export interface OperationResults {
     readonly notRemoved?: string;
     /** The number of expired backups that Object Lock still protects. */
     readonly locked?: number;
-    /** Present if the cluster has lost much of its content. It names the backup that is kept. */
+    /** The first few open problems of the zone's backups, if there are any. */
+    readonly problems?: readonly {
+      /** `not restorable`, `loss`, `restore`, `two clusters`, `key` or `not checked`. Later releases may add kinds. */
+      readonly kind: string;
+      /** The backup that cannot be restored, or that is kept because of the problem. */
+      readonly backup?: string;
+      readonly text: string;
+    }[];
+    /** What a user should know about the older backups, although it fails no check. */
+    readonly warnings?: readonly string[];
+    /** Present while a loss of content is among the problems. It names the backup that is kept. */
     readonly contentLoss?: string;
     /** Why the outside monitor was not told about this backup. */
     readonly notPinged?: string;
@@ -1355,6 +1368,10 @@ export interface OperationResults {
       readonly namespaces: readonly string[];
       /** The number of namespaces that did not fit. */
       readonly unlisted?: number;
+      /** The objects outside the `kube-` namespaces by kind, in all namespaces and in the lasting ones. Absent before 0.6.0. */
+      readonly kinds?: Readonly<Record<string, unknown>>;
+      /** The number of kinds that did not fit. */
+      readonly unlistedKinds?: number;
     };
   };
   readonly MaintainEtcd: {

@@ -3,8 +3,9 @@ import { Gauge, Registry } from 'prom-client';
 import { withServerAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
-import { listBackups } from '../../planning/etcd/backups.ts';
+import { assessBackupsWith } from '../../planning/etcd/backups.ts';
 import { listMonitoredClusters, type MonitoredCluster } from '../zones/monitored.ts';
+import type { BackupAssessment } from '../../domain/etcd/assessment.ts';
 
 /** How long to cache the metrics. Backups are typically hourly, and a refresh reads every retained backup's record. */
 const REFRESH_MS = 5 * 60_000;
@@ -22,6 +23,10 @@ export class BackupMetrics {
   readonly #restore = this.#gauge(
     'zonewright_backup_restore_seconds',
     'Seconds that the last backup verification took to download and restore a backup',
+  );
+  readonly #problems = this.#gauge(
+    'zonewright_backup_problems',
+    "Number of problems of the zone's backups that are neither cured nor acknowledged",
   );
   readonly #context: ZonewrightContext;
   #readAt = -Infinity;
@@ -44,18 +49,17 @@ export class BackupMetrics {
       // An unreadable manifest fails the collector: skipping the zone would silence its backup alerts.
       const zones = await listMonitoredClusters(aws, bucket);
       return Promise.all(
-        zones.map(async (zone) => ({ zone, backups: await listBackups(aws, bucket, zone.zone) })),
+        zones.map(async (zone) => ({ zone, assessment: await assessBackupsWith(aws, this.#context, zone) })),
       );
     });
     this.#readAt = now;
     this.#zones = found.map(({ zone }) => zone.zone);
     this.registry.resetMetrics();
-    for (const { zone, backups } of found) this.#show(zone, backups);
+    for (const { zone, assessment } of found) this.#show(zone, assessment);
   }
 
-  #show({ zone, createdAt }: MonitoredCluster, backups: readonly Backup[]): void {
-    // Backups of an earlier zone with the same name cannot restore this zone.
-    const own = backups.filter(({ claim }) => claim?.zoneCreatedAt === createdAt);
+  #show({ zone, createdAt }: MonitoredCluster, { own, problems }: BackupAssessment): void {
+    this.#problems.set({ zone }, problems.length);
     const takenAt = (backup: Backup | undefined) => Date.parse(backup?.startedAt ?? createdAt) / 1_000;
     const proven = own.find(isProven);
     this.#newest.set({ zone }, takenAt(own.find(({ snapshot }) => snapshot !== undefined)));

@@ -8,7 +8,6 @@ import { readTextWithEtag, writeTextIfUnchanged } from '../../connections/zone-s
 import { truncate } from '../../domain/text/truncate.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { skipUnreadable } from '../../connections/state/unreadable.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
 import { waitForOperationEnd } from '../../planning/runs/outcome.ts';
@@ -31,9 +30,6 @@ import { PREEMPTION_REASON } from '../../domain/lock/urgency.ts';
 import { listMonitoredClusters } from '../zones/monitored.ts';
 import { BackupMonitor } from '../schedules/backup-monitor.ts';
 import { isTemporalUnavailable } from '../../connections/temporal-unavailable.ts';
-import { readRetention } from '../../connections/backups/catalogue.ts';
-import { backupStoreOf } from '../../planning/etcd/backups.ts';
-import { contentLossText, lossPinsOf } from '../../domain/etcd/content-loss.ts';
 import { unplacedPodsText, type AutoscalingStatus } from '../../domain/autoscaling/watch.ts';
 import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { listAutoscalingStatuses } from '../../planning/zones/autoscaling.ts';
@@ -65,7 +61,7 @@ export class Notifier {
 
   constructor(options: NotifierOptions) {
     this.#options = options;
-    this.#monitor = new BackupMonitor(options.session.context.store.bucket);
+    this.#monitor = new BackupMonitor(options.session.context);
   }
 
   /** Polls until `signal` is aborted, and returns after the current poll has finished. */
@@ -140,10 +136,7 @@ export class Notifier {
         this.#options.log(`cannot check the task queues: ${reasonOf(error)}`);
         return this.#queues;
       });
-      this.#backups = await this.#backupEvents(now).catch((error: unknown) => {
-        this.#options.log(`cannot check the backups: ${reasonOf(error)}`);
-        return this.#backups;
-      });
+      this.#backups = await this.#backupEvents(now);
       this.#pools = (await listAutoscalingStatuses(this.#options.session.client)).flatMap(autoscalingEvents);
     }
     return [
@@ -163,21 +156,16 @@ export class Notifier {
     return (await checkTaskQueues(session.client, zones)).flatMap((one) => queueEvent(one) ?? []);
   }
 
-  /** Overdue backups, and backups that are kept because a cluster has lost much of its content. */
+  /** Overdue backups, and open problems. */
   async #backupEvents(now: number): Promise<DetectedEvent[]> {
-    const { aws } = this.#options;
-    const { bucket } = this.#outboxLocation;
     const common = { event: 'failed', about: 'backups' } as const;
-    await this.#monitor.refresh(aws, now);
-    const events: DetectedEvent[] = this.#monitor
-      .overdue(now)
-      .map((one) => ({ ...common, ...one, key: `overdue ${one.zone ?? ''}` }));
-    for (const { zone } of await listMonitoredClusters(aws, bucket, () => {})) {
-      const retention = await skipUnreadable(readRetention(backupStoreOf(aws, bucket), zone), () => {});
-      for (const pin of retention ? lossPinsOf(retention) : [])
-        events.push({ ...common, zone, key: `content loss ${pin.backup}`, text: contentLossText(zone, pin) });
-    }
-    return events;
+    await this.#monitor.refresh(this.#options.aws, now);
+    return [
+      ...this.#monitor.overdue(now).map((one) => ({ ...common, ...one, key: `overdue ${one.zone ?? ''}` })),
+      ...this.#monitor
+        .problems(now)
+        .map(({ zone, kind, backup = zone, text }) => ({ ...common, zone, text, key: `${kind} ${backup}` })),
+    ];
   }
 
   async #notificationOf({ key: _key, ...detected }: DetectedEvent, at: string): Promise<Notification> {

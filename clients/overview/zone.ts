@@ -1,6 +1,6 @@
 /** Builds a zone's overview from its manifest, the zone store, EC2 and its Temporal worker. Read-only. */
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
-import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
+import { shownRetention, type ShownRetention } from '../../domain/etcd/retention-record.ts';
 import type { OperationQuestion } from '../../domain/explain.ts';
 import type { ClusterState } from '../../domain/cluster.ts';
 import type { ZoneCertificates } from '../../domain/pki/expiry.ts';
@@ -11,7 +11,7 @@ import { COMPONENT_VERSIONS } from '../../domain/zone/spec/versions.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { withTemporal } from '../../connections/session.ts';
-import { listZoneBackups, readZoneBackupRetention } from '../../planning/etcd/backups.ts';
+import { assessZoneBackups } from '../../planning/etcd/backups.ts';
 import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
 import { readZoneCertificates } from '../zones/certificates.ts';
 import { readEnvironmentRecord } from '../../planning/zones/environment.ts';
@@ -35,6 +35,7 @@ import { poolMembers } from '../../domain/zone/layout/pools.ts';
 import type { AutoscalingStatus } from '../../domain/autoscaling/watch.ts';
 import { listAutoscalingStatuses } from '../../planning/zones/autoscaling.ts';
 import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
+import type { BackupProblem } from '../../domain/etcd/problems.ts';
 
 type BackupMark = Pick<Backup, 'backup' | 'state' | 'startedAt'>;
 
@@ -63,7 +64,9 @@ export interface ZoneOverview extends MachinesOverview, Partial<ZoneDiagnosis> {
   /** The newest complete backup, and the newest backup that passed a test restore; each is null if there is none. */
   readonly backups: { readonly last: BackupMark | null; readonly proven: BackupMark | null };
   /** The backup retention rules; absent if the zone store does not respond. */
-  readonly retention?: RetentionRecord;
+  readonly retention?: ShownRetention;
+  /** The problems of the backups that are neither cured nor acknowledged; absent if there are none. */
+  readonly backupProblems?: readonly BackupProblem[];
   /**
    * Status of the ZoneWatch workflow, which replaces failed machines. It is null if the zone is not watched, and absent
    * if Temporal does not respond.
@@ -90,9 +93,7 @@ export async function readZoneOverview(
       reader.query('services', () =>
         withAws(context, (aws) => readZoneStateForManifest(aws, context.store.bucket, manifest)),
       ),
-      reader.query('backups', () =>
-        Promise.all([listZoneBackups(context, zone), readZoneBackupRetention(context, zone)]),
-      ),
+      reader.query('backups', () => assessZoneBackups(context, manifest)),
       reader.query('names', async () => ({
         promoted:
           (await withAws(context, (aws) => readEnvironmentRecord(aws, context.store.bucket)))?.promoted ===
@@ -117,7 +118,7 @@ export async function readZoneOverview(
     ? await reader.query('autoscaling', () => withTemporal(({ client }) => listAutoscalingStatuses(client)))
     : undefined;
   const autoscaling = statuses?.find((one) => one.zone === zone);
-  const [backups, retention] = stored ?? [];
+  const { backups, record, problems: backupProblems = [] } = stored ?? {};
   return {
     ...(state === 'active' ? diagnoseZone(settled, cluster, services, certificates) : {}),
     versions: { kubernetes: spec.kubernetes.version, etcd: COMPONENT_VERSIONS.etcd },
@@ -132,7 +133,8 @@ export async function readZoneOverview(
       last: markOf(backups?.find(({ snapshot }) => snapshot !== undefined)),
       proven: markOf(backups?.find(isProven)),
     },
-    ...(retention === undefined ? {} : { retention }),
+    ...(record && { retention: shownRetention(record) }),
+    ...(backupProblems.length > 0 && { backupProblems }),
     ...(watched === undefined ? {} : { watched }),
     ...(autoscaling && { autoscaling }),
     operations: operations.map(toOpenOperation),

@@ -1,13 +1,15 @@
-/** Finds the overdue backups of all zones and attached clusters, for `/healthz` and the notifier. */
+/** Finds the overdue backups and the backup problems of all zones and attached clusters, for `/healthz` and the notifier. */
 import type { AwsClients } from '../../connections/aws.ts';
+import type { DocumentCache } from '../../connections/backups/catalogue.ts';
+import { skipUnreadable } from '../../connections/state/unreadable.ts';
 import { overdueBackupText } from '../../domain/backups/freshness.ts';
-import type { RetentionCandidate } from '../../domain/etcd/retention.ts';
+import type { BackupAssessment } from '../../domain/etcd/assessment.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { MIN_SCHEDULE_INTERVAL_MS, type StoredSchedule, backupScheduleId } from '../../domain/schedules.ts';
-import { skipUnreadable } from '../../connections/state/unreadable.ts';
-import { listBackups } from '../../planning/etcd/backups.ts';
+import { assessBackupsWith, type StoreOfContext } from '../../planning/etcd/backups.ts';
 import { listMonitoredClusters, type MonitoredCluster } from '../zones/monitored.ts';
 import { readScheduleCopy } from './stored-schedules.ts';
+import { notCheckedProblem, type BackupProblem } from '../../domain/etcd/problems.ts';
 
 export interface OverdueBackup {
   /** Absent if the zone store has never answered. */
@@ -15,60 +17,88 @@ export interface OverdueBackup {
   readonly text: string;
 }
 
-interface Scheduled {
-  readonly cluster: MonitoredCluster;
-  readonly schedule: StoredSchedule;
-  readonly backups: readonly RetentionCandidate[];
-}
+export type ZoneBackupProblem = BackupProblem & { readonly zone: string };
 
-const whyOverdue = ({ cluster, schedule, backups }: Scheduled, now: number): string | undefined =>
-  overdueBackupText(cluster, schedule, backups, now);
+interface Monitored {
+  readonly cluster: MonitoredCluster;
+  readonly cache: DocumentCache;
+  /** When the backups were last assessed, or else when the cluster was first seen. */
+  readonly readAt: number;
+  readonly schedule?: StoredSchedule | undefined;
+  readonly assessment?: BackupAssessment;
+  /** Why the last attempt to assess the backups failed. */
+  readonly failure?: string;
+}
 
 /**
  * It remembers what it has read, so a backup also becomes overdue while the bucket is down. It reads the schedules from
  * the bucket, so a schedule that Temporal has lost counts too. A paused schedule does not.
  */
 export class BackupMonitor {
-  readonly #bucket: string;
+  readonly #context: StoreOfContext;
   readonly #startedAt = Date.now();
-  #scheduled: readonly Scheduled[] | undefined;
+  #monitored: readonly Monitored[] | undefined;
   #failure = 'it has not answered';
 
-  constructor(bucket: string) {
-    this.#bucket = bucket;
+  constructor(context: StoreOfContext) {
+    this.#context = context;
   }
 
-  /** Never rejects. It lists a zone's backups only if the cached backups are overdue. */
+  /** Never rejects. It lists each zone's backups, but reads each document of a backup only once. */
   async refresh(aws: Pick<AwsClients, 's3'>, now: number = Date.now()): Promise<void> {
-    const read = async (cluster: MonitoredCluster): Promise<Scheduled[]> => {
-      const { zone, createdAt } = cluster;
-      const schedule = await skipUnreadable(
-        readScheduleCopy(aws, this.#bucket, backupScheduleId(zone)),
-        () => {},
-      );
-      if (schedule === undefined || schedule.paused) return [];
-      const { backups = [] } = this.#scheduled?.find((one) => one.cluster.zone === zone) ?? {};
-      const known = { cluster: { zone, createdAt }, schedule, backups };
-      return [
-        whyOverdue(known, now) ? { ...known, backups: await listBackups(aws, this.#bucket, zone) } : known,
-      ];
-    };
     try {
-      const clusters = await listMonitoredClusters(aws, this.#bucket, () => {});
-      this.#scheduled = (await Promise.all(clusters.map(read))).flat();
+      const clusters = await listMonitoredClusters(aws, this.#context.store.bucket, () => {});
+      this.#monitored = await Promise.all(clusters.map((cluster) => this.#read(aws, cluster, now)));
     } catch (error) {
       this.#failure = reasonOf(error);
+      this.#monitored = this.#monitored?.map((one) => ({ ...one, failure: this.#failure }));
+    }
+  }
+
+  async #read(
+    aws: Pick<AwsClients, 's3'>,
+    { zone, createdAt }: MonitoredCluster,
+    now: number,
+  ): Promise<Monitored> {
+    const cluster = { zone, createdAt };
+    const known: Monitored = this.#monitored?.find((one) => one.cluster.zone === zone) ?? {
+      cluster,
+      cache: new Map(),
+      readAt: now,
+    };
+    const { cache } = known;
+    try {
+      const [schedule, assessment] = await Promise.all([
+        skipUnreadable(readScheduleCopy(aws, this.#context.store.bucket, backupScheduleId(zone)), () => {}),
+        assessBackupsWith(aws, this.#context, { ...cluster, cache }),
+      ]);
+      return { cluster, cache, readAt: now, schedule, assessment };
+    } catch (error) {
+      return { ...known, failure: reasonOf(error) };
     }
   }
 
   overdue(now: number = Date.now()): OverdueBackup[] {
-    if (this.#scheduled === undefined)
+    if (this.#monitored === undefined)
       return now - this.#startedAt > MIN_SCHEDULE_INTERVAL_MS
-        ? [{ text: `cannot check the backups in "${this.#bucket}": ${this.#failure}` }]
+        ? [{ text: `cannot check the backups in "${this.#context.store.bucket}": ${this.#failure}` }]
         : [];
-    return this.#scheduled.flatMap((one) => {
-      const text = whyOverdue(one, now);
-      return text === undefined ? [] : [{ zone: one.cluster.zone, text }];
+    return this.#monitored.flatMap(({ cluster, schedule, assessment }) => {
+      if (schedule === undefined || schedule.paused) return [];
+      const text = overdueBackupText(cluster, schedule, assessment?.own ?? [], now);
+      return text === undefined ? [] : [{ zone: cluster.zone, text }];
+    });
+  }
+
+  /** A short outage of the bucket is no problem. */
+  problems(now: number = Date.now()): ZoneBackupProblem[] {
+    return (this.#monitored ?? []).flatMap(({ cluster: { zone }, assessment, readAt, failure }) => {
+      const isStale = failure !== undefined && now - readAt > MIN_SCHEDULE_INTERVAL_MS;
+      const problems = [
+        ...(assessment?.problems ?? []),
+        ...(isStale ? [notCheckedProblem(zone, failure)] : []),
+      ];
+      return problems.map((problem) => ({ zone, ...problem }));
     });
   }
 }

@@ -5,7 +5,7 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { backupScheduleId } from '../../domain/schedules.ts';
 import { findSchedule } from '../../connections/state/schedules.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { listZoneBackups } from '../../planning/etcd/backups.ts';
+import { assessZoneBackups } from '../../planning/etcd/backups.ts';
 import { findMissingAutomation } from '../../connections/state/missing-automation.ts';
 
 /** The warnings of `zone health` about backups and the watch. Never rejects, because the rest of the report is useful without them. */
@@ -15,14 +15,16 @@ export async function readBackupWarnings(
   manifest: ZoneManifest,
 ): Promise<string[]> {
   const { missing, warnings } = await findMissingAutomation(() => Promise.resolve(client), manifest);
-  if (missing.includes('backup schedule')) return [...warnings];
   try {
-    const [schedule, backups] = await Promise.all([
+    const [schedule, { own, problems }] = await Promise.all([
       findSchedule(client.schedule, backupScheduleId(manifest.zone)),
-      listZoneBackups(context, manifest.zone),
+      assessZoneBackups(context, manifest),
     ]);
-    return [...warnings, ...backupWarnings(manifest, schedule, backups, Date.now())];
+    const overdue = missing.includes('backup schedule')
+      ? []
+      : backupWarnings(manifest, schedule, own, Date.now());
+    return [...warnings, ...overdue, ...problems.map(({ text }) => text)];
   } catch (error) {
-    return [`cannot check the backups of ${manifest.zone}: ${reasonOf(error)}`];
+    return [...warnings, `cannot check the backups of ${manifest.zone}: ${reasonOf(error)}`];
   }
 }

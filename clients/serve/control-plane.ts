@@ -18,6 +18,7 @@ import {
   createHealthServer,
   type HealthReport,
   createBackupsCheck,
+  type BackupHealth,
 } from './health.ts';
 import {
   auxiliaryProcesses,
@@ -90,7 +91,7 @@ class ControlPlane {
   readonly #essential: readonly SupervisedProcess[];
   readonly #auxiliary: readonly SupervisedProcess[];
   readonly #checkCredentials: () => Promise<HealthReport['credentials']>;
-  readonly #checkBackups: () => Promise<HealthReport['overdueBackups']>;
+  readonly #checkBackups: () => Promise<BackupHealth>;
   /** The work in this process. It ends when the control plane stops, and rejects if it cannot go on. */
   #loops: Promise<unknown> | undefined;
   #temporal: SupervisedProcess | undefined;
@@ -107,8 +108,8 @@ class ControlPlane {
   }
 
   async health(): Promise<HealthReport> {
-    const [credentials, overdueBackups] = await Promise.all([this.#checkCredentials(), this.#checkBackups()]);
-    return checkHealth(this.#client, () => this.#statuses(), credentials, overdueBackups);
+    const [credentials, backups] = await Promise.all([this.#checkCredentials(), this.#checkBackups()]);
+    return checkHealth(this.#client, () => this.#statuses(), credentials, backups);
   }
 
   #statuses(): HealthReport['processes'] {

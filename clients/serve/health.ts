@@ -9,18 +9,22 @@ import type { ProcessStatus } from './supervised-process.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
 import { listObjects } from '../../connections/zone-store.ts';
 import { ATTACHED_CLUSTERS_PREFIX } from '../../domain/attached-cluster.ts';
-import { BackupMonitor, type OverdueBackup } from '../schedules/backup-monitor.ts';
+import { BackupMonitor, type OverdueBackup, type ZoneBackupProblem } from '../schedules/backup-monitor.ts';
 
 const TIMEOUT_MS = 3_000;
 
-export interface HealthReport {
-  /** True if Temporal answers, every process is ready, the AWS credentials are not rejected and no backup is overdue. */
+export interface BackupHealth {
+  readonly overdueBackups: readonly OverdueBackup[];
+  readonly backupProblems: readonly ZoneBackupProblem[];
+}
+
+export interface HealthReport extends BackupHealth {
+  /** True if Temporal answers, every process is ready, the AWS credentials are not rejected, and the backups are neither overdue nor have a problem. */
   readonly healthy: boolean;
   readonly temporal: 'reachable' | 'unreachable';
   /** `unknown` if AWS does not answer. */
   readonly credentials: 'valid' | 'rejected' | 'unknown';
   readonly processes: readonly ProcessStatus[];
-  readonly overdueBackups: readonly OverdueBackup[];
 }
 
 /** @param client undefined until `serve` has connected to Temporal */
@@ -28,7 +32,7 @@ export async function checkHealth(
   client: Client | undefined,
   statuses: () => readonly ProcessStatus[],
   credentials: HealthReport['credentials'] = 'unknown',
-  overdueBackups: readonly OverdueBackup[] = [],
+  { overdueBackups = [], backupProblems = [] }: Partial<BackupHealth> = {},
 ): Promise<HealthReport> {
   const reachable = client !== undefined && (await answers(client));
   const processes = statuses();
@@ -37,11 +41,13 @@ export async function checkHealth(
       reachable &&
       credentials !== 'rejected' &&
       processes.every(({ state }) => state === 'ready') &&
-      overdueBackups.length === 0,
+      overdueBackups.length === 0 &&
+      backupProblems.length === 0,
     temporal: reachable ? 'reachable' : 'unreachable',
     credentials,
     processes,
     overdueBackups,
+    backupProblems,
   };
 }
 
@@ -71,8 +77,8 @@ export function createCredentialsCheck(
 export function createBackupsCheck(
   context: ZonewrightContext,
   everyMs = 30_000,
-): () => Promise<OverdueBackup[]> {
-  const monitor = new BackupMonitor(context.store.bucket);
+): () => Promise<BackupHealth> {
+  const monitor = new BackupMonitor(context);
   let last: { readonly at: number; readonly read: Promise<void> } | undefined;
   return async () => {
     if (last === undefined || performance.now() - last.at >= everyMs)
@@ -81,7 +87,7 @@ export function createBackupsCheck(
         read: withServerAws(context, (aws) => monitor.refresh(aws)).catch(() => undefined),
       };
     await Promise.race([last.read, sleep(TIMEOUT_MS, undefined, { ref: false })]);
-    return monitor.overdue();
+    return { overdueBackups: monitor.overdue(), backupProblems: monitor.problems() };
   };
 }
 

@@ -10,7 +10,7 @@ import type { UserAccessCertificates } from '../../domain/access.ts';
 import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import type { SnapshotSummary, UnreadableObjects } from '../../domain/objects/opened-snapshot.ts';
-import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
+import type { ShownRetention } from '../../domain/etcd/retention-record.ts';
 import type { StepView } from '../../domain/explain.ts';
 import type { AuditEvent } from '../../domain/logs/audit-events.ts';
 import type { LogLine } from '../../domain/logs/logs.ts';
@@ -53,6 +53,7 @@ import type { DownloadedBackup } from '../etcd/download.ts';
 import type { AttachResult } from '../etcd/attach.ts';
 import type { AttachedCluster } from '../../domain/attached-cluster.ts';
 import type { UpResult, Remaining } from '../../domain/control-plane/results.ts';
+import type { BackupProblem } from '../../domain/etcd/problems.ts';
 
 export interface Documents {
   /** Any command that fails before it has a result. */
@@ -196,10 +197,13 @@ export interface Documents {
   /** `etcd backups`: the zone's etcd backups and its retention rules. */
   'backups/1': {
     readonly zone: string;
-    readonly retention: RetentionRecord;
+    readonly retention: ShownRetention;
     /** The latest recovery drill and, if that did not pass, the latest one that did. */
     readonly drills: readonly DrillSummary[];
     readonly backups: readonly Backup[];
+    /** The problems that are neither cured nor acknowledged. */
+    readonly problems: readonly BackupProblem[];
+    readonly warnings: readonly string[];
     /** Present if the context has a replica. */
     readonly replica?: ReplicaCoverage;
   };

@@ -40,7 +40,16 @@ const fact = (name: string, value: string): string => `${name.padEnd(10)} ${prin
 
 function factLines(
   manifest: ZoneManifest,
-  { versions, addresses, scalingPools = [], backups, retention, autoscaling, watched }: ZoneOverview,
+  {
+    versions,
+    addresses,
+    scalingPools = [],
+    backups,
+    backupProblems = [],
+    retention,
+    autoscaling,
+    watched,
+  }: ZoneOverview,
 ): string[] {
   const { region, accountId, imageId, operation, createdAt, updatedAt } = manifest;
   const { publicPorts, leavesBy, network } = addresses;
@@ -70,6 +79,7 @@ function factLines(
             `${retentionRulesText(retention.rules)}, and ${Object.keys(retention.pins).length} pinned`,
           ),
         ]),
+    ...backupProblems.map(({ text }) => fact('problem', text)),
     ...(autoscaling ? autoscalingStatusLines(autoscaling) : []).map((line) => fact('scaling', line)),
     ...(watched === undefined || watched === null
       ? []

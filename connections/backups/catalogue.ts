@@ -6,6 +6,7 @@ import {
   latestBackupFirst,
   type BackupDocuments,
   backupOf,
+  type StoredVersion,
 } from '../../domain/etcd/catalogue.ts';
 import {
   retentionRecordSchema,
@@ -22,10 +23,18 @@ import {
 } from '../../domain/etcd/backup.ts';
 import { backupStartTime, type StoredProof } from '../../domain/etcd/backup-times.ts';
 
+export type DocumentCache = Map<string, { readonly etag: string; readonly document: unknown }>;
+
 /** The zone store methods that the backup catalogue needs. */
 export interface BackupStore {
   /** Lists the objects whose keys start with the prefix. */
   list(prefix: string): Promise<readonly { readonly key: string; readonly modifiedAt: Date }[]>;
+  /** Lists every version of those objects, the newest version of each first, and without delete markers. */
+  listVersions(prefix: string): Promise<readonly StoredVersion[]>;
+  /** Reads a version of a small object; `undefined` if it does not exist, or the caller may not read versions. */
+  readVersion(version: StoredVersion): Promise<string | undefined>;
+  /** For a caller that reads one zone's backups again and again: the documents that it has read, by key. */
+  readonly cache?: DocumentCache;
   /** Reads a small object; `undefined` if it does not exist. */
   read(key: string): Promise<{ readonly text: string; readonly etag: string } | undefined>;
   /**
@@ -40,7 +49,9 @@ export interface BackupStore {
 /** Backups of a zone, the latest first. @param now milliseconds since the epoch */
 export async function readBackups(store: BackupStore, zone: string, now: number): Promise<Backup[]> {
   const prefix = backupsPrefix(zone);
-  const objects = await store.list(prefix);
+  const objects = await store.listVersions(prefix);
+  const listed = new Set(objects.map(({ key }) => key));
+  for (const key of store.cache?.keys() ?? []) if (!listed.has(key)) store.cache?.delete(key);
   const folders = Map.groupBy(
     // A folder that starts with a dot is not a backup: see `borrowedBackupsPrefix`.
     objects.filter(({ key }) => key.includes('/', prefix.length) && key[prefix.length] !== '.'),
@@ -52,49 +63,74 @@ export async function readBackups(store: BackupStore, zone: string, now: number)
   return all.map((one) => backupOf(one, backupStartTime(one, all), now)).toSorted(latestBackupFirst);
 }
 
-type Listed = Awaited<ReturnType<BackupStore['list']>>[number];
-
 async function readFolder(
   store: BackupStore,
   folder: string,
   backup: string,
-  inside: readonly Listed[],
+  versions: readonly StoredVersion[],
 ): Promise<BackupDocuments> {
   const keys = backupKeys(folder);
-  const has = (key: string) => inside.some((one) => one.key === key);
+  // For each key, the current version, or else the newest version below its delete marker.
+  const newest = new Map(
+    [...versions.toReversed(), ...versions.filter(({ isCurrent }) => isCurrent)].map((one) => [one.key, one]),
+  );
+  const inside = [...newest.values()];
   const unreadable: string[] = [];
-  const read = <S extends z.ZodType>(key: string, schema: S): Promise<z.output<S> | undefined> =>
-    skipUnreadable(readDocument(store, key, schema), ({ message }) => unreadable.push(message));
-  const readProof = async ({ key, modifiedAt }: Listed): Promise<StoredProof[]> => {
+  const report = (message: string): undefined => void unreadable.push(message);
+  const read = async <S extends z.ZodType>(key: string, schema: S): Promise<z.output<S> | undefined> => {
+    const version = newest.get(key);
+    // Deleting an unreadable proof is how a user repairs its backup.
+    const isDiscarded = version?.isCurrent === false && key.startsWith(keys.proofs);
+    return (
+      version &&
+      skipUnreadable(readDocument(store, version, schema, report), ({ message }) =>
+        isDiscarded ? undefined : report(message),
+      )
+    );
+  };
+  const readProof = async ({ key, modifiedAt }: StoredVersion): Promise<StoredProof[]> => {
     const proof = await read(key, proofRecordSchema);
     return proof === undefined ? [] : [{ proof, storedAt: modifiedAt.getTime() }];
   };
   const [claim, snapshot, proofs] = await Promise.all([
-    has(keys.claim) ? read(keys.claim, backupStartRecordSchema) : undefined,
-    has(keys.record) ? read(keys.record, snapshotRecordSchema) : undefined,
+    read(keys.claim, backupStartRecordSchema),
+    read(keys.record, snapshotRecordSchema),
     Promise.all(inside.filter(({ key }) => key.startsWith(keys.proofs)).map(readProof)),
   ]);
-  const storedAt = Math.min(...inside.map(({ modifiedAt }) => modifiedAt.getTime()));
-  const hasRecoverySet = has(keys.recoverySet);
-  const found = {
+  return {
+    backup,
+    folder,
     claim,
     snapshot,
-    hasRecoverySet,
-    isRolledBack: has(keys.rolledBack),
+    snapshotVersions: versions.filter(({ key }) => key === snapshot?.key),
+    hasRecoverySet: newest.get(keys.recoverySet)?.isCurrent === true,
+    isRolledBack: newest.has(keys.rolledBack),
+    isHidden: inside.some(({ key, isCurrent }) => !isCurrent && !key.startsWith(keys.proofs)),
     proofs: proofs.flat(),
+    storedAt: Math.min(...inside.map(({ modifiedAt }) => modifiedAt.getTime())),
+    unreadable,
   };
-  return { backup, folder, ...found, storedAt, unreadable };
 }
 
 async function readDocument<S extends z.ZodType>(
   store: BackupStore,
-  key: string,
+  version: StoredVersion,
   schema: S,
+  report: (message: string) => undefined,
 ): Promise<z.output<S> | undefined> {
-  const object = await store.read(key);
-  // The object was deleted after it was listed.
-  if (object === undefined) return undefined;
-  return parseStoredJsonText(schema, object.text, `"${key}"`);
+  const { key, etag, isCurrent, isArchived } = version;
+  if (isArchived) return report(`Cannot read "${key}": it is in an archive storage class`);
+  const cached = store.cache?.get(key);
+  if (cached !== undefined && cached.etag === etag) return cached.document as z.output<S>;
+  const text = isCurrent ? (await store.read(key))?.text : await store.readVersion(version);
+  // A current object may have been deleted after it was listed.
+  if (text === undefined)
+    return isCurrent
+      ? undefined
+      : report(`Cannot read "${key}" below its delete marker; that needs s3:GetObjectVersion`);
+  const document = parseStoredJsonText(schema, text, `"${key}"`);
+  if (etag !== undefined) store.cache?.set(key, { etag, document });
+  return document;
 }
 
 /** Reads a zone's retention record. Default: the standard rules and no pins. */
@@ -105,8 +141,13 @@ export async function readRetention(store: BackupStore, zone: string): Promise<R
 async function readWithEtag(store: BackupStore, zone: string) {
   const key = retentionKey(zone);
   const object = await store.read(key);
-  const record = parseStoredJsonText(retentionRecordSchema, object?.text ?? '{}', `"${key}"`);
-  return { key, record, etag: object?.etag };
+  const parse = (text = '{}'): RetentionRecord =>
+    parseStoredJsonText(retentionRecordSchema, text, `"${key}"`);
+  if (object !== undefined) return { key, record: parse(object.text), etag: object.etag };
+  // A delete marker must not release the pins. Deleting an unreadable record is how a user resets it.
+  const hidden = (await store.listVersions(key)).find((one) => one.key === key);
+  const record = hidden && (await skipUnreadable(store.readVersion(hidden).then(parse), () => {}));
+  return { key, record: record ?? parse(), etag: undefined };
 }
 
 /**

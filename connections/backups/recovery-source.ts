@@ -1,6 +1,6 @@
 /** Reads the backup that a new zone is built from. */
 import { ZonewrightError } from '../../domain/errors.ts';
-import { readBackups, type BackupStore } from './catalogue.ts';
+import type { BackupStore } from './catalogue.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import { manifestOfRecoverySet, type RecoverySet } from '../../domain/backups/recovery-set.ts';
 import { secretNamesUsedByMetricGates } from '../../domain/services/state/gate-secrets.ts';
@@ -10,13 +10,14 @@ import {
   type SecretVersionsByName,
 } from '../../domain/services/state/secret-versions.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
-import { latestBackup } from '../../domain/etcd/latest.ts';
 import {
   type RecoverySourceName,
   type RecoverySource,
   committedServicesOf,
   refuseBackup,
 } from '../../domain/recovery/source.ts';
+import type { BackupAssessment } from '../../domain/etcd/assessment.ts';
+import { readAssessment } from './assessment.ts';
 
 /** How the client or the activity reads the zone store. */
 export interface RecoveryStore extends BackupStore {
@@ -29,8 +30,13 @@ export async function readRecoverySource(
   { zone, backup: name, secrets = [] }: RecoverySourceName,
   now: number,
 ): Promise<RecoverySource> {
-  const backup = requireProvenBackup(await readBackups(store, zone, now), zone, name);
+  const backup = requireProvenBackup(await readAssessment(store, { zone, now }), zone, name);
   const set = await store.recoverySet(backup.folder);
+  if (set === undefined && backup.hidden)
+    throw refuseBackup(
+      backup.backup,
+      `a delete marker hides its recovery set; delete the markers in "${backup.folder}"`,
+    );
   if (set === undefined)
     throw refuseBackup(
       backup.backup,
@@ -47,14 +53,19 @@ export async function readRecoverySource(
   return { backup, set, manifest, services, secrets: await readSecretVersions(store, new Set(names)) };
 }
 
-function requireProvenBackup(backups: readonly Backup[], zone: string, name: string | undefined): Backup {
-  const found = name === undefined ? latestBackup(backups) : backups.find(({ backup }) => backup === name);
+function requireProvenBackup(
+  { backups, latest }: BackupAssessment,
+  zone: string,
+  name: string | undefined,
+): Backup {
+  const found = name === undefined ? latest : backups.find(({ backup }) => backup === name);
   if (found === undefined)
     throw new ZonewrightError(
       'InvalidInput',
       `Cannot find ${name === undefined ? 'a proven backup' : `backup "${name}"`} of zone "${zone}"; see "zonewright etcd backups ${zone}"`,
     );
   if (isProven(found)) return found;
+  if (found.unavailable !== undefined) throw refuseBackup(found.backup, found.unavailable);
   const remedy =
     found.state === 'unproven' ? `; prove it with "zonewright etcd prove ${zone} ${found.backup}"` : '';
   throw refuseBackup(found.backup, `it is ${found.state}, expected a proven backup${remedy}`);

@@ -74,12 +74,7 @@ function addVersionListFallback(s3: S3Client): void {
             IsTruncated,
             $metadata,
           } = await s3.send(new ListObjectsV2Command({ Bucket, Prefix, StartAfter }));
-          const Versions = Contents.map(({ Key, LastModified, Size }) => ({
-            Key,
-            LastModified,
-            Size,
-            IsLatest: true,
-          }));
+          const Versions = Contents.map((object) => ({ ...object, IsLatest: true }));
           const NextKeyMarker = IsTruncated ? Contents.at(-1)?.Key : undefined;
           return { response: undefined, output: { Versions, IsTruncated, NextKeyMarker, $metadata } };
         }

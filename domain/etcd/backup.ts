@@ -95,7 +95,14 @@ export const snapshotRecordSchema = z.object({
   /** S3's composite checksum of the multipart upload: `<base64>-<parts>`. */
   partsSha256: z.string(),
   /** Present if the object is encrypted. The size and checksums describe the encrypted object. */
-  encryption: z.object({ format: z.literal('age'), keyId: z.string() }).optional(),
+  encryption: z
+    .object({
+      format: z.literal('age'),
+      keyId: z.string(),
+      /** The key file's other keys. Absent before 0.6.0. */
+      otherKeyIds: z.array(z.string()).optional(),
+    })
+    .optional(),
   /** Present if the snapshot was compressed before it was encrypted. `bytes` is the size of the plain snapshot. */
   compression: z.object({ format: z.literal('zstd'), bytes: z.number().int().positive() }).optional(),
   /** The UID of the `kube-system` namespace, if etcd holds it unencrypted. */
@@ -122,6 +129,8 @@ export const snapshotRecordSchema = z.object({
   sample: z.string().optional(),
   /** The source's revision after the snapshot began. The snapshot cannot contain a later one. */
   lastRevision: z.string(),
+  /** The index of the source's Raft log at `lastRevision`. Absent before 0.6.0. */
+  raftIndex: z.string().optional(),
   source: z.object({ member: z.string(), memberId: z.string(), clusterId: z.string(), version: z.string() }),
   startedAt: z.iso.datetime(),
   endedAt: z.iso.datetime(),
@@ -144,6 +153,10 @@ const contentsSchema = z.object({
   namespaces: z.array(z.string()),
   /** The number of namespaces that did not fit. */
   unlisted: z.number().optional(),
+  /** The objects outside the `kube-` namespaces by kind, in all namespaces and in the lasting ones. Absent before 0.6.0. */
+  kinds: z.record(z.string(), z.object({ all: z.number(), lasting: z.number() })).optional(),
+  /** The number of kinds that did not fit. */
+  unlistedKinds: z.number().optional(),
 });
 export type BackupContents = z.output<typeof contentsSchema>;
 

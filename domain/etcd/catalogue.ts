@@ -13,9 +13,20 @@ import { latestProofFirst, type BackupDates, type StoredProof } from './backup-t
  * `unproven`: this snapshot has no proof.
  * `proven`, `partly proven` (no check failed, but some could not run) and `damaged`: the result of the latest proof.
  * `unreadable`: one of its documents is malformed or has a newer format.
+ * `missing` and `archived`: the bucket no longer has the snapshot, or has it only in an archive storage class.
+ * `missing its key`: the key file on this machine does not open the snapshot.
  */
 export type BackupState =
-  'under way' | 'abandoned' | 'unproven' | 'proven' | 'partly proven' | 'damaged' | 'unreadable';
+  | 'under way'
+  | 'abandoned'
+  | 'unproven'
+  | 'proven'
+  | 'partly proven'
+  | 'damaged'
+  | 'unreadable'
+  | 'missing'
+  | 'archived'
+  | 'missing its key';
 
 /** True if a zone can be restored from the backup. */
 export const isProven = ({ state }: { readonly state: BackupState }): boolean =>
@@ -35,6 +46,12 @@ export interface Backup {
   readonly proofs: readonly ProofRecord[];
   /** One error for each document that cannot be read. */
   readonly unreadable?: readonly string[];
+  /** Why the snapshot cannot be fetched or opened. */
+  readonly unavailable?: string;
+  /** A delete marker hides one of its objects. */
+  readonly hidden?: true;
+  /** It comes from a second etcd under the cluster's name, or from a restored etcd that has not taken over yet. */
+  readonly ofCopy?: true;
 }
 
 /** Releases before 0.5.0 did not mark a safety backup, but named it after the restore. */
@@ -48,6 +65,14 @@ export const contentsOf = ({
   readonly proofs?: readonly Pick<ProofRecord, 'contents'>[];
 }): BackupContents | undefined => proofs.find(({ contents }) => contents !== undefined)?.contents;
 
+/** The default time limit of a backup with its proof. */
+export const BACKUP_TIME_LIMIT_MS = 4 * 3_600_000;
+
+export const millisecondsBetween = (
+  earlier: Pick<Backup, 'startedAt'>,
+  later: Pick<Backup, 'startedAt'>,
+): number => Date.parse(later.startedAt) - Date.parse(earlier.startedAt);
+
 /** A backup without a snapshot counts as abandoned after this time, which exceeds the operation's timeouts. */
 export const ABANDONED_AFTER_MS = 24 * 3_600_000;
 
@@ -59,6 +84,20 @@ export const latestBackupFirst = (a: Ordered, b: Ordered): number =>
   Number(b.snapshot?.revision ?? 0) - Number(a.snapshot?.revision ?? 0) ||
   b.backup.localeCompare(a.backup);
 
+/** An entry of the bucket's listing. */
+export interface StoredVersion {
+  readonly key: string;
+  /** `null` if the store has no versions. */
+  readonly versionId: string;
+  readonly modifiedAt: Date;
+  readonly etag?: string | undefined;
+  readonly bytes?: number | undefined;
+  /** False below a newer version or a delete marker. */
+  readonly isCurrent: boolean;
+  /** It cannot be read until it is restored from its storage class. */
+  readonly isArchived: boolean;
+}
+
 /** The documents of one backup. */
 export interface BackupDocuments extends BackupDates {
   readonly backup: string;
@@ -67,6 +106,8 @@ export interface BackupDocuments extends BackupDates {
   readonly snapshot: SnapshotRecord | undefined;
   readonly hasRecoverySet: boolean;
   readonly isRolledBack: boolean;
+  readonly isHidden: boolean;
+  readonly snapshotVersions: readonly StoredVersion[];
   readonly proofs: readonly StoredProof[];
   readonly unreadable: readonly string[];
 }
@@ -77,12 +118,41 @@ export function backupOf(documents: BackupDocuments, startedAt: string, now: num
     ...(claim === undefined ? {} : { claim }),
     ...(snapshot === undefined ? {} : { snapshot }),
     hasRecoverySet,
+    ...(documents.isHidden && { hidden: true as const }),
     proofs: latestProofFirst(proofs, documents, startedAt),
   };
   if (unreadable.length > 0)
     return { backup, folder, state: 'unreadable', startedAt, ...found, unreadable: unreadable.toSorted() };
   const state = documents.isRolledBack ? 'abandoned' : stateOf(folder, found, now - Date.parse(startedAt));
-  return { backup, folder, state, startedAt, ...found };
+  const needsSnapshot = snapshot !== undefined && state !== 'abandoned' && state !== 'damaged';
+  return {
+    backup,
+    folder,
+    state,
+    startedAt,
+    ...found,
+    ...(needsSnapshot && snapshotProblem(snapshot, documents.snapshotVersions)),
+  };
+}
+
+/** Compares a snapshot's record with the bucket's listing. */
+function snapshotProblem(
+  { versionId, bytes }: SnapshotRecord,
+  versions: readonly StoredVersion[],
+): Pick<Backup, 'state' | 'unavailable'> | undefined {
+  // Some stores report the version id only for the upload, or only in the listing.
+  const stored = versions.find((one) =>
+    [one.versionId, versionId].includes('null') ? one.isCurrent : one.versionId === versionId,
+  );
+  if (stored === undefined) {
+    const what = versions.length > 0 ? `version ${versionId} of its snapshot` : 'its snapshot';
+    return { state: 'missing', unavailable: `${what} is not in the bucket` };
+  }
+  if ((stored.bytes ?? bytes) !== bytes)
+    return { state: 'missing', unavailable: `its snapshot has ${stored.bytes} bytes, expected ${bytes}` };
+  return stored.isArchived
+    ? { state: 'archived', unavailable: 'its snapshot must first be restored from an archive storage class' }
+    : undefined;
 }
 
 function stateOf(

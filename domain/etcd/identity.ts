@@ -16,6 +16,20 @@ export interface ExpectedCluster {
 export const uidOfStoredNamespace = (value: string): string | undefined =>
   value.startsWith('k8s:enc:') ? undefined : /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/.exec(value)?.[0];
 
+/** Returns milliseconds since the epoch. @param value as Latin-1 */
+export function creationTimeOfStoredNamespace(value: string): number | undefined {
+  const uid = uidOfStoredNamespace(value);
+  if (uid === undefined) return undefined;
+  if (value.startsWith('{'))
+    return Date.parse(/"creationTimestamp":"(.*?)"/.exec(value)?.[1] ?? '') || undefined;
+  // In protobuf, the UID is followed by an empty resource version, the generation, and the seconds as a varint.
+  const [, varint] = /[\da-f]{12}2.8.B..([\x80-\xff]{4}.)/s.exec(value) ?? [];
+  if (varint === undefined) return undefined;
+  return (
+    1_000 * varint.split('').reduceRight((seconds, byte) => seconds * 128 + (byte.charCodeAt(0) % 128), 0)
+  );
+}
+
 /** @param kubeSystem the value of `KUBE_SYSTEM_KEY`, if etcd has that key */
 export function whyOtherCluster(
   { uid }: ExpectedCluster,

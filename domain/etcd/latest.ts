@@ -1,16 +1,16 @@
 /** Which backup `latest` stands for, and what a user should know before relying on a backup. */
 import { contentsOf, isProven, type Backup, isSafetyBackup } from './catalogue.ts';
-import type { LossPin } from './content-loss.ts';
+import type { LossPin } from './findings.ts';
 
 /**
  * Returns the newest backup that passed every check. A safety backup holds the state that a restore discarded, so it is
- * chosen only if there is no other.
+ * chosen only if there is no other. The same goes for a backup of a copy of the cluster.
  *
  * @param backups latest first
  */
 export function latestBackup(backups: readonly Backup[]): Backup | undefined {
   const proven = backups.filter(({ state }) => state === 'proven');
-  return proven.find((one) => !isSafetyBackup(one)) ?? proven[0];
+  return proven.find((one) => !isSafetyBackup(one) && !one.ofCopy) ?? proven[0];
 }
 
 /** Returns warnings about backups that may suit the user better than `latest`. */
@@ -20,7 +20,9 @@ export function latestBackupWarnings(
   losses: readonly LossPin[],
 ): string[] {
   const at = backups.indexOf(chosen);
-  const newer = backups.slice(0, at).find((one) => isProven(one) || one.state === 'unproven');
+  const newer = backups
+    .slice(0, at)
+    .find((one) => isProven(one) || one.state === 'unproven' || one.unavailable !== undefined);
   const older = new Set(backups.slice(at + 1).map(({ backup }) => backup));
   return [
     ...losses
@@ -28,10 +30,13 @@ export function latestBackupWarnings(
       .map(({ backup, reason }) => `${reason}; ${backup} is the last backup from before that`),
     ...(newer === undefined
       ? []
-      : [
-          `${newer.backup} is newer than ${chosen.backup}, but ${newer.state === 'proven' ? 'the safety backup of a restore' : newer.state}`,
-        ]),
+      : [`${newer.backup} is newer than ${chosen.backup}, but ${whySkipped(newer)}`]),
   ];
+}
+
+function whySkipped({ state, ofCopy, unavailable }: Backup): string {
+  if (ofCopy) return 'it comes from a restored etcd, which may be only a copy of the cluster';
+  return unavailable ?? (state === 'proven' ? 'the safety backup of a restore' : state);
 }
 
 /** False only if the backup's proof has listed all namespaces, and this one is not among them. */

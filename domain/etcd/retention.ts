@@ -2,7 +2,13 @@ import { z } from 'zod';
 import { DAY } from '../durations.ts';
 import { CLOCK_TOLERANCE_MS } from './backup-times.ts';
 import type { ProofRecord } from './backup.ts';
-import { contentsOf, latestBackupFirst, type BackupState } from './catalogue.ts';
+import {
+  BACKUP_TIME_LIMIT_MS,
+  contentsOf,
+  latestBackupFirst,
+  millisecondsBetween,
+  type BackupState,
+} from './catalogue.ts';
 
 const count = z.number().int().min(0).max(10_000);
 
@@ -36,6 +42,8 @@ interface RetentionPolicy {
   readonly rules: Retention;
   /** The pins that protect backups from removal, keyed by backup name. */
   readonly pins: Readonly<Record<string, { readonly actor: string }>>;
+  /** More backups to keep, each with the reason. */
+  readonly needed?: readonly (readonly [backup: string, because: string])[];
 }
 
 export interface RetainedBackup {
@@ -58,14 +66,13 @@ export interface RetentionCandidate {
   /** Distinguishes zones that had the same name. A backup without a claim is attributed to the latest zone. */
   readonly claim?: { readonly zoneCreatedAt: string; readonly oneShot?: true | undefined };
   readonly proofs?: readonly Pick<ProofRecord, 'contents'>[];
+  /** It may be of a copy, have an unsaved key, or be about to expire below a delete marker. It displaces no other backup. */
+  readonly isDoubtful?: boolean;
 }
 
+const BEST_FIRST: readonly BackupState[] = ['proven', 'partly proven', 'unproven', 'archived', 'missing'];
 /** The rules are applied to each of these sets, so that no backup displaces a better one. */
-const TIERS: readonly (readonly BackupState[])[] = [
-  ['proven'],
-  ['proven', 'partly proven'],
-  ['proven', 'partly proven', 'unproven'],
-];
+const TIERS = BEST_FIRST.map((_, at) => BEST_FIRST.slice(0, at + 1));
 
 /**
  * Decides which backups to remove. Pinned, running and unreadable backups and the newest proven one are always kept.
@@ -76,7 +83,7 @@ const TIERS: readonly (readonly BackupState[])[] = [
  */
 export function planRetention(
   candidates: readonly RetentionCandidate[],
-  { rules, pins }: RetentionPolicy,
+  { rules, pins, needed = [] }: RetentionPolicy,
   now = Infinity,
 ): RetentionPlan {
   const latestFirst = candidates.toSorted(latestBackupFirst);
@@ -98,6 +105,7 @@ export function planRetention(
     if (isInterrupted(one, current)) continue;
     if (one === newest) keep(one, 'newest proven');
     if (one.state === 'under way' || one.state === 'unreadable') keep(one, one.state);
+    if (one.state === 'unproven' && mayStillRun(one, current)) keep(one, 'its proof may still be running');
     const isLater =
       newest === undefined ||
       (Date.parse(one.startedAt) >= Date.parse(newest.startedAt) && one.state !== 'proven');
@@ -105,6 +113,7 @@ export function planRetention(
     else if (isLater && !isStale(one) && one.state !== 'under way' && one.state !== 'abandoned')
       keep(one, 'newer than any proven');
   }
+  for (const [backup, because] of needed) reasons.get(backup)?.add(because);
   // An unknown retention rule comes from a newer release and might keep any backup, so keep them all.
   for (const rule of Object.keys(rules).filter((name) => !(name in retentionSchema.shape)))
     for (const one of latestFirst) keep(one, `unknown rule "${rule}": upgrade zonewright`);
@@ -113,13 +122,18 @@ export function planRetention(
     const provenOfZone = ofZone.filter(({ state }) => state === 'proven');
     if (provenOfZone[0] && provenOfZone[0] !== newest)
       keep(provenOfZone[0], 'newest proven of an earlier cluster');
-    keepDeletedNamespaces(provenOfZone, keep);
-    for (const states of TIERS)
-      keepByRules(
-        ofZone.filter(({ state }) => states.includes(state)),
-        rules,
-        keep,
-      );
+    const certain = ofZone.filter(({ isDoubtful }) => !isDoubtful);
+    const certainlyProven = certain.filter(({ state }) => state === 'proven');
+    if (certainlyProven[0] && provenOfZone[0]?.isDoubtful)
+      keep(certainlyProven[0], 'newest proven without a doubt');
+    keepDeletedNamespaces(certainlyProven, keep);
+    for (const group of [certain, ofZone])
+      for (const states of TIERS)
+        keepByRules(
+          group.filter(({ state }) => states.includes(state)),
+          rules,
+          keep,
+        );
   }
   const kept = latestFirst.map(({ backup }) => ({ backup, because: [...(reasons.get(backup) ?? [])] }));
   return {
@@ -131,13 +145,17 @@ export function planRetention(
   };
 }
 
-const millisecondsBetween = (earlier: RetentionCandidate, later: RetentionCandidate): number =>
-  Date.parse(later.startedAt) - Date.parse(earlier.startedAt);
+const mayStillRun = (one: RetentionCandidate, [newest = one]: readonly RetentionCandidate[]): boolean =>
+  millisecondsBetween(one, newest) <= BACKUP_TIME_LIMIT_MS;
 
-/** True for the unfinished backup of a killed one-shot command, once a backup from the next 24 hours is proven. */
+/**
+ * True for the unfinished backup of a killed one-shot command, once a backup from the next 24 hours is proven. Until its time limit,
+ * the command may still be running.
+ */
 const isInterrupted = (one: RetentionCandidate, all: readonly RetentionCandidate[]): boolean =>
   one.claim?.oneShot === true &&
   (one.state === 'under way' || one.state === 'unproven') &&
+  !mayStillRun(one, all) &&
   all.some((other) => {
     const later = millisecondsBetween(one, other);
     const isSameCluster = other.claim === undefined || other.claim.zoneCreatedAt === one.claim?.zoneCreatedAt;

@@ -104,6 +104,8 @@ export const userPolicy = (place: PolicyAccountContext): Policy =>
 const userReads = (place: PolicyAccountContext): PolicyStatement[] => [
   { Effect: 'Allow', Action: BUCKET_READS, Resource: [bucketArn(place)] },
   onObjects(place, ['s3:GetObject'], [...COMMON_READS, ...USER_READS]),
+  // For the backups that a delete marker hides.
+  onObjects(place, ['s3:GetObjectVersion'], ['zones/*/backups/*.json']),
   onObjects({ ...place, bucket: tokenIssuerBucket(place.bucket) }, ['s3:GetObject'], [ISSUER_KEYS_KEY]),
   { Effect: 'Allow', Action: ACCOUNT_READS, Resource: ['*'] },
   // A plan reads which networks were named to `aws setup`.

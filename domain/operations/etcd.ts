@@ -6,6 +6,8 @@ import * as short from './short-inputs.ts';
 import { ETCD_CLUSTERS, type EtcdCluster } from '../etcd/clusters.ts';
 import type { ProofRecord, SnapshotRecord } from '../etcd/backup.ts';
 import type { EtcdAlarm, DefragmentedMember } from '../etcd/upkeep.ts';
+import type { BackupProblem } from '../etcd/problems.ts';
+import { BACKUP_TIME_LIMIT_MS } from '../etcd/catalogue.ts';
 
 export const etcdOperations = {
   EtcdBackupRestore: {
@@ -23,15 +25,15 @@ export const etcdOperations = {
       keepWeekly: short.keep('weekly'),
       keepMonthly: short.keep('monthly'),
       strict: short.flag(
-        'Fail, but keep the backup, if it is only partly proven or the cluster has lost much content.',
+        'Fail, but keep the backup, if it is only partly proven or the backups have an open problem.',
       ),
     }),
 
     input: zoneOperationInput.extend({
-      limitMs: timeLimitMsSchema.default(4 * HOUR),
+      limitMs: timeLimitMsSchema.default(BACKUP_TIME_LIMIT_MS),
       /** Set if `zone` names an attached cluster. */
       attached: z.literal(true).optional(),
-      /** Fail, but keep the backup, if it is only partly proven or the cluster has lost much content. */
+      /** Fail, but keep the backup, if it is only partly proven or the backups have an open problem. */
       strict: z.literal(true).optional(),
       /** Set if the workflow runs on a temporary Temporal, which nothing restarts. */
       oneShot: z.literal(true).optional(),
@@ -144,7 +146,11 @@ export interface EtcdBackupResult {
   readonly notRemoved?: string;
   /** The number of expired backups that Object Lock still protects. */
   readonly locked?: number;
-  /** Present if the cluster has lost much of its content. It names the backup that is kept. */
+  /** The first few open problems of the zone's backups, if there are any. */
+  readonly problems?: readonly BackupProblem[];
+  /** What a user should know about the older backups, although it fails no check. */
+  readonly warnings?: readonly string[];
+  /** Present while a loss of content is among the problems. It names the backup that is kept. */
   readonly contentLoss?: string;
   /** Why the outside monitor was not told about this backup. */
   readonly notPinged?: string;

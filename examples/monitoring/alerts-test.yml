@@ -20,6 +20,21 @@ tests:
               summary: The newest proven backup of zone03 is 1d 3h 0m 0s old
               do: zonewright etcd backups zone03; zonewright etcd backup zone03
 
+  - name: a backup problem alerts until it is cured or acknowledged
+    interval: 1m
+    input_series:
+      - series: zonewright_backup_problems{zone="zone03"}
+        values: 1x5 0x5
+    alert_rule_test:
+      - alertname: ZoneBackupProblem
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { zone: zone03, severity: page }
+            exp_annotations:
+              summary: The backups of zone03 have an open problem
+              do: zonewright etcd backups zone03
+      - { alertname: ZoneBackupProblem, eval_time: 9m }
+
   # The machine's warning begins after 1 hour and its last week after 3 hours. The proxy's certificate is short-lived but on time.
   - name: a certificate that is not renewed, one that is, and one that cannot be read
     interval: 1m

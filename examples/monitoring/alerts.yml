@@ -9,6 +9,13 @@ groups:
           summary: 'The newest proven backup of {{ $labels.zone }} is {{ $value | humanizeDuration }} old'
           do: 'zonewright etcd backups {{ $labels.zone }}; zonewright etcd backup {{ $labels.zone }}'
 
+      - alert: ZoneBackupProblem
+        expr: zonewright_backup_problems > 0
+        labels: { severity: page }
+        annotations:
+          summary: 'The backups of {{ $labels.zone }} have an open problem'
+          do: 'zonewright etcd backups {{ $labels.zone }}'
+
       # Renewal has failed, or the certificate is one that is not renewed automatically.
       - alert: CertificateExpiresSoon
         expr: >-

@@ -4,6 +4,7 @@ import {
   updateRetentionRecord,
   readRetention,
   type BackupStore,
+  type DocumentCache,
   readBackups,
 } from '../../connections/backups/catalogue.ts';
 import type { RetentionRecord } from '../../domain/etcd/retention-record.ts';
@@ -19,11 +20,16 @@ import {
 import { zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { readClusterRecord } from './attached-clusters.ts';
-import { latestBackup, latestBackupWarnings } from '../../domain/etcd/latest.ts';
-import { lossPinsOf } from '../../domain/etcd/content-loss.ts';
-import { skipUnreadable } from '../../connections/state/unreadable.ts';
+import { latestBackupWarnings } from '../../domain/etcd/latest.ts';
+import { lossPinsOf } from '../../domain/etcd/findings.ts';
 import { isAttachedClusterName } from '../../domain/attached-cluster.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
+import { readAttachment } from '../../connections/attachments.ts';
+import { readAssessment } from '../../connections/backups/assessment.ts';
+import { readSnapshotKeys } from '../../connections/backups/snapshot-keys.ts';
+import { versionReaders } from '../../connections/backups/versions.ts';
+import type { BackupAssessment } from '../../domain/etcd/assessment.ts';
+import { ZonewrightError } from '../../domain/errors.ts';
 
 /** Lists a zone's backups, newest first. */
 export const listBackups = (aws: Pick<AwsClients, 's3'>, bucket: string, zone: string): Promise<Backup[]> =>
@@ -32,6 +38,43 @@ export const listBackups = (aws: Pick<AwsClients, 's3'>, bucket: string, zone: s
 /** Lists a zone's backups in the context's zone store, newest first. */
 export const listZoneBackups = (context: ZonewrightContext, zone: string): Promise<Backup[]> =>
   withAws(context, (aws) => listBackups(aws, context.store.bucket, zone));
+
+export type StoreOfContext = Pick<ZonewrightContext, 'name' | 'store'>;
+
+interface AssessedZone {
+  readonly zone: string;
+  readonly createdAt?: string;
+  /** Default: the key file with which this machine has attached the cluster, if any. */
+  readonly keyFile?: string | undefined;
+  readonly cache?: DocumentCache;
+}
+
+/** A file that is missing or malformed opens no backup. */
+export const readKeyIds = (file: string): Promise<string[]> =>
+  readSnapshotKeys(file).then(
+    (keys) => keys.map(({ id }) => id),
+    () => [],
+  );
+
+/** Says which of a zone's backups can be restored, and what is wrong. */
+export const assessZoneBackups = (
+  context: ZonewrightContext,
+  zone: AssessedZone,
+): Promise<BackupAssessment> => withAws(context, (aws) => assessBackupsWith(aws, context, zone));
+
+export async function assessBackupsWith(
+  aws: Pick<AwsClients, 's3'>,
+  { name, store }: StoreOfContext,
+  { zone, createdAt, cache, keyFile }: AssessedZone,
+): Promise<BackupAssessment> {
+  const file =
+    keyFile ?? (isAttachedClusterName(zone) ? readAttachment(name, zone)?.snapshotKeyFile : undefined);
+  const keyIds = file === undefined ? undefined : await readKeyIds(file);
+  return readAssessment(
+    { ...backupStoreOf(aws, store.bucket), ...(cache && { cache }) },
+    { zone, createdAt, keyIds, now: Date.now() },
+  );
+}
 
 /**
  * Resolves a zone's name or domain, or the name of a cluster that is or was attached. A zone or cluster of which only the
@@ -68,6 +111,7 @@ export const updateZoneBackupRetention = (
   withAws(context, (aws) => updateRetentionRecord(backupStoreOf(aws, context.store.bucket), zone, change));
 
 export const backupStoreOf = (aws: Pick<AwsClients, 's3'>, bucket: string): BackupStore => ({
+  ...versionReaders(aws.s3, bucket),
   list: (prefix) => listObjects(aws, bucket, prefix),
   read: (key) => readTextWithEtag(aws, bucket, key),
   write: (key, text, etag) => writeTextIfUnchanged(aws, { bucket, key }, text, etag),
@@ -120,21 +164,43 @@ export interface BackupToRead {
 /**
  * Selects the backup to restore, download or open.
  *
- * @param orElse selects a backup for `latest` if none is fully proven
- * @throws {ClientError} if no backup or more than one matches
+ * @param options `orElse` selects a backup for `latest` if none is fully proven
+ * @throws {ClientError} if no backup or more than one matches, or its snapshot is not available
  */
 export async function chooseBackupToRead(
   context: ZonewrightContext,
   zone: string,
   name: string,
-  orElse: (backup: Backup) => boolean = () => false,
+  {
+    orElse = () => false,
+    keyFile,
+  }: Pick<AssessedZone, 'keyFile'> & { readonly orElse?: (backup: Backup) => boolean } = {},
 ): Promise<BackupToRead> {
-  const all = await listZoneBackups(context, zone);
-  const latest = latestBackup(all);
-  const isFit = latest === undefined ? orElse : (one: Backup): boolean => one === latest;
-  const backup = chooseBackup(all, name, zone, { isFit, what: 'proven backup' });
+  const {
+    backups: all,
+    latest,
+    record,
+    problems,
+    facts,
+  } = await assessZoneBackups(context, { zone, keyFile });
+  const best = latest ?? all.find(orElse) ?? all.find(({ unavailable }) => unavailable !== undefined);
+  const backup = chooseBackup(all, name, zone, { isFit: (one) => one === best, what: 'proven backup' });
+  // The code that opens the snapshot explains a wrong key, with the file's name.
+  if (backup.state === 'missing its key')
+    return { backup: facts.backups[all.indexOf(backup)] ?? backup, all, warnings: [] };
+  if (backup.unavailable !== undefined)
+    throw new ZonewrightError(
+      'GateFailed',
+      `Cannot use backup "${backup.backup}" of "${zone}": ${backup.unavailable}`,
+    );
   if (name !== LATEST_BACKUP_ALIAS) return { backup, all, warnings: [] };
-  // An unreadable retention record must not stop a restore.
-  const retention = await skipUnreadable(readZoneBackupRetention(context, zone), () => {});
-  return { backup, all, warnings: latestBackupWarnings(backup, all, retention ? lossPinsOf(retention) : []) };
+  const aboutHistory = problems.filter(({ kind }) => kind === 'restore' || kind === 'two clusters');
+  return {
+    backup,
+    all,
+    warnings: [
+      ...latestBackupWarnings(backup, all, lossPinsOf(record)),
+      ...aboutHistory.map(({ text }) => text),
+    ],
+  };
 }

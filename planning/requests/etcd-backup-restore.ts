@@ -1,9 +1,9 @@
-import type { Backup } from '../../domain/etcd/catalogue.ts';
-import { planRetention, retentionRulesText } from '../../domain/etcd/retention.ts';
-import { withRetentionRules, type RetentionRecord } from '../../domain/etcd/retention-record.ts';
+import { planDeletions, type BackupAssessment } from '../../domain/etcd/assessment.ts';
+import { retentionRulesText, type Retention, type RetentionPlan } from '../../domain/etcd/retention.ts';
+import { withRetentionRules } from '../../domain/etcd/retention-record.ts';
 import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
 import { cadenceText } from '../../domain/schedules.ts';
-import { listZoneBackups, updateZoneBackupRetention, readZoneBackupRetention } from '../etcd/backups.ts';
+import { assessZoneBackups, updateZoneBackupRetention } from '../etcd/backups.ts';
 import { defined } from '../input/short-input.ts';
 import { formatMegabytes, formatTable } from '../text/table.ts';
 import { findBackupTarget } from '../etcd/backup-target.ts';
@@ -36,14 +36,12 @@ export async function prepare(
     weekly: keepWeekly,
     monthly: keepMonthly,
   });
-  const { zone, environment, domain, cluster } = await findBackupTarget(name, context);
-  const [backups, now] = await Promise.all([
-    listZoneBackups(context, zone),
-    readZoneBackupRetention(context, zone),
-  ]);
+  const { zone, environment, domain, createdAt, cluster } = await findBackupTarget(name, context);
+  const assessment = await assessZoneBackups(context, { zone, createdAt });
+  const now = assessment.record;
   const hasNewRules = Object.keys(rules).length > 0;
   const next = hasNewRules ? withRetentionRules(now, rules) : now;
-  const { keep, remove } = previewRetentionAfterNextBackup(backups, next);
+  const { keep, remove } = previewRetentionAfterNextBackup(assessment, next.rules);
   const frequency = cadence === undefined ? 'once' : cadenceText(cadence);
   const change = hasNewRules ? `, as requested (currently ${retentionRulesText(now.rules)})` : '';
   const warnings = cluster === undefined ? [] : attachedClusterWarnings(cluster, context);
@@ -105,12 +103,22 @@ const deletionWarning = (zone: string, remove: readonly string[]): string =>
   ].join('\n');
 
 /** Computes which backups retention would keep and delete if a new backup were proven now. */
-export function previewRetentionAfterNextBackup(backups: readonly Backup[], record: RetentionRecord) {
+export function previewRetentionAfterNextBackup(
+  assessment: BackupAssessment,
+  rules: Retention,
+): RetentionPlan {
+  const { backups, problems } = assessment;
+  if (problems.some(({ kind }) => kind === 'not checked'))
+    return { keep: backups.map(({ backup }) => ({ backup, because: ['retention cannot run'] })), remove: [] };
   // The new backup must sort last, even if the local clock is behind.
   const at = Math.max(Date.now(), ...backups.map(({ startedAt }) => Date.parse(startedAt) + 1));
   const next = { backup: '(the new one)', state: 'proven' as const, startedAt: new Date(at).toISOString() };
-  return planRetention([next, ...backups], record);
+  return planDeletions(assessment, rules, [next]);
 }
+
+/** A worker of release 0.5.0 reports only a loss of content. */
+const problemTexts = ({ problems, contentLoss }: OperationResult<'EtcdBackupRestore'>): string[] =>
+  problems?.map(({ text }) => text) ?? (contentLoss === undefined ? [] : [contentLoss]);
 
 function backedUpText(result: OperationResult<'EtcdBackupRestore'>): string {
   const { backup, verdict, notCompared, snapshot, removed, notRemoved } = result;
@@ -122,7 +130,7 @@ function backedUpText(result: OperationResult<'EtcdBackupRestore'>): string {
     ...missingFromRecoverySet.map((key) => `warning: the recovery set lacks "${key}"`),
     ...(result.replica === undefined ? [] : [`copied to the replica "${result.replica}"`]),
     ...removed.map((one) => `removed ${one}`),
-    ...(result.contentLoss === undefined ? [] : [`warning: ${result.contentLoss}`]),
+    ...[...problemTexts(result), ...(result.warnings ?? [])].map((text) => `warning: ${text}`),
     ...(result.notPinged === undefined ? [] : [`warning: ${result.notPinged}`]),
     ...(result.locked === undefined ? [] : [`Object Lock still protects ${result.locked} expired backups`]),
     ...(notRemoved === undefined ? [] : [`old backups were not removed: ${notRemoved}`]),

@@ -19,12 +19,19 @@ export async function prepare(
   const { zone, environment, domain, cluster } = await findBackupTarget(name, context);
   const isFit = ({ snapshot }: Backup): boolean => snapshot !== undefined;
   const backups = await listZoneBackups(context, zone);
-  const { backup, snapshot, state } = chooseBackup(backups, wanted, zone, { isFit, what: 'backup' });
+  const { backup, snapshot, state, hidden, folder } = chooseBackup(backups, wanted, zone, {
+    isFit,
+    what: 'backup',
+  });
   if (snapshot === undefined) {
     throw new ClientError('refused', `Cannot prove backup "${backup}": it is ${state}`, {
       expectation: 'a backup that has a snapshot',
     });
   }
+  if (hidden)
+    throw new ClientError('refused', `Cannot prove backup "${backup}": a delete marker hides it`, {
+      expectation: `no delete markers in "${folder}"; "zonewright etcd download" also works with them`,
+    });
   return {
     type: 'ProveBackup',
     id: `prove-${zone}-${backup}`,

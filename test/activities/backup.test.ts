@@ -375,7 +375,7 @@ suite('etcd backups, with a real etcd and a real S3 server', () => {
     const store = s3BackupStore(cloud.clients.s3, bucket, signal);
     const put = (key: string, document: object) => store.write(key, JSON.stringify(document), undefined);
     /** Writes the documents of a proven backup that was taken on the given day. */
-    const document = async (backup: string, day: number, { versionId = 'v', claimed = backup } = {}) => {
+    const document = async (backup: string, day: number, { versionId = 'null', claimed = backup } = {}) => {
       const keys = backupKeys(backupFolder('zone05', backup));
       const [key, startedAt] = [keys.snapshot('1-1'), `2026-01-0${day}T00:00:00.000Z`];
       const origin = {
@@ -384,7 +384,8 @@ suite('etcd backups, with a real etcd and a real S3 server', () => {
         zoneCreatedAt: '2026-01-01T00:00:00.000Z',
       };
       await put(keys.claim, { format: 1, ...origin, backup: claimed, actor: 'alice', startedAt });
-      await put(keys.record, { ...good, backup, key, versionId: 'v', startedAt });
+      await store.write(key, 'x'.repeat(good.bytes), undefined);
+      await put(keys.record, { ...good, backup, key, versionId: 'null', startedAt });
       const object = { key, versionId, sha256: good.sha256, bytes: good.bytes };
       const times = { startedAt, endedAt: startedAt };
       const proof = { format: 1, backup, operation: backup, verdict: 'proven', checks: [], etcd: '3' };
@@ -405,7 +406,8 @@ suite('etcd backups, with a real etcd and a real S3 server', () => {
     );
     const retain = () =>
       inActivity(() => retentionMutations(cloud.clients)['backup.retain']({ bucket, zone: 'zone05' }));
-    assert.deepEqual(await retain(), { removed: ['a', 'c'] });
+    const { removed, problems } = await retain();
+    assert.deepEqual([removed, problems.map(({ backup }) => backup)], [['a', 'c'], ['passed-off']]);
     assert.deepEqual(await states(), proven);
     await assert.rejects(
       updateRetentionRecord(store, 'zone05', (record) => withBackupPinned(record, 'a', pin)),
@@ -415,7 +417,7 @@ suite('etcd backups, with a real etcd and a real S3 server', () => {
     const undo = handler.remove({ id: backupFolder('zone05', 'b') }, undefined, { signal } as never);
     await assert.rejects(undo, /"b": alice has pinned it/);
     await updateRetentionRecord(store, 'zone05', (record) => withBackupUnpinned(record, 'b'));
-    assert.deepEqual(await retain(), { removed: ['b'] });
+    assert.deepEqual(await retain(), { removed: ['b'], problems });
   });
 
   const uploadsOf = async (name: string): Promise<unknown[]> => {

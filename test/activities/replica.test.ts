@@ -475,7 +475,13 @@ suite('copying', () => {
       proofs: [proof],
       folder,
     } = await describeBackup(pki.s3, { bucket, zone, backup }, signal);
-    const { versionId } = await put(snapshot.key, 'other bytes');
+    const { versionId } = await putObject(
+      cloud.clients.s3,
+      { bucket, key: snapshot.key },
+      'x'.repeat(snapshot.bytes),
+      undefined,
+      { signal },
+    );
     await put(backupKeys(folder).record, { ...snapshot, versionId });
     await put(backupKeys(folder).proof(backup), { ...proof, object: { ...proof?.object, versionId } });
     await assert.rejects(replicate(backup), /snapshot.db" has SHA-256/);

@@ -1,5 +1,5 @@
 /** The checks that refuse a restore before it stops anything. */
-import { DeleteObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import { DeleteObjectCommand, HeadObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
@@ -84,7 +84,10 @@ test('refuses a snapshot that is missing or differs from its proof, and accepts 
   const VersionId = await replaceWith(other);
   await assert.rejects(check(), refusal(new RegExp(`has SHA-256 ${hash('sha256', other)}, expected`)));
   await cloud.clients.s3.send(new DeleteObjectCommand({ Bucket: bucket, Key: snapshot.key, VersionId }));
-  await assert.rejects(check(), refusal(/snapshot\.db" \(version .*\) is missing/));
+  await assert.rejects(
+    check(),
+    refusal(new RegExp(`version ${VersionId} of its snapshot is not in the bucket`)),
+  );
 });
 
 test('refuses a backup of a newer Kubernetes and a deregistered image, but not a damaged recovery set', async () => {
@@ -102,7 +105,9 @@ test('resolves "latest" to a proven backup only', async () => {
   const { bucket } = await createStore('latest');
   const latest = () => describeBackupToRestore(cloud.clients.s3, { bucket, zone, backup: 'latest' }, signal);
   assert.equal((await latest()).backup, name);
-  await cloud.clients.s3.send(new DeleteObjectCommand({ Bucket: bucket, Key: keys.proof('one') }));
+  const proof = { Bucket: bucket, Key: keys.proof('one') };
+  const { VersionId } = await cloud.clients.s3.send(new HeadObjectCommand(proof));
+  await cloud.clients.s3.send(new DeleteObjectCommand({ ...proof, VersionId }));
   await assert.rejects(latest(), /it has no proven backup/);
 });
 

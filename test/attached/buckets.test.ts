@@ -135,6 +135,19 @@ test('retention leaves a locked backup whole, and deletes it once the lock has e
   assert.deepEqual(await versions(folder), []);
 });
 
+test('delete markers hide neither a backup nor its pin', async () => {
+  const [{ backup }] = await backups();
+  await good('etcd', 'pin', 'prod', backup);
+  for (const { Key } of await versions('teams/etcd/zones/prod/backups/'))
+    await s3.send(new DeleteObjectCommand({ Bucket, Key }));
+  assert.match(
+    await good('etcd', 'backups', 'prod'),
+    new RegExp(`${backup} +proven, hidden .*pinned by alice[^]*delete markers hide 2 backups`),
+  );
+  assert.match(await good('etcd', 'download', 'prod', 'latest', 'hidden.db'), new RegExp(backup));
+  await good('etcd', 'unpin', 'prod', backup);
+});
+
 test('a failed backup reports its own error, although its folder cannot be deleted', async () => {
   await etcd.client.delete().prefix('/registry/');
   await refused(/error: Cannot back up "prod": etcd has been emptied/, 'etcd', 'backup', 'prod');

@@ -11,6 +11,12 @@ import { openTestStore } from '../machine/stand-ins.ts';
 import { until } from '../waiting.ts';
 import { startKubeadmCluster } from './kubeadm.ts';
 import { attachCommand, ClusterUser } from './user.ts';
+import fc from 'fast-check';
+import { parseCronJobSettings } from '../../clients/etcd/cron-job.ts';
+import { parseCron } from '../../domain/cron.ts';
+import { creationTimeOfStoredNamespace } from '../../domain/etcd/identity.ts';
+import { cronProblem } from '../../domain/schedules.ts';
+import { seed } from '../sampling.ts';
 
 const [apiServerKey, snapshotKey] = [randomBytes(32).toString('base64'), randomBytes(32).toString('base64')];
 
@@ -75,6 +81,57 @@ test('attaching needs no Temporal, and the plan warns until the snapshots are en
     `--encryption-config=${cluster.encryptionConfigFile}`,
   );
   assert.doesNotMatch(await good('etcd', 'backup', 'prod', '--plan'), /readable/);
+});
+
+test("a namespace's stored value gives the creation time that kubectl prints", async () => {
+  for (const { metadata } of JSON.parse(await kubectl('get', 'namespaces', '-o=json')).items) {
+    const value = await withEtcdVoters(etcd, (client) =>
+      client.get(`/registry/namespaces/${metadata.name}`).string('latin1'),
+    );
+    assert.equal(creationTimeOfStoredNamespace(value), Date.parse(metadata.creationTimestamp));
+  }
+});
+
+test('Kubernetes accepts the schedule of the CronJob for each generated expression that we accept', async () => {
+  const field = (min, max, ...names) => {
+    const value = fc.oneof(fc.integer({ min, max }).map(String), fc.constantFrom(`0${min}`, ...names));
+    const range = fc.oneof(
+      fc.constantFrom('*', '?'),
+      value,
+      fc.tuple(value, value).map((ends) => ends.join('-')),
+    );
+    const item = fc.tuple(range, fc.constantFrom('', '', '/1', '/2', '/15')).map((parts) => parts.join(''));
+    return fc.oneof(fc.constant('*'), fc.array(item, { minLength: 1, maxLength: 2 }).map(String));
+  };
+  const fields = fc.tuple(
+    field(0, 59),
+    field(0, 23),
+    field(1, 31),
+    field(1, 12, 'jan', 'Sept', 'DECEMBER'),
+    field(0, 7, 'sat', 'sun', 'Tues', 'Sunday'),
+  );
+  const accepted = fields.map((parts) => parts.join(' ')).filter((one) => cronProblem(one) === undefined);
+  const expressions = [
+    '@Daily',
+    '0 2 * * 7',
+    ' 0\t2 1-31 * sat-sun',
+    ...fc.sample(accepted, { seed: Number(seed), numRuns: 200 }),
+  ];
+  const template = { spec: { restartPolicy: 'Never', containers: [{ name: 'a', image: 'a' }] } };
+  const items = expressions.map((expression, at) => {
+    const { schedule } = parseCronJobSettings(expression, 'a');
+    assert.deepEqual(parseCron(schedule), parseCron(expression));
+    // Otherwise Kubernetes would run it on the days of either field.
+    assert.match(schedule, / \*( \S+ \S+)?$/);
+    return {
+      apiVersion: 'batch/v1',
+      kind: 'CronJob',
+      metadata: { name: `job-${at}` },
+      spec: { schedule, jobTemplate: { spec: { template } } },
+    };
+  });
+  writeFileSync(join(folder, 'jobs.json'), JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+  await kubectl('create', '--dry-run=server', '-f', join(folder, 'jobs.json'));
 });
 
 test("another cluster cannot take an attached cluster's name", async () => {

@@ -21,7 +21,7 @@ import { startEtcd, type TestEtcd } from '../activities/etcd-fixture.ts';
 import { runInProcess } from '../clients/cli/in-process.ts';
 import { ToyOperations } from '../clients/cli/toy-operations.ts';
 import { SECRET, WebhookReceiver } from '../clients/cli/webhook-receiver.ts';
-import { backup } from '../domain/backup-fixture.ts';
+import { backup, SNAPSHOT_CONTENT } from '../domain/backup-fixture.ts';
 import { RealBot, sectionsText } from '../clients/slack/real-bot.ts';
 import { Scrape } from '../workers/scrape.ts';
 import { untilValue } from '../waiting.ts';
@@ -61,7 +61,8 @@ async function putProvenBackup(name: string) {
     { zone: 'prod', backup: name, startedAt: TAKEN, zoneCreatedAt: ATTACHED },
   );
   const common = { backup: name, startedAt: TAKEN };
-  const record = { ...snapshot, ...common, zone: 'prod', key: keys.snapshot('1-1') };
+  const record = { ...snapshot, ...common, zone: 'prod', key: keys.snapshot('1-1'), versionId: 'null' };
+  await put(record.key, SNAPSHOT_CONTENT);
   const { key, versionId, sha256, bytes } = record;
   await put(keys.claim, claim);
   await put(keys.record, record);

@@ -169,12 +169,12 @@ test('SIGTERM undoes the backup, as Ctrl-C does', async () => {
 
 let other: ClusterUser;
 
-test('what a killed backup leaves is removed by the next one, on another machine', async () => {
+test('a killed backup does not stop the next one, on another machine, which cannot tell that it has ended', async () => {
   await interruptBackup('SIGKILL');
   assert.deepEqual(await states(), ['under way', 'proven']);
   other = await attachOnNewMachine();
   await other.good('etcd', 'backup', 'prod');
-  assert.deepEqual(await states(), ['proven', 'proven']);
+  assert.deepEqual(await states(), ['proven', 'under way', 'proven']);
 });
 
 let beforeLoss: string;
@@ -191,9 +191,14 @@ test('the last backup from before a loss is kept against all rules, and the user
   assert.deepEqual(pings, []);
   assert.deepEqual(readdirSync(join(user.home, 'attached/backups/prod')), []);
 
-  assert.doesNotMatch(await good('etcd', 'backup', 'prod', '--strict'), /lost/);
+  assert.match(await good('etcd', 'backup', 'prod'), told);
+  assert.match(takeNotifications().join(), told);
+  assert.deepEqual(pings, []);
   assert.deepEqual(
-    (await backups()).slice(1).map(({ backup }) => backup),
+    (await backups())
+      .slice(1)
+      .filter(({ state }) => state === 'proven')
+      .map(({ backup }) => backup),
     [beforeLoss],
   );
   const { stderr } = await user.run('etcd', 'download', 'prod', 'latest', 'after-loss.db');
@@ -209,9 +214,13 @@ test('a restore names the newest backup that has the namespace, and works from a
 });
 
 test('after etcd has lost its disk, the backup fails, says so and deletes nothing', async () => {
-  await user.serve();
+  // The loss is cured by the first backup that has the namespace again.
+  await user.serve(
+    ({ processes, backupProblems }) =>
+      backupProblems.length === 1 && processes.every(({ state }) => state === 'ready'),
+  );
   await good('etcd', 'backup', 'prod', '--every=24h');
-  await good('etcd', 'backup', 'prod');
+  await good('etcd', 'backup', 'prod', '--strict');
   await user.stopServing();
   const before = await backups();
   takeNotifications();
@@ -274,6 +283,13 @@ test('with only the bucket and the key, the manual leads to a running control pl
   );
   await node.good('schedule', 'trigger', 'backup-prod');
   await node.stopServing();
+  const { problems } = JSON.parse(await node.good('etcd', 'backups', 'prod', '--json'));
+  assert.deepEqual(
+    problems.map(({ kind }) => kind),
+    ['restore'],
+  );
+  await node.good('etcd', 'pin', 'prod', problems[0].backup);
+  assert.equal((await node.backups())[0].ofCopy, undefined);
   assert.match(await node.good('etcd', 'detach', 'prod', '--yes'), /deleted schedule backup-prod/);
   await node.serve();
   await until('the schedule is gone', 30, async () =>

@@ -33,12 +33,15 @@ function objectsOf(name: string, setup: BackupSetup): { key: string; text: strin
   const stored = (key: string, document: unknown, later = 0) => ({
     key,
     text: JSON.stringify(document),
+    versionId: 'v1',
+    isCurrent: true,
     modifiedAt: new Date(at + store + later),
   });
   if (setup.unfinished) return [stored(keys.claim, claim)];
   const object = { key, versionId: 'v1', sha256: SHA256, bytes: 4096 };
   return [
     stored(keys.claim, claim),
+    stored(key, ''),
     stored(keys.record, { ...snapshot, key, revision: String(at / 1_000), startedAt: iso(at + border) }),
     ...proofs.map(([verdict, ahead], place) => {
       const time = iso(at + place * HOUR + ahead);
@@ -52,7 +55,7 @@ function catalogue(backups: Readonly<Record<string, BackupSetup>>): Promise<Back
   const objects = Object.entries(backups).flatMap(([name, setup]) => objectsOf(name, setup));
   const read = (key: string) => ({ text: objects.find((one) => one.key === key)?.text ?? '', etag: '' });
   return readBackups(
-    { list: async () => objects, read: async (key) => read(key), write: () => assert.fail() },
+    { listVersions: async () => objects, read: async (key) => read(key), write: () => assert.fail() },
     'zone03',
     NOW,
   );

@@ -4,6 +4,9 @@ import type { Backup } from '../../domain/etcd/catalogue.ts';
 export const CREATED = '2026-01-31T12:00:00.000Z';
 export const SHA256 = 'a1'.repeat(32);
 
+/** Stored as JSON, this has the size that the backup's record gives for its snapshot. */
+export const SNAPSHOT_CONTENT = 'x'.repeat(4_094);
+
 /** A proven backup of `activeZone({}, CREATED)`. */
 export const backup = (change: Partial<Backup> = {}, claim: object = {}): Backup => ({
   backup: 'backup-zone03.1a2b3c4d',

@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
-import { lossPinsOf, withLossesPinned } from '../../domain/etcd/content-loss.ts';
+import { withLossesPinned } from '../../domain/etcd/content-loss.ts';
 import {
   retentionRecordSchema,
   withBackupPinned,
   withBackupUnpinned,
 } from '../../domain/etcd/retention-record.ts';
 import { mergeRetentionRules, planRetention, withRules } from '../../domain/etcd/retention.ts';
+import { lossPinsOf } from '../../domain/etcd/findings.ts';
 
 const NOW = Date.parse('2026-03-20T12:00:00Z');
 const NO_RULES = { last: 0, hourly: 0, daily: 0, weekly: 0 };
@@ -34,17 +35,35 @@ test("an interrupted backup is deleted only for the same cluster's proven backup
       ],
       { last: 3 },
     ).includes('old');
-  assert.ok(goes(HOUR, ofCluster('a')));
-  assert.ok(goes(HOUR, {}));
-  assert.ok(!goes(HOUR, ofCluster('b')));
+  assert.ok(goes(5 * HOUR, ofCluster('a')));
+  assert.ok(goes(5 * HOUR, {}));
+  assert.ok(!goes(5 * HOUR, ofCluster('b')));
   assert.ok(!goes(DAY, ofCluster('a')));
+  assert.ok(!goes(4 * HOUR, ofCluster('a')), 'it may still be running');
   assert.ok(!goes(0, ofCluster('a')));
-  assert.ok(!goes(HOUR, ofCluster('a'), 'proven'));
+  assert.ok(!goes(5 * HOUR, ofCluster('a'), 'proven'));
+});
+
+test('only a later, proven backup shows that a one-shot command was killed', () => {
+  const killed = [taken('now', 0, 'unproven'), taken('killed', 9 * HOUR, 'under way', ofCluster('a', true))];
+  for (const ageMs of [9 * HOUR, 10 * HOUR])
+    assert.deepEqual(removed([...killed, taken('proven', ageMs)]), []);
+});
+
+test('a doubtful backup does not displace the newest proven backup without a doubt', () => {
+  assert.deepEqual(
+    removed([
+      taken('copy', 0, 'proven', { isDoubtful: true }),
+      taken('damaged', HOUR, 'damaged'),
+      taken('good', DAY),
+    ]),
+    ['damaged'],
+  );
 });
 
 test('a better-verified backup displaces an older, worse one', () => {
   assert.deepEqual(removed([taken('new', 0), taken('old', HOUR, 'partly proven')], { last: 1 }), ['old']);
-  assert.deepEqual(removed([taken('new', 0), taken('old', HOUR, 'unproven')], { last: 1 }), ['old']);
+  assert.deepEqual(removed([taken('new', 0), taken('old', 5 * HOUR, 'unproven')], { last: 1 }), ['old']);
   const backups = [
     taken('new', 0, 'partly proven'),
     taken('old', 2 * DAY, 'unproven'),
@@ -62,7 +81,8 @@ test('unproven backups after the newest proven backup are kept for a day', () =>
     taken('proven', 3 * DAY),
   ];
   assert.deepEqual(removed(backups), ['longer']);
-  assert.deepEqual(removed([taken('proven', 0), taken('simultaneous', 0, 'unproven')]), []);
+  for (const state of ['unproven', 'partly proven'])
+    assert.deepEqual(removed([taken('proven', 0), taken('simultaneous', 0, state)]), []);
 });
 
 test('a running backup is kept as such, and a clock may be five seconds ahead', () => {
@@ -123,6 +143,7 @@ test('a backup cannot be pinned while it is being removed', () => {
   assert.throws(() => withBackupPinned(record, 'old', pin), { type: 'Conflict' });
   assert.deepEqual(withBackupPinned(record, 'new', pin).pins, { new: pin });
   assert.equal(withBackupUnpinned(record, 'new'), record);
+  assert.deepEqual(withBackupUnpinned(withBackupPinned(record, 'new', pin), 'new'), record);
 });
 
 const sized = (name, ageMs, { keys, objects, state }) =>
@@ -163,6 +184,10 @@ test('the pin goes to the newest backup that has 95% of the largest content', ()
 
 test('an unproven backup is pinned too only if it is clearly from before the loss', () => {
   const around = (keys) => pinned([SMALL, sized('unproven', MINUTE, { keys, state: 'unproven' }), LARGE]);
+  assert.deepEqual(pinned([SMALL, sized('damaged', MINUTE, { keys: 200, state: 'damaged' }), LARGE]), [
+    'large',
+  ]);
+  assert.deepEqual(pinned([SMALL, { ...LARGE, state: 'unproven' }, sized('same', DAY, { keys: 100 })]), []);
   assert.deepEqual([around(125), around(126)], [['large'], ['large', 'unproven']]);
 });
 
@@ -170,7 +195,7 @@ test('only a proven backup that is new to the check can show a loss', () => {
   assert.deepEqual(pinned([{ ...SMALL, state: 'damaged' }, LARGE]), []);
   assert.deepEqual(pinned([SMALL, LARGE], { contentCheck: { upTo: SMALL.startedAt } }), []);
   assert.deepEqual(pinned([sized('ahead', -5_000, { keys: 100 }), LARGE]), ['large']);
-  assert.deepEqual(withLossesPinned(EMPTY, [LARGE], NOW).contentCheck, { upTo: LARGE.startedAt });
+  assert.deepEqual(withLossesPinned(EMPTY, [LARGE], NOW).contentCheck, { upTo: LARGE.startedAt, levels: {} });
 });
 
 test('two losses in a row pin two backups, but none that is being removed', () => {

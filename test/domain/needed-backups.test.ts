@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
-import { lossPinsOf, withLossesPinned } from '../../domain/etcd/content-loss.ts';
+import { withLossesPinned } from '../../domain/etcd/content-loss.ts';
 import {
   latestBackup,
   latestBackupWarnings,
@@ -10,8 +10,9 @@ import {
   whereNamespaceIs,
 } from '../../domain/etcd/latest.ts';
 import { retentionRecordSchema, withBackupUnpinned } from '../../domain/etcd/retention-record.ts';
-import { planRetention } from '../../domain/etcd/retention.ts';
 import { backup, CREATED } from './backup-fixture.ts';
+import { lossPinsOf } from '../../domain/etcd/findings.ts';
+import { assessBackups, planDeletions } from '../../domain/etcd/assessment.ts';
 
 const START = Date.parse('2026-02-02T00:00:00Z');
 const ONLY_NEWEST = { last: 0, hourly: 0, daily: 0, weekly: 0 };
@@ -49,8 +50,15 @@ class Bucket {
     const startedAt = new Date(this.now).toISOString();
     this.backups.unshift(backup({ backup: name, state, startedAt, snapshot, proofs: [{ contents }] }, claim));
     if (!retains) return this;
-    this.record = withLossesPinned(this.record, this.backups, this.now);
-    const { remove } = planRetention(this.backups, this.record, this.now);
+    const assessment = assessBackups({
+      backups: this.backups,
+      record: this.record,
+      now: this.now,
+      zone: 'zone03',
+      proven: name,
+    });
+    this.record = assessment.record;
+    const { remove } = planDeletions(assessment, this.record.rules);
     this.backups = this.backups.filter((one) => !remove.includes(one.backup));
     return this;
   }
@@ -132,6 +140,15 @@ for (const [what, build, pinned] of [
         .add('c'),
     [],
   ],
+  [
+    'a larger backup of that day had few applications',
+    (b) =>
+      b
+        .add('a', { objects: 1_100, applications: 2 })
+        .add('b', { applications: 50 })
+        .add('c', { applications: 2 }),
+    ['b'],
+  ],
   ['a fifth is deleted', (b) => b.add('a').add('b', { objects: 800, applications: 500 }), []],
   [
     'a few objects of a tiny cluster are deleted',
@@ -194,7 +211,9 @@ test('only what a one-shot command has left is removed early, and only after a l
     .add('killed', { state: 'under way', oneShot: true });
   bucket.add('unproven', { state: 'unproven', oneShot: true });
   assert.deepEqual(bucket.names, ['unproven', 'killed', 'served']);
-  bucket.add('proven', { retains: false }).add('running', { state: 'under way', oneShot: true });
+  bucket
+    .add('proven', { after: 4 * HOUR, retains: false })
+    .add('running', { state: 'under way', oneShot: true });
   assert.deepEqual(bucket.names, ['running', 'proven', 'served']);
 });
 

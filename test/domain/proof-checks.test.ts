@@ -77,7 +77,13 @@ test('each check says what it found', () => {
 
 const read = (documents, ageMs = 0) =>
   backupOf(
-    { ...backup(), storedAt: Date.parse(startedAt), unreadable: [], ...documents },
+    {
+      ...backup(),
+      storedAt: Date.parse(startedAt),
+      unreadable: [],
+      snapshotVersions: [{ versionId: 'v1' }],
+      ...documents,
+    },
     startedAt,
     Date.parse(startedAt) + ageMs,
   );

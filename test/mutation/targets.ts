@@ -1,21 +1,97 @@
 /** The files that `npm run mutate` mutates, their tests, and the reasons for the mutants that survive. */
 import type { Target } from './target.ts';
 
+const BACKUP_TESTS = [
+  'domain/needed-backups',
+  'domain/kept-backups',
+  'domain/backup-problems',
+  'domain/backup-coincidences',
+];
+
+const BOUNDARY = 'Matters only if two times agree to the millisecond, and either result is safe then.';
+
 export const TARGETS: readonly Target[] = [
   // What is deleted: backups, stored documents, Kubernetes objects, machines and zones.
   {
     file: 'domain/etcd/retention.ts',
-    tests: ['domain/etcd-retention', 'domain/needed-backups', 'domain/backup-clocks', 'domain/kept-backups'],
+    tests: ['domain/etcd-retention', 'domain/backup-clocks', ...BACKUP_TESTS],
     except: ['count'],
     reasons: { 'keepByRules: first → true': 'Narrows a type: Map.groupBy makes no empty group.' },
   },
-  { file: 'domain/etcd/retention-record.ts', tests: ['domain/needed-backups', 'domain/kept-backups'] },
-  { file: 'domain/etcd/content-loss.ts', tests: ['domain/needed-backups', 'domain/kept-backups'] },
+  { file: 'domain/etcd/retention-record.ts', tests: BACKUP_TESTS },
+  {
+    file: 'domain/etcd/assessment.ts',
+    tests: BACKUP_TESTS,
+    reasons: {
+      'assessBackups: Date.parse(one.startedAt) <= now + CLOCK_TOLERANCE_MS → <': BOUNDARY,
+      "newestBackupProblems: (newest?.startedAt ?? '') < lastProven.startedAt → <=": BOUNDARY,
+      'planDeletions: contentCheck → true': 'Narrows a type: each history has been checked.',
+      'planDeletions: historyOf[one.backup] !== undefined → true':
+        'It would mark all encrypted backups of an earlier cluster as doubtful, which can only keep more of them.',
+    },
+  },
+  {
+    file: 'domain/etcd/tracking.ts',
+    tests: BACKUP_TESTS,
+    reasons: {
+      "withContentChecked: one.kind === 'loss' → true":
+        "Only a key's finding has no history, and its history is never read.",
+      'withAcknowledged: newest > record.tracking.current → >=': 'Makes the current history current again.',
+    },
+  },
+  { file: 'domain/etcd/findings.ts', tests: BACKUP_TESTS },
+  {
+    file: 'domain/etcd/histories.ts',
+    tests: BACKUP_TESTS,
+    reasons: {
+      'whyOtherHistory: a.startedAt <= b.startedAt → <': BOUNDARY,
+      "withHistoryTracked: position.startedAt < (known?.head.startedAt ?? current?.since ?? '') → <=":
+        BOUNDARY,
+      'withZoneRestore: history.id < current.id → <=': 'The two histories differ here.',
+      'withKnownHistory: history.id < current.id → <=': 'The two histories differ here.',
+      'withZoneRestore: history.head.revision / 1_000 > Date.parse(current.head.startedAt) - HOUR → >=':
+        BOUNDARY,
+      'withKnownHistory: history.since > current.head.startedAt → >=': BOUNDARY,
+      'withKnownHistory: aloneMs > TAKEOVER_MS → >=': BOUNDARY,
+      'withKnownHistory: millisecondsBetween({ startedAt: current.since }, history.head) <= TAKEOVER_MS → <':
+        BOUNDARY,
+    },
+  },
+  {
+    file: 'domain/etcd/key-changes.ts',
+    tests: BACKUP_TESTS,
+    reasons: {
+      'withKeyTracked: previous === undefined → false': 'Narrows a type: there is no old key then either.',
+    },
+  },
+  { file: 'domain/etcd/content-measures.ts', tests: BACKUP_TESTS },
+  {
+    file: 'domain/etcd/content-loss.ts',
+    tests: BACKUP_TESTS,
+    reasons: {
+      'withBackupChecked: millisecondsBetween({ startedAt: levelsSince }, after) > settlingTimeMs(measure) → >=':
+        BOUNDARY,
+      'isCuredBy: at < backup.startedAt → <=': BOUNDARY,
+      'nextLevels: millisecondsBetween({ startedAt: at }, after) > LEVEL_LIFETIME_MS → >=': BOUNDARY,
+      'nextLevels: has > kept → true': 'Only saves work.',
+      'nextLevels: has > kept → >=': 'Only saves work.',
+      'settledCount: millisecondsBetween(one, after) >= settlingTimeMs(measure) → >': BOUNDARY,
+      'backupsBeforeDecline: now - Date.parse(at) > LEVEL_LIFETIME_MS → >=': BOUNDARY,
+    },
+  },
   {
     file: 'domain/etcd/proof.ts',
     tests: ['domain/proof-verdict', 'domain/backup-canary', 'domain/proof-checks'],
   },
-  { file: 'domain/etcd/catalogue.ts', tests: ['domain/backup-clocks', 'domain/proof-checks'] },
+  {
+    file: 'domain/etcd/catalogue.ts',
+    tests: [
+      'domain/backup-problems',
+      'domain/backup-coincidences',
+      'domain/backup-clocks',
+      'domain/proof-checks',
+    ],
+  },
   {
     file: 'domain/etcd/backup-times.ts',
     tests: ['domain/backup-clocks', 'domain/backup-dates'],

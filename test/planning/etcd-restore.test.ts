@@ -10,7 +10,7 @@ import { servicesRecordKey } from '../../domain/services/state/record.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { startCloud } from '../activities/emulator.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
-import { backup, CREATED } from '../domain/backup-fixture.ts';
+import { backup, CREATED, SNAPSHOT_CONTENT } from '../domain/backup-fixture.ts';
 import { recordedService } from '../domain/recorded-service.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 
@@ -43,6 +43,7 @@ test('a partly proven backup can be restored by name, and the plan warns about i
     const manifest = { ...world.manifest, createdAt: CREATED };
     await put(manifestKey('zone03'), manifest);
     await put(keys.claim, claim);
+    snapshot.versionId = (await put(snapshot.key, SNAPSHOT_CONTENT)).VersionId;
     await put(keys.record, snapshot);
     await put(keys.proof('one'), proof('partly proven'));
     const context = {

@@ -252,6 +252,7 @@ suite('workflow inputs', () => {
           .replaceAll(original, `day-${day}`)
           .replaceAll(/(?<!"zoneCreatedAt": ?")\d{4}-\d\d-\d\dT/g, `2020-01-0${day}T`);
         put(`zones/zone03/backups/day-${day}/${file}`, dated);
+        if (file === 'snapshot.json') put(JSON.parse(dated).key, '');
       }
     }
     const none = { last: 0, hourly: 0, daily: 0, weekly: 0 };

@@ -65,6 +65,13 @@ export function memoryCloud(original?: MemoryCloud): MemoryCloud {
   };
 }
 
+/** The samples of a zone's backup have its documents but not its snapshot. This lists an object in the snapshot's place. */
+export function withSnapshotObjects(cloud: MemoryCloud): MemoryCloud {
+  for (const [key, { text }] of Array.from(cloud.objects))
+    if (key.endsWith('/snapshot.json')) cloud.put(JSON.parse(text).key, '');
+  return cloud;
+}
+
 const etagOf = (text: string): string => `"${createHash('md5').update(text).digest('hex')}"`;
 
 function s3Handlers(objects: MemoryCloud['objects'], put: MemoryCloud['put']): Handlers {

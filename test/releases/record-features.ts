@@ -141,6 +141,7 @@ async function copyToReplica(recording: Recording): Promise<MemoryCloud> {
   // The copy is verified, so the backup's records get the checksum of the placeholder.
   for (const [key, { text, metadata }] of Array.from(cloud.objects))
     cloud.put(key, text.replaceAll(snapshot.sha256, sha256Hex(SNAPSHOT)), metadata);
+  cloud.put(snapshot.key, SNAPSHOT);
   const other = memoryCloud();
   other.put(replicaKeys(folder).snapshot, SNAPSHOT);
   const replica = { ...other.clients, bucket: 'replica', region: 'eu-west-1', kmsKey: 'alias/replica' };

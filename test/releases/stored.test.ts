@@ -42,7 +42,7 @@ import {
 } from '../../domain/zone/state/zone-manifest.ts';
 import { requireProvenSnapshot } from '../../domain/plans/etcd/restore.ts';
 import { signCertificateRenewalRequests } from '../../workers/renewals.ts';
-import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
+import { memoryCloud, withSnapshotObjects, type MemoryCloud } from './memory-cloud.ts';
 import { recordStoredSamples } from './record-stored.ts';
 import { documentsAmong, readSamples, SCHEMAS } from './stored-documents.ts';
 
@@ -141,7 +141,7 @@ for (const release of releases) {
 
     test('its backup is proven and can be restored', async () => {
       const [backup] = await readBackups(
-        s3BackupStore(cloudWith(samples).clients.s3, bucket, signal),
+        s3BackupStore(withSnapshotObjects(cloudWith(samples)).clients.s3, bucket, signal),
         zone,
         Date.now(),
       );

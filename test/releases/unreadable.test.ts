@@ -25,7 +25,7 @@ import { updateRetentionRecord, readBackups } from '../../connections/backups/ca
 import { withRetentionRules } from '../../domain/etcd/retention-record.ts';
 import { storedSecretSchema, withSecretVersion } from '../../domain/services/state/secret-versions.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
-import { memoryCloud, type MemoryCloud } from './memory-cloud.ts';
+import { memoryCloud, withSnapshotObjects, type MemoryCloud } from './memory-cloud.ts';
 import { readSamples } from './stored-documents.ts';
 
 const samples = readSamples(join(import.meta.dirname, '../fixtures/releases/0.2.0/stored/'));
@@ -39,7 +39,7 @@ function sampleCloud(): MemoryCloud {
   const cloud = memoryCloud();
   for (const [path, text] of samples)
     if (path.startsWith('store/')) cloud.put(path.slice('store/'.length), text);
-  return cloud;
+  return withSnapshotObjects(cloud);
 }
 
 const documentAt = ({ objects }: MemoryCloud, key: string): Record<string, unknown> =>
@@ -55,6 +55,8 @@ function withOldBackup(): MemoryCloud {
     if (name !== undefined) cloud.put(key.replaceAll(name, 'old'), text.replaceAll(name, 'old'));
   }
   amend(cloud, `${BACKUPS}old/backup.json`, { startedAt: '2020-01-01T00:00:00.000Z' });
+  for (const [key, object] of cloud.objects)
+    if (key.includes('/old/')) cloud.objects.set(key, { ...object, modifiedAt: new Date('2020-01-01') });
   amend(cloud, RETENTION, { rules: { last: 1, hourly: 0, daily: 0, weekly: 0 }, pins: {} });
   return cloud;
 }

@@ -116,13 +116,15 @@ suite('an installed control plane of 0.5.0, with an application', () => {
 
   test('the old schedule produces a proven backup', async () => {
     const { result } = await alice.json('zonewright schedule trigger backup-zone01');
-    assert.equal(result.verdict, 'proven');
+    assert.deepEqual([result.verdict, result.problems], ['proven', undefined]);
   });
 
   test('the backup of 0.5.0 is restored, with the application as it was then', async () => {
     await assertShopServes('v4');
     await alice.run(`zonewright etcd restore zone01 ${oldBackup} --yes`);
     await eventually(() => assertShopServes('v1'), 120);
+    await alice.run('zonewright etcd backup zone01 --strict');
+    assert.match(await alice.run(`${OLD} etcd backups zone01`), new RegExp(`${oldBackup} +proven`));
   });
 
   test('the old CLI joins a worker node', async () => {

@@ -6,10 +6,10 @@
  *    snapshot's metadata.
  * 3. Restore the snapshot into a scratch etcd and compare. From here on the backup is kept. If the proof cannot run, the
  *    operation fails, but keeps the backup as unproven.
- * 4. Pin the last backup from before a loss of content, and delete the backups that the retention rules no longer keep.
- *    No undo; a failure is only reported.
+ * 4. Assess all backups, pin those from before a loss, a restore or a change of key, and delete those that nothing keeps.
+ *    No undo; a failed deletion is only reported.
  * 5. Copy the backup to the replica, if there is one. No undo; a failure fails the operation, but keeps the backup.
- * 6. Call the URL of an outside monitor, if there is one. A failure is only reported.
+ * 6. Call the URL of an outside monitor, if there is one and the backups have no open problem. A failure is only reported.
  *
  * An attached cluster gets no recovery set and no copy, and is never defragmented.
  */
@@ -40,6 +40,8 @@ import { copyBackupToReplica } from './replicate.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import type { EtcdBackupResult } from '../../domain/operations/etcd.ts';
+import type { RetentionOutcome } from '../../activities/etcd/retention-mutations.ts';
+import { notCheckedProblem } from '../../domain/etcd/problems.ts';
 
 export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
   runOperation(operations.EtcdBackupRestore, raw, async (operation, input) => {
@@ -58,16 +60,17 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     const proofMs = Math.max(deadline - Date.now(), Math.floor(limitMs / 3));
     const { verdict, checks, secretNotRead } = await proveOrKeepUnproven(operation, input, snapshot, proofMs);
     exemptBackupFromRollback(operation);
-    const retained = await applyRetention(operation, input);
+    const retained = await assessAndApplyRetention(operation, input);
     if (!attached) await defragmentEtcdWhenDue(input);
     // The copy comes last, so that a broken replica does not stop retention and defragmentation.
     const copied = attached ? {} : await copyBackupToReplica(operation, { zone, backup }, limitMs);
     const notCompared = skippedChecksText(checks);
     const concern =
+      retained.problems?.map(({ text }) => text).join('\n') ??
       retained.contentLoss ??
       (verdict === 'proven' ? undefined : `Backup "${backup}" is only ${verdict}: ${notCompared}`);
     if (input.strict && concern !== undefined) throw ApplicationFailure.nonRetryable(concern, 'GateFailed');
-    const pinged = verdict === 'proven' ? await pingMonitor(operation, zone) : {};
+    const pinged = verdict === 'proven' ? await pingMonitor(operation, zone, retained) : {};
     const { key, versionId, bytes, sha256, keys, lastRevision } = snapshot;
     return {
       backup,
@@ -187,15 +190,43 @@ const claimStep = (operation: Operation, origin: BackupOrigin, bucket: string): 
 };
 
 const RETENTION_MS = 5 * 60_000;
+const ASSESSMENT_MS = 60_000;
 
 /** Exempts the new backup from rollback. Called before retention deletes older backups that the new one replaces. */
 export const exemptBackupFromRollback = (operation: Operation): void =>
   operation.commit(`backup ${operation.id} is proven`, 'etcd-backup');
 
+/** Patch id. Older runs check nothing if retention waits or fails, and call the outside monitor despite a problem. */
+const ALWAYS_ASSESSES_PATCH = 'backup-always-assesses';
+
+type Retained = RetentionOutcome & Pick<EtcdBackupResult, 'notRemoved'>;
+
+/** Retention assesses the backups itself, so they are read a second time only if it has waited or failed. */
+async function assessAndApplyRetention(
+  operation: Operation,
+  input: InputOf<'EtcdBackupRestore'>,
+): Promise<Retained> {
+  const { bucket, zone } = input;
+  const retained = await applyRetention(operation, input, operation.id);
+  if (retained.notRemoved === undefined || !patched(ALWAYS_ASSESSES_PATCH)) return retained;
+  try {
+    const assessed = await operation.mutateNonCancellable['backup.assess'](
+      { bucket, zone, proven: operation.id },
+      'assessing the backups',
+      { giveUpMs: ASSESSMENT_MS },
+    );
+    return { ...retained, ...assessed };
+  } catch (error) {
+    if (!(error instanceof TemporalFailure)) throw error;
+    return { ...retained, problems: [notCheckedProblem(zone, reasonOf(error))] };
+  }
+}
+
 async function applyRetention(
   operation: Operation,
   { bucket, zone, retention }: InputOf<'EtcdBackupRestore'>,
-): Promise<Pick<EtcdBackupResult, 'removed' | 'notRemoved' | 'locked' | 'contentLoss'>> {
+  proven?: string,
+): Promise<Retained> {
   const summary = 'deleting expired backups';
   const options = { giveUpMs: RETENTION_MS };
   try {
@@ -205,9 +236,9 @@ async function applyRetention(
       'retention',
       () =>
         retention === undefined
-          ? operation.mutateNonCancellable['backup.retain']({ bucket, zone }, summary, options)
+          ? operation.mutateNonCancellable['backup.retain']({ bucket, zone, proven }, summary, options)
           : operation.mutateNonCancellable['backup.retainAtLeast'](
-              { bucket, zone, rules: retention },
+              { bucket, zone, proven, rules: retention },
               summary,
               options,
             ),
@@ -226,8 +257,14 @@ const isRestoreOpen = (zone: string): Promise<boolean> =>
     { ...SHORT_ACTIVITY_OPTIONS, summary: 'looking for open restores' },
   );
 
-async function pingMonitor(operation: Operation, zone: string): Promise<Pick<EtcdBackupResult, 'notPinged'>> {
+async function pingMonitor(
+  operation: Operation,
+  zone: string,
+  { problems }: Retained,
+): Promise<Pick<EtcdBackupResult, 'notPinged'>> {
   if (!patched(CHECKS_CLUSTER_PATCH)) return {};
+  if (problems !== undefined && patched(ALWAYS_ASSESSES_PATCH))
+    return { notPinged: 'no outside monitor is called while the backups have an open problem' };
   try {
     await operation.mutateNonCancellable['backup.ping']({ zone }, 'telling the outside monitor', {
       giveUpMs: 30_000,

@@ -5,10 +5,12 @@ import type { Backup } from '../../../domain/etcd/catalogue.ts';
 import { isAlreadyExists } from '../aws/errors.ts';
 import { etagWriteCondition, putObject, readObject } from './objects.ts';
 import { allPages } from '../../../connections/pagination.ts';
+import { versionReaders } from '../../../connections/backups/versions.ts';
 
 /** Implements `BackupStore` on an S3 bucket. */
 export const s3BackupStore = (s3: S3Client, bucket: string, signal: AbortSignal): BackupStore => {
   return {
+    ...versionReaders(s3, bucket, { abortSignal: signal }),
     list: (Prefix) =>
       allPages(async (ContinuationToken) => {
         const command = new ListObjectsV2Command({ Bucket: bucket, Prefix, ContinuationToken });

@@ -26,6 +26,7 @@ export function addAttachCommands(etcd: CliCommand): void {
     .option('--no-kubeconfig', 'use no kubeconfig, and only take backups')
     .option('--encryption-config <file>', "the API server's EncryptionConfiguration, for restoring Secrets")
     .option('--key-file <file>', 'encrypt the snapshots with the first key in this file')
+    .option('--replace-key', 'accept a key file that does not open the earlier backups')
     .option(
       '--scratch-dir <folder>',
       'folder in which snapshots are taken and proven (default: beside the contexts)',

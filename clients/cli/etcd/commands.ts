@@ -41,7 +41,7 @@ export function addEtcdCommands(program: CliCommand): void {
       .option('--keep-monthly <count>', "set the zone's retention rule: monthly backups to keep", count)
       .option(
         '--strict',
-        'fail, but keep the backup, if it is only partly proven or the cluster has lost much content',
+        'fail, but keep the backup, if it is only partly proven or the backups have an open problem',
       )
       .description('back up etcd, verify the backup by restoring it, and delete expired backups')
       .example('etcd backup zone03', 'Back up now')
@@ -121,14 +121,16 @@ function addBackupCommands(etcd: CliCommand): void {
     .argument('<zone>', ZONE)
     .argument('<backup>', BACKUP)
     .addOption(reasonOption())
-    .description('exempt a backup from the retention rules')
+    .description('exempt a backup from the retention rules, and acknowledge the problem that it is kept for')
     .example('etcd pin zone03 latest --reason "before the upgrade"')
     .action(commandAction(pin));
   etcd
     .command('unpin')
     .argument('<zone>', ZONE)
     .argument('<backup>', BACKUP)
-    .description('apply the retention rules to a pinned backup again')
+    .description(
+      'apply the retention rules to a pinned backup again, and acknowledge the problem that it was kept for',
+    )
     .example('etcd unpin zone03 69300b96')
     .action(commandAction(unpin));
 }
@@ -141,23 +143,23 @@ async function list(
   if (options.replica) return listCopies(output, name);
   const { contextOfStoreOptions } = await import('../../../connections/store-options.ts');
   const { isAttachedClusterName } = await import('../../../domain/attached-cluster.ts');
-  const { contentLossText, lossPinsOf } = await import('../../../domain/etcd/content-loss.ts');
+  const { shownRetention } = await import('../../../domain/etcd/retention-record.ts');
   const { withSnapshotHashes } = await import('../../../planning/compat/json-fields.ts');
   const { isProven } = await import('../../../domain/etcd/catalogue.ts');
   const { retentionRulesText } = await import('../../../domain/etcd/retention.ts');
-  const { findZoneOfBackups, listZoneBackups, readZoneBackupRetention } =
-    await import('../../../planning/etcd/backups.ts');
+  const { findZoneOfBackups, assessZoneBackups } = await import('../../../planning/etcd/backups.ts');
   const { previewRetentionAfterNextBackup } =
     await import('../../../planning/requests/etcd-backup-restore.ts');
   const { drillLines, readLatestDrills } = await import('../../etcd/drills.ts');
   const context = await contextOfStoreOptions(options);
   const zone = await findZoneOfBackups(name, context);
-  const [backups, retention, drills] = await Promise.all([
-    listZoneBackups(context, zone),
-    readZoneBackupRetention(context, zone),
+  const [assessment, drills] = await Promise.all([
+    assessZoneBackups(context, { zone }),
     readLatestDrills(context, zone),
   ]);
-  const { keep } = previewRetentionAfterNextBackup(backups, retention);
+  const { backups, problems, warnings } = assessment;
+  const retention = shownRetention(assessment.record);
+  const { keep } = previewRetentionAfterNextBackup(assessment, retention.rules);
   const keptBy = new Map(keep.map(({ backup, because }) => [backup, because.join(', ')]));
   const isAttached = isAttachedClusterName(zone);
   const rows = backups.map((one) => [
@@ -186,23 +188,34 @@ async function list(
     '',
     ...backups.flatMap(skippedChecks),
     ...backups.flatMap(({ unreadable = [] }) => unreadable),
+    ...keyLines(backups),
     `Retention: ${retentionRulesText(retention.rules)}, and all pinned backups`,
     ...lines,
     ...(isAttached ? [] : drillLines(zone, drills)),
-    ...lossPinsOf(retention).map((loss) => `warning: ${contentLossText(zone, loss)}`),
+    ...warnings.map((warning) => `warning: ${warning}`),
+    ...problems.map((problem) => `problem: ${problem.text}`),
   ];
   output.result(
-    { format: 'backups/1', zone, retention, drills, backups: backups.map(withSnapshotHashes), ...replica },
+    {
+      format: 'backups/1',
+      zone,
+      retention,
+      drills,
+      backups: backups.map(withSnapshotHashes),
+      problems,
+      warnings,
+      ...replica,
+    },
     text.join('\n'),
   );
 }
 
 const backupColumns = (
-  { backup, state, hasRecoverySet, startedAt, snapshot, proofs }: Backup,
+  { backup, state, hasRecoverySet, startedAt, snapshot, proofs, ofCopy, hidden }: Backup,
   isAttached: boolean,
 ): string[] => [
   backup,
-  state,
+  `${state}${ofCopy ? ', of a copy' : ''}${hidden ? ', hidden' : ''}`,
   (isAttached ? snapshot?.encryption : hasRecoverySet) ? 'yes' : 'no',
   snapshot?.lastRevision ?? '',
   snapshot?.keys ?? '',
@@ -210,6 +223,11 @@ const backupColumns = (
   formatDuration(Date.now() - Date.parse(startedAt)),
   proofs[0]?.endedAt.slice(0, 19) ?? '',
 ];
+
+const keyLines = (backups: readonly Backup[]): string[] =>
+  [...Map.groupBy(backups, ({ snapshot }) => snapshot?.encryption?.keyId)].flatMap(([keyId, ofKey]) =>
+    keyId === undefined ? [] : `Key ${keyId} opens ${ofKey.length} of them, up to ${ofKey[0]?.backup}`,
+  );
 
 /** Returns a line for each check that was skipped when a "partly proven" backup was verified. */
 const skippedChecks = ({ backup, state, proofs }: Backup): string[] =>

@@ -42,11 +42,11 @@ export async function performOneShot(
     await approvePlans(command, [request]);
     if (command.isBackup) await assertEtcdAnswers(context, cluster);
     const outcome = await runToCompletion(oneShot, command, request);
-    const { contentLoss } =
+    const { problems = [] } =
       outcome.state === 'done' ? (outcome.result as OperationResult<'EtcdBackupRestore'>) : {};
     if (outcome.state === 'failed')
       await notify(`The backup of ${cluster} has failed: ${outcome.error.message}`);
-    if (contentLoss !== undefined) await notify(contentLoss);
+    for (const { text } of problems) await notify(text);
     return reportOutcome(output, outcome, options, (result) => request.done(result));
   } catch (error) {
     await notify(`The backup of ${cluster} has failed: ${reasonOf(error)}`);

@@ -46,7 +46,7 @@ export function prepareServe(
   };
 }
 
-/** An overdue backup is no problem here: it is to be expected after an outage, and no other release would cure it. */
+/** Backups do not count here: they are overdue after every outage, and no other release would cure their problems. */
 export async function healthOf({
   status,
 }: SupervisedProcess): Promise<Pick<MachineReport, 'problems' | 'restarts'>> {

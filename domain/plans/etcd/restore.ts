@@ -261,7 +261,7 @@ function directorSteps(
  */
 export function requireProvenSnapshot(
   { zone, domain, createdAt }: Pick<ZoneOverview, 'zone' | 'domain' | 'createdAt'>,
-  { backup, state, claim, snapshot, unreadable }: Backup,
+  { backup, state, claim, snapshot, unreadable, unavailable }: Backup,
 ): SnapshotRecord {
   const refuse = (why: string) =>
     new ZonewrightError('InvalidInput', `Cannot restore zone "${zone}" from backup "${backup}": ${why}`);
@@ -274,6 +274,7 @@ export function requireProvenSnapshot(
     throw refuse(
       `it belongs to a zone of the same name that was created at ${claim.zoneCreatedAt}; this one was created at ${createdAt}`,
     );
+  if (unavailable !== undefined) throw refuse(unavailable);
   if (!isProven({ state }) || snapshot === undefined)
     throw refuse(
       `it is ${state}, expected a proven one; "zonewright etcd prove ${zone} ${backup}" proves it`,

@@ -12,6 +12,7 @@ import { backup } from '../../domain/backup-fixture.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION } from '../../machine/stand-ins.ts';
 import { ToyOperations } from './toy-operations.ts';
 import { SECRET, WebhookReceiver } from './webhook-receiver.ts';
+import { BackupMetrics } from '../../../clients/metrics/backups.ts';
 
 const [store, toys] = await Promise.all([openTestStore(), ToyOperations.open()]);
 after(() => Promise.all([store[Symbol.asyncDispose](), toys.close()]));
@@ -54,7 +55,8 @@ async function putBackup(name, ageMs, verdict = 'proven') {
     {},
     { zone: 'prod', backup: name, startedAt, zoneCreatedAt: attachedAt },
   );
-  const record = { ...snapshot, backup: name, startedAt, key: keys.snapshot('1') };
+  const record = { ...snapshot, backup: name, startedAt, key: keys.snapshot('1'), versionId: 'null' };
+  await store.put(record.key, 'x'.repeat(record.bytes));
   await put(keys.claim, claim);
   await put(keys.record, record);
   await put(keys.proof('1'), {
@@ -129,7 +131,21 @@ test('an overdue backup and a loss of content are each notified once', async (t)
     reason: 'the number of objects fell from 900 to 200',
     at: attachedAt,
   };
-  await put('zones/prod/backups/retention.json', { pins: { old: pin, partly: { ...pin, actor: 'alice' } } });
+  const findings = [{ kind: 'loss', backup: 'old', reason: pin.reason, at: ago(0), isOpen: true }];
+  const tracking = {
+    cluster: attachedAt,
+    since: attachedAt,
+    histories: [],
+    current: 0,
+    historyOf: {},
+    acceptedKeyIds: [],
+  };
+  await put('zones/prod/backups/retention.json', {
+    pins: { old: pin, partly: { ...pin, actor: 'alice' } },
+    findings,
+    tracking,
+  });
+  t.after(() => put('zones/prod/backups/retention.json', {}));
   const { notifier, texts } = await notifierOf(
     t,
     { s3: store.client },
@@ -146,7 +162,7 @@ test('an overdue backup and a loss of content are each notified once', async (t)
 
 test('a backup becomes overdue while the bucket is down, also if it has been down from the start', async () => {
   await putBackup('fresh', MINUTE);
-  const [bucket, monitor, blind] = [flakyStore(), new BackupMonitor(BUCKET), new BackupMonitor(BUCKET)];
+  const [bucket, monitor, blind] = [flakyStore(), new BackupMonitor(context), new BackupMonitor(context)];
   await monitor.refresh(bucket);
   bucket.isDown = true;
   await Promise.all([monitor.refresh(bucket), blind.refresh(bucket)]);
@@ -155,5 +171,28 @@ test('a backup becomes overdue while the bucket is down, also if it has been dow
     monitor.overdue(Date.now() + 2 * HOUR).map(({ zone }) => zone),
     ['prod'],
   );
+  assert.deepEqual(monitor.problems(), []);
+  assert.match(monitor.problems(Date.now() + HOUR)[0].text, /cannot check the backups of prod.*ECONNREFUSED/);
   assert.match(blind.overdue(Date.now() + HOUR)[0].text, /cannot check the backups.*ECONNREFUSED/);
+});
+
+test('a snapshot that is damaged after its proof fails the health check, the metrics and the notifier, until the next backup', async (t) => {
+  const check = createBackupsCheck(context, 0);
+  const health = async () => checkHealth(toys.client, () => [], 'valid', await check());
+  assert.equal((await health()).healthy, true);
+  await putBackup('cut', 0);
+  await store.put(backupKeys(backupFolder('prod', 'cut')).snapshot('1'), 'short');
+  assert.partialDeepStrictEqual(await health(), {
+    healthy: false,
+    overdueBackups: [],
+    backupProblems: [{ zone: 'prod', kind: 'not restorable', backup: 'cut' }],
+  });
+  const metrics = new BackupMetrics(context);
+  await metrics.update();
+  assert.match(await metrics.registry.metrics(), /^zonewright_backup_problems\{zone="prod"\} 1$/m);
+  const { notifier, texts } = await notifierOf(t, { s3: store.client }, { types: ['EtcdBackupRestore'] });
+  await notifier.poll();
+  assert.match(texts().join(), /cut, cannot be restored: its snapshot has 5 bytes/);
+  await putBackup('next', 0);
+  assert.equal((await health()).healthy, true);
 });

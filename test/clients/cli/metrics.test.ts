@@ -13,7 +13,7 @@ import { TASK_QUEUES, zoneQueue } from '../../../domain/queues.ts';
 import { manifestKey } from '../../../domain/zone/state/zone-manifest.ts';
 import { obtainToolByName } from '../../../toolchain/index.ts';
 import { startCloud, type Cloud } from '../../activities/emulator.ts';
-import { backup, CREATED } from '../../domain/backup-fixture.ts';
+import { backup, CREATED, SNAPSHOT_CONTENT } from '../../domain/backup-fixture.ts';
 import { activeZone } from '../../domain/zone-fixtures.ts';
 import { waitForQuestion } from '../../workflows/toy-runtime.ts';
 import { startPrometheus } from '../../workers/prometheus.ts';
@@ -53,7 +53,8 @@ suite('the metrics exporter', () => {
     const keys = backupKeys(backupFolder('zone03', name));
     const { claim, snapshot } = backup({}, { backup: name, startedAt: at, zoneCreatedAt });
     assert.ok(claim && snapshot);
-    const record = { ...snapshot, backup: name, key: keys.snapshot('1-1'), startedAt: at };
+    const record = { ...snapshot, backup: name, key: keys.snapshot('1-1'), startedAt: at, versionId: 'null' };
+    await put(record.key, SNAPSHOT_CONTENT);
     const { key, versionId, sha256, bytes } = record;
     await Promise.all([put(keys.claim, claim), put(keys.record, record)]);
     if (proofSeconds === undefined) return;

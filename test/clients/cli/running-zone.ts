@@ -18,7 +18,7 @@ import { startControlPlane, type ControlPlane } from '../../activities/control-p
 import { addPod } from '../../activities/drained-node.ts';
 import { startCloud, type Cloud } from '../../activities/emulator.ts';
 import { servicesOf } from '../../workflows/decisions/running-services.ts';
-import { backup, CREATED, SHA256 } from '../../domain/backup-fixture.ts';
+import { backup, CREATED, SHA256, SNAPSHOT_CONTENT } from '../../domain/backup-fixture.ts';
 import { activeZone } from '../../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../../sandbox/aws-proxy-fixture.ts';
 import type { ToyOperations } from './toy-operations.ts';
@@ -113,7 +113,8 @@ export class RunningZone {
     const keys = backupKeys(backupFolder(this.manifest.zone, name));
     const key = keys.snapshot('1-1');
     await this.put(keys.claim, { ...claim, backup: name, startedAt });
-    await this.put(keys.record, { ...snapshot, backup: name, key });
+    await this.put(keys.record, { ...snapshot, backup: name, key, versionId: 'null' });
+    await this.put(key, SNAPSHOT_CONTENT);
     if (!isProven) return;
     await this.put(keys.proof('prove'), {
       format: 1,
@@ -121,7 +122,7 @@ export class RunningZone {
       operation: 'prove',
       verdict: 'proven',
       checks: [],
-      object: { key, versionId: 'v1', sha256: SHA256, bytes: 4096 },
+      object: { key, versionId: 'null', sha256: SHA256, bytes: 4096 },
       etcd: '3.7.3',
       startedAt,
       endedAt: startedAt,

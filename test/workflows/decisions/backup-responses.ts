@@ -54,6 +54,7 @@ export const backupResponses: Pick<Responses, BackupActivity> = {
   'backup.proven': ({ folder }) => ({ key: `${folder}proofs/one.json` }),
   'backup.replica': () => ({ bucket: null }),
   'backup.replicate': () => undefined,
+  'backup.assess': () => ({}),
   'backup.retain': () => ({ removed: [] }),
   'backup.retainAtLeast': () => ({ removed: [] }),
   'etcd.snapshot': ({ backup, folder }) => snapshotOf(backup, folder),

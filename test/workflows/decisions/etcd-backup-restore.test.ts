@@ -15,6 +15,8 @@ const IN_PART: Partial<ProofRecord> = {
 };
 const BACKUP = 'folder';
 const REPLICA = { 'backup.replica': { bucket: 'copies' } };
+const LOSS = { problems: [{ kind: 'loss', text: 'much is lost' }] };
+const assertNoPing = ({ cloud }) => assert.ok(!cloud.calls.includes('backup.ping'));
 const world = activeZone();
 
 decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
@@ -53,7 +55,7 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
       assert.ok(!cloud.calls.includes('backup.retain') && !cloud.calls.includes('backup.ping')),
   },
   {
-    when: 'content was lost and the outside monitor is down',
+    when: 'a worker of 0.5.0 reports a loss, and the outside monitor is down',
     answers: {
       'backup.retain': { contentLoss: 'much is lost' },
       'backup.ping': fails('CloudRefused', 'HTTP 404'),
@@ -65,6 +67,35 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
         JSON.stringify((await run.end()).result),
         /"contentLoss":"much is lost".*"notPinged":".*HTTP 404/,
       ),
+  },
+  {
+    when: 'the backups have an open problem',
+    answers: { 'backup.retain': LOSS },
+    then: 'done',
+    left: [BACKUP],
+    check: assertNoPing,
+  },
+  ...Object.entries({
+    'the backups have an open problem': { 'backup.retain': LOSS },
+    'content is lost and a deletion fails': { 'backup.retain': fails('CloudRefused'), 'backup.assess': LOSS },
+    'content is lost and a restore is open': { 'restores.open': true, 'backup.assess': LOSS },
+  }).map(([what, answers]) => ({
+    when: `it is strict and ${what}`,
+    input: { strict: true },
+    answers,
+    then: 'GateFailed',
+    message: /much is lost/,
+    left: [BACKUP],
+    check: assertNoPing,
+  })),
+  {
+    when: 'it is strict and the backups cannot be assessed',
+    input: { strict: true },
+    answers: { 'backup.retain': fails('CloudRefused'), 'backup.assess': fails('CloudRefused') },
+    then: 'GateFailed',
+    message: /cannot check the backups/,
+    left: [BACKUP],
+    check: assertNoPing,
   },
   {
     when: 'a strict backup is only partly proven',

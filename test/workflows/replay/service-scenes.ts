@@ -69,4 +69,7 @@ async function releaseApplication(lab) {
   console.log(await recordHistory('ApplyServices-bad-application', failed));
   const { handle } = await app.change('jobs', { restart: true });
   console.log(await recordHistory('RollingServiceUpdate-application', handle));
+  const batched = await app.start(version('3'), { more, options: { ...options, batch: 1 } });
+  await batched.result();
+  console.log(await recordHistory('ApplyServices-application-in-batches', batched));
 }

@@ -1,0 +1,90 @@
+/** Counts what a backup holds, from the keys of its etcd. */
+import { DAY } from '../durations.ts';
+import { parseRegistryKey } from '../objects/registry-keys.ts';
+import type { BackupContents } from './backup.ts';
+
+const setOf = (names: string): ReadonlySet<string> => new Set(names.split(/\s+/));
+
+/** Kinds whose number follows the load or the time of day. Do not change this list: the totals of all releases are compared. */
+const TRANSIENT_KINDS =
+  setOf(`certificatesigningrequests ciliumendpoints ciliumidentities controllerrevisions csinodes endpoints
+  endpointslices events jobs leases nodes pods replicasets volumeattachments`);
+
+/** More such kinds, mostly of well-known controllers. They are in the totals, but are not counted by kind. */
+const DERIVED_KINDS =
+  setOf(`analysisruns blockaffinities certificaterequests challenges ciliumnodes cninodes csistoragecapacities
+  ephemeralrunners ipaddresses ipamblocks ipamhandles namespaces nodeclaims orders pipelineruns resourceclaims
+  resourceslices taskruns workflows workflowtaskresults`);
+
+/** The kinds that applications consist of. Other kinds can come and go in ways that zonewright does not know. */
+export const APPLICATION_KINDS: ReadonlySet<string> =
+  setOf(`configmaps cronjobs daemonsets deployments ingresses networkpolicies persistentvolumeclaims rolebindings roles
+  secrets serviceaccounts services statefulsets`);
+
+/** A younger namespace may be a preview environment, whose deletion is routine. */
+const LASTING_NAMESPACE_MS = 14 * DAY;
+
+/** The contents pass through the workflow's history, whose payloads stay below 32 KiB. */
+const MAX_NAMESPACE_CHARACTERS = 12_000;
+const MAX_KIND_CHARACTERS = 8_000;
+/** What JSON adds to the name of a kind. */
+const CHARACTERS_PER_KIND = 32;
+
+export class ContentCounter {
+  readonly #recentNamespaces: ReadonlySet<string>;
+  readonly #namespaces: string[] = [];
+  readonly #byNamespace = new Map<string, number>();
+  readonly #byKind = new Map<string, { all: number; lasting: number }>();
+  #objects = 0;
+  #applicationObjects = 0;
+
+  /**
+   * @param createdAt when each namespace was created, if that is known. The namespaces of a cluster's first day are lasting.
+   * @param takenAt when the snapshot was taken. All times are milliseconds since the epoch.
+   */
+  constructor(createdAt: ReadonlyMap<string, number>, takenAt: number) {
+    const since = Math.max(takenAt - LASTING_NAMESPACE_MS, (createdAt.get('kube-system') ?? Infinity) + DAY);
+    this.#recentNamespaces = new Set([...createdAt].filter(([, at]) => at > since).map(([name]) => name));
+  }
+
+  /** @param key without `/registry/` */
+  add(key: string): void {
+    const parsed = parseRegistryKey(key);
+    if (parsed === undefined || TRANSIENT_KINDS.has(parsed.plural)) return;
+    const { folder, group, plural, namespace = '', name } = parsed;
+    this.#objects += 1;
+    if (folder === 'namespaces') this.#namespaces.push(name);
+    this.#byNamespace.set(namespace, (this.#byNamespace.get(namespace) ?? 0) + 1);
+    if (namespace.startsWith('kube-')) return;
+    if (namespace !== '') this.#applicationObjects += 1;
+    if (DERIVED_KINDS.has(plural) || plural.endsWith('reports')) return;
+    const kind = group === undefined ? plural : `${plural}.${group}`;
+    const count = this.#byKind.get(kind) ?? { all: 0, lasting: 0 };
+    count.all += 1;
+    if (!this.#recentNamespaces.has(namespace)) count.lasting += 1;
+    this.#byKind.set(kind, count);
+  }
+
+  contents(): BackupContents {
+    const sizeOf = (namespace: string): number => this.#byNamespace.get(namespace) ?? 0;
+    let [namespaceRoom, kindRoom] = [MAX_NAMESPACE_CHARACTERS, MAX_KIND_CHARACTERS];
+    const namespaces = this.#namespaces
+      .toSorted((a, b) => sizeOf(b) - sizeOf(a))
+      .filter((name) => (namespaceRoom -= name.length + 3) >= 0);
+    const kinds = [...this.#byKind]
+      .toSorted(([, a], [, b]) => b.all - a.all)
+      .filter(
+        ([kind]) => APPLICATION_KINDS.has(kind) || (kindRoom -= kind.length + CHARACTERS_PER_KIND) >= 0,
+      );
+    const unlisted = this.#namespaces.length - namespaces.length;
+    const unlistedKinds = this.#byKind.size - kinds.length;
+    return {
+      objects: this.#objects,
+      applicationObjects: this.#applicationObjects,
+      namespaces: namespaces.toSorted(),
+      ...(unlisted > 0 && { unlisted }),
+      kinds: Object.fromEntries(kinds),
+      ...(unlistedKinds > 0 && { unlistedKinds }),
+    };
+  }
+}

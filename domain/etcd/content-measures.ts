@@ -1,0 +1,103 @@
+/** The numbers by which backups are compared, and how far each must fall to count as a loss of content. */
+import { DAY } from '../durations.ts';
+import type { BackupContents } from './backup.ts';
+import { contentsOf, type Backup } from './catalogue.ts';
+import { APPLICATION_KINDS } from './content-counts.ts';
+
+/** A smaller drop is routine even in a tiny cluster, unless it takes every object of a kind. */
+export const MIN_LOST = 10;
+const MIN_LOST_OF_WHOLE_KIND = 3;
+
+/** The sum of `APPLICATION_KINDS`. Every other measure is a kind, or one of `TOTALS`. */
+const APPLICATION_OBJECTS = 'application objects';
+const OBJECTS_OUTSIDE_KUBE = 'objects outside the kube- namespaces';
+
+/** The measures for backups that were not counted by kind. */
+const TOTALS = new Map<string, (backup: Backup) => number | undefined>([
+  ['objects', (one) => contentsOf(one)?.objects],
+  [OBJECTS_OUTSIDE_KUBE, (one) => contentsOf(one)?.applicationObjects],
+  ['etcd keys', (one) => Number(one.snapshot?.keys)],
+]);
+
+/**
+ * Returns `undefined` if the backup's proof did not record the measure.
+ *
+ * @param scope `lasting` leaves out the namespaces that were created recently
+ */
+export function countOf(backup: Backup, measure: string, scope: 'all' | 'lasting'): number | undefined {
+  const total = TOTALS.get(measure);
+  if (total !== undefined) return total(backup);
+  const { kinds, unlistedKinds } = contentsOf(backup) ?? {};
+  if (kinds === undefined) return undefined;
+  if (measure === APPLICATION_OBJECTS)
+    return [...APPLICATION_KINDS].reduce((sum, kind) => sum + (kinds[kind]?.[scope] ?? 0), 0);
+  const isAlwaysListed = unlistedKinds === undefined || APPLICATION_KINDS.has(measure);
+  return kinds[measure]?.[scope] ?? (isAlwaysListed ? 0 : undefined);
+}
+
+/** A measure that has fallen far enough to count as a loss. */
+export interface Drop {
+  readonly measure: string;
+  readonly had: number;
+  readonly has: number;
+}
+
+const hasLost = ({ had, has }: Drop, share: number): boolean => had - has >= Math.max(MIN_LOST, had * share);
+
+/** Compares two backups that were taken shortly after each other. */
+export function suddenDrops(before: Backup, after: Backup): Drop[] {
+  return suddenShares(contentsOf(before), contentsOf(after)).flatMap(([measure, share]) => {
+    const [had = 0, has = 0] = [before, after].map((one) => countOf(one, measure, 'all'));
+    return hasLost({ measure, had, has }, share) ? { measure, had, has } : [];
+  });
+}
+
+/** The measures that two backups have in common, each with the fraction that must disappear. */
+function suddenShares(
+  before: BackupContents | undefined,
+  after: BackupContents | undefined,
+): (readonly [string, number])[] {
+  // Keys include Events, which expire.
+  if (before === undefined || after === undefined) return [['etcd keys', 1 / 2]];
+  // In a small cluster, the objects of Kubernetes itself outnumber those of all applications.
+  if (before.kinds === undefined || after.kinds === undefined)
+    return [
+      ['objects', 1 / 3],
+      [OBJECTS_OUTSIDE_KUBE, 1 / 2],
+    ];
+  const left = new Set(after.namespaces);
+  const { length: deleted } = before.namespaces.filter((name) => !left.has(name));
+  // A clean-up of preview environments deletes several namespaces at once, and can take the only objects of a kind.
+  if (deleted > 0) return [[APPLICATION_OBJECTS, deleted > 1 ? 9 / 10 : 2 / 3]];
+  return [[APPLICATION_OBJECTS, 2 / 3], ...[...APPLICATION_KINDS].map((kind) => [kind, 1] as const)];
+}
+
+/** The measures that have a usual level after this backup. The levels of the kinds replace that of the total. */
+export function measuresWithLevel(backup: Backup, earlier: readonly string[]): Set<string> {
+  const { kinds } = contentsOf(backup) ?? {};
+  if (kinds === undefined) return new Set([OBJECTS_OUTSIDE_KUBE, ...earlier]);
+  return new Set([
+    APPLICATION_OBJECTS,
+    ...Object.keys(kinds),
+    ...earlier.filter((measure) => !TOTALS.has(measure)),
+  ]);
+}
+
+export const isTotal = ({ measure }: Pick<Drop, 'measure'>): boolean =>
+  measure === APPLICATION_OBJECTS || TOTALS.has(measure);
+
+const isAboutApplications = (measure: string): boolean =>
+  measure === APPLICATION_OBJECTS || APPLICATION_KINDS.has(measure);
+
+/** How long a count must last to become the usual level. A shorter rise is a burst, whose end is no loss. */
+export const settlingTimeMs = (measure: string): number => (isAboutApplications(measure) ? DAY : 7 * DAY);
+
+/** @param drop from the usual level */
+export function isLossOfLevel(drop: Drop): boolean {
+  const { measure, had, has } = drop;
+  if (!isAboutApplications(measure)) return hasLost(drop, TOTALS.has(measure) ? 1 / 2 : 9 / 10);
+  return hasLost(drop, 1 / 2) || (has === 0 && had >= MIN_LOST_OF_WHOLE_KIND);
+}
+
+/** True if a count is not clearly below an earlier count. */
+export const isAbout = (count: number | undefined, earlier: number): boolean => (count ?? 0) >= 0.9 * earlier;

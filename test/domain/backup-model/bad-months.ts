@@ -1,0 +1,282 @@
+/** Generates months of bad events, and checks the product against what the model knows. */
+import assert from 'node:assert/strict';
+import { DAY, HOUR, MINUTE } from '../../../domain/durations.ts';
+import { diceOf, SHOP, World } from './world.ts';
+
+const STEPS = 70;
+const GAPS = [0, MINUTE, HOUR, HOUR, HOUR, 9 * HOUR, DAY, DAY, 8 * DAY];
+const RULES = [
+  {},
+  { last: 3, hourly: 0, daily: 0, weekly: 0 },
+  { last: 0, hourly: 0, daily: 0, weekly: 0 },
+  { last: 1, hourly: 2, daily: 2, weekly: 1 },
+];
+
+export class BadMonths {
+  log = [];
+  /** For each change, the backups from before it. The last of them that can be restored must stay. */
+  changes = [];
+  #keys = 0;
+
+  constructor(seed) {
+    this.dice = diceOf(seed);
+    const settings = { zone: this.dice.oneOf(['prod', 'prod', 'zone03']), rules: this.dice.oneOf(RULES) };
+    this.log.push(`seed ${seed}: ${JSON.stringify(settings)}`);
+    this.world = new World(settings);
+    this.savedKeys = ['key-0'];
+    this.world.onDeletion = (backup) => this.#checkDeletion(backup);
+  }
+
+  async play() {
+    try {
+      await this.run(0);
+      const events = Object.entries({ ...EVENTS, ...(this.world.keyFile ? OF_ATTACHED_CLUSTERS : OF_ZONES) });
+      for (let step = 0; step < STEPS; step++) {
+        const [name, happen] = this.dice.oneOf(events);
+        this.log.push(name);
+        await happen(this);
+        await this.#checkHealth();
+        if (this.dice.below(3) > 0) await this.run();
+      }
+    } catch (error) {
+      throw new Error(`${error.message}\n${this.log.join('\n')}`, { cause: error });
+    }
+  }
+
+  async run(after = this.dice.oneOf(GAPS), cluster = this.world.cluster) {
+    this.log.push(`  b${this.world.backups.size} of etcd ${cluster.life}, after ${after / MINUTE} minutes`);
+    const one = await this.world.backUp({ after, cluster });
+    const isSaved = one.keyId === undefined || one.isOfCopy || this.savedKeys.includes(one.keyId);
+    assert.ok(
+      isSaved || one.problems?.length !== 0,
+      'a run reports health, but no saved key opens its backup',
+    );
+    return one;
+  }
+
+  newKey = () => `key-${++this.#keys}`;
+  ofCluster = () => this.world.stored.filter((one) => one.cluster?.life === this.world.cluster.life);
+  restorable = () => this.world.stored.filter((one) => this.world.isRestorable(one));
+  /** Recent backups are the more interesting victims. */
+  victims = () =>
+    this.dice.oneOf([
+      (all) => all,
+      (all) => all.slice(-1),
+      (all) => all.slice(-2),
+      (all) => all.filter(() => this.dice.below(3) === 0),
+    ])(this.world.stored.filter(({ record }) => record));
+
+  /** @param replaces whether a later backup has all that the change took away, so that it can stand in */
+  noteChange(what, before, replaces = (_backup) => false) {
+    this.changes.push({ what, before, replaces, at: this.world.bucket.now });
+  }
+
+  noteLoss(kind) {
+    const countIn = (cluster) => cluster?.objects.shop[kind];
+    const { cluster } = this.world;
+    const had = countIn(cluster);
+    // The manual promises to keep a backup with at least nine tenths.
+    const hasIt = (one) => one.cluster?.life === cluster.life && countIn(one.cluster) >= 0.9 * had;
+    const isBackedUp = this.ofCluster().some((one) => one.problems && countIn(one.cluster) === had);
+    if (had >= SHOP[kind] && isBackedUp)
+      this.noteChange(`the loss of ${kind}`, this.ofCluster().filter(hasIt), hasIt);
+  }
+
+  noteKeyChange() {
+    const hasKey = ({ keyId }) => keyId === key;
+    const [key] = this.world.keyFile;
+    this.noteChange(`the change of ${key}`, [...this.world.backups.values()].filter(hasKey), hasKey);
+  }
+
+  coveredBy({ before, replaces, at }) {
+    return [...before, ...[...this.world.backups.values()].filter((one) => one.at > at && replaces(one))];
+  }
+
+  #checkDeletion(backup) {
+    this.log.push(`  retention deletes ${backup.name}`);
+    assert.ok(!backup.isRunning, 'retention deletes the backup of a run that has not ended');
+    for (const change of this.changes) {
+      const last = this.coveredBy(change).findLast((one) => this.world.isRestorable(one));
+      assert.ok(backup !== last, `retention deletes the last restorable backup from before ${change.what}`);
+    }
+  }
+
+  async #checkHealth() {
+    const { world } = this;
+    const { problems, latest, backups } = await world.assess();
+    const opens = (one) =>
+      world.isRestorable(one) && (one.keyId === undefined || world.keyFile.includes(one.keyId));
+    for (const one of world.stored) {
+      const state = backups.find(({ backup }) => backup === one.name)?.state;
+      assert.equal(state === 'proven', opens(one), `a backup is wrongly listed as ${state}: ${one.name}`);
+    }
+    assert.ok(latest === undefined || opens(world.backups.get(latest.backup)), '"latest" cannot be restored');
+    // A backup whose run was killed, and whose documents are gone, has left no trace.
+    const isKnown = (one) => one.problems !== undefined || world.bucket.objects.has(one.keys.record);
+    const newest = [...world.backups.values()].findLast((one) => one.isProven && !one.safety && isKnown(one));
+    assert.ok(
+      newest.isOfCopy || opens(newest) || problems.length > 0,
+      `health is reported, but the newest backup cannot be restored: ${newest.name}`,
+    );
+  }
+}
+
+const toSnapshots = (change) => (months) => {
+  const { objects } = months.world.bucket;
+  for (const { name, record } of months.victims().filter((one) => objects.has(one.record.key))) {
+    months.log.push(`  ${name}`);
+    change(objects.get(record.key), objects);
+  }
+};
+
+const EVENTS = {
+  'objects are written'({ world, dice }) {
+    const [{ shop }, kind] = [world.cluster.objects, dice.oneOf(Object.keys(SHOP))];
+    if (shop[kind] >= SHOP[kind]) shop.pods = dice.below(50);
+  },
+  async 'the applications are deployed again, and run for a while'(months) {
+    Object.assign(months.world.cluster.objects.shop, SHOP);
+    await months.run(0);
+    await months.run(8 * DAY);
+  },
+  'a whole kind is lost'(months) {
+    const kind = months.dice.oneOf(Object.keys(SHOP));
+    months.noteLoss(kind);
+    months.world.cluster.objects.shop[kind] = 0;
+  },
+  'all applications are lost'(months) {
+    for (const kind of Object.keys(SHOP)) {
+      months.noteLoss(kind);
+      months.world.cluster.objects.shop[kind] = 0;
+    }
+  },
+  async 'a kind is lost slowly'(months) {
+    const { dice, world } = months;
+    const [{ shop }, kind, gap] = [
+      world.cluster.objects,
+      dice.oneOf(['secrets', 'configmaps']),
+      dice.oneOf([HOUR, DAY, 5 * DAY]),
+    ];
+    months.noteLoss(kind);
+    while (shop[kind] > 0) {
+      shop[kind] = Math.max(0, shop[kind] - 3);
+      await months.run(gap);
+    }
+  },
+  async 'etcd is restored with etcdutl'(months) {
+    const { world, dice } = months;
+    const source = dice.oneOf(months.restorable());
+    if (source === undefined) return;
+    const how = { bump: dice.oneOf([0, 1e9]), isInPlace: dice.oneOf([true, false]) };
+    // The Raft log of an etcd that has only just started again cannot show a second restore.
+    if ((months.ofCluster().findLast(({ problems }) => problems)?.cluster.raftIndex ?? 0) < 20_000)
+      how.isInPlace = false;
+    months.log.push(`  from ${source.name}, ${JSON.stringify(how)}`);
+    months.noteChange('a restore', months.ofCluster());
+    const isSecondInPlace = how.isInPlace && world.cluster.life > 0;
+    world.cluster = world.restored(source, how);
+    // Nor can it once it has grown past its earlier length. The manual states this limit.
+    if (isSecondInPlace) await months.run(MINUTE);
+  },
+  'snapshots are deleted': toSnapshots(({ key }, objects) => objects.delete(key)),
+  'snapshots are archived': toSnapshots((object) => (object.isArchived = true)),
+  'snapshots are cut short': toSnapshots((object) => (object.bytes = 7)),
+  'whole folders are deleted'(months) {
+    const { bucket } = months.world;
+    for (const { name, folder } of months.victims()) {
+      months.log.push(`  ${name}`);
+      for (const { key } of bucket.below(folder)) bucket.objects.delete(key);
+    }
+  },
+  'delete markers hide everything'({ world }) {
+    for (const object of world.bucket.below('zones/')) object.isCurrent = false;
+  },
+  async 'the bucket refuses a kind of request'(months) {
+    months.world.bucket.refuses = months.dice.oneOf(['list', 'read', 'write', 'delete']);
+    await months.run();
+    months.world.bucket.refuses = undefined;
+  },
+  'a run is killed'({ world, dice, log }) {
+    const [one, stages] = [world.begin(), dice.below(3)];
+    log.push(`  ${one.name}, after ${stages} stages`);
+    if (stages > 0) world.upload(one);
+    if (stages > 1) world.prove(one);
+  },
+  async 'two runs overlap'(months) {
+    const { world, dice } = months;
+    const slow = Object.assign(world.begin(), { isRunning: true });
+    if (dice.below(2)) world.upload(slow);
+    await months.run(dice.oneOf([0, 30 * MINUTE]));
+    world.wait(MINUTE);
+    if (!slow.record) world.upload(slow);
+    slow.isRunning = false;
+    await world.end(world.prove(slow));
+  },
+  async 'a user acknowledges the problems'({ world, log }) {
+    for (const { kind, backup } of (await world.assess()).problems) {
+      if (backup === undefined || kind === 'not restorable') continue;
+      log.push(`  ${kind} ${backup}`);
+      await world.pin(backup);
+    }
+  },
+  async 'a user releases a backup'(months) {
+    const { world, dice } = months;
+    const name = dice.oneOf(Object.keys((await world.assess()).record.pins));
+    if (name === undefined) return;
+    months.log.push(`  ${name}`);
+    await world.unpin(name);
+    months.changes = months.changes.filter(
+      (change) => !months.coveredBy(change).includes(world.backups.get(name)),
+    );
+  },
+};
+
+const OF_ATTACHED_CLUSTERS = {
+  'the key file is overwritten'(months) {
+    months.noteKeyChange();
+    months.world.keyFile = [months.newKey()];
+  },
+  'the saved key file is put back'(months) {
+    months.noteKeyChange();
+    months.world.keyFile = months.savedKeys;
+  },
+  'a new key is put first in the file, and saved'(months) {
+    months.noteKeyChange();
+    months.world.keyFile = months.savedKeys = [months.newKey(), ...months.savedKeys];
+  },
+  'the key is replaced on purpose'(months) {
+    months.noteKeyChange();
+    months.savedKeys = [months.newKey()];
+    months.world.attach(months.savedKeys);
+  },
+  async 'a copy of the cluster is backed up beside it'(months) {
+    const { world, dice } = months;
+    const source = await months.run(0);
+    // After a recovery that is not acknowledged yet, nothing says which of the two is the copy.
+    if ((await world.assess()).backups[0].ofCopy) return;
+    world.copy = world.restored(source);
+    for (let turns = 1 + dice.below(3); turns > 0; turns--) {
+      for (let runs = 1 + dice.below(4); runs > 0; runs--) await months.run(MINUTE, world.copy);
+      assert.ok(
+        !world.backups.get((await world.assess()).latest.backup).isOfCopy,
+        '"latest" is a backup of the copy',
+      );
+      assert.notDeepEqual((await months.run(HOUR)).problems, [], 'two live clusters are not reported');
+    }
+    world.copy = undefined;
+  },
+};
+
+const OF_ZONES = {
+  async '"etcd restore" runs'(months) {
+    const { world, dice } = months;
+    const [source, { life }] = [dice.oneOf(months.restorable()), world.cluster];
+    if (source === undefined) return;
+    months.log.push(`  from ${source.name}`);
+    await world.restoreZone(source, { hasSafetyBackup: dice.oneOf([true, false]) });
+    months.noteChange(
+      '"etcd restore"',
+      world.stored.filter(({ cluster }) => cluster?.life === life),
+    );
+  },
+};

@@ -1,0 +1,429 @@
+/** When a problem of the backups begins and ends, and what is kept for it. The rules are those of docs/operate/backups.md. */
+import assert from 'node:assert/strict';
+import { suite, test } from 'node:test';
+import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
+import { withTemporaryPinRemoved } from '../../domain/etcd/findings.ts';
+import { whyOtherHistory } from '../../domain/etcd/histories.ts';
+import { SHOP, World } from './backup-model/world.ts';
+import { begin, kindsOf, ONLY_NEWEST as rules } from './backup-model/scene.ts';
+
+suite('a loss of content', () => {
+  for (const [kind, had, isLossAt] of [
+    ['secrets', 40, 20],
+    ['secrets', 14, 4],
+    ['deployments', 3, 0],
+    ['example.com/databases', 100, 10],
+  ] as const)
+    test(`${had} ${kind} are lost when ${isLossAt} are left`, async () => {
+      const after = async (has) => (await begin({ shop: { ...SHOP, [kind]: had } })).run({ [kind]: has });
+      assert.deepEqual([await after(isLossAt + 1), await after(isLossAt)], ['', 'loss b0']);
+    });
+
+  test('the last two of a kind, a few of an unknown kind, and kinds that follow the load are no loss', async () => {
+    const shop = {
+      deployments: 2,
+      'example.com/a': 9,
+      pods: 90,
+      'argoproj.io/workflows': 90,
+      'wgpolicyk8s.io/policyreports': 90,
+    };
+    const { run } = await begin({ shop });
+    assert.equal(await run(Object.fromEntries(Object.keys(shop).map((kind) => [kind, 0]))), '');
+  });
+
+  test('it lasts until nine tenths of each kind are back, and its backup stays', async () => {
+    const { world, run, kept } = await begin();
+    assert.equal(await run({ secrets: 0, deployments: 0 }), 'loss b0');
+    assert.deepEqual((await world.assess()).warnings, []);
+    assert.equal(await run({ secrets: 40 }), 'loss b0');
+    assert.equal(await run({ secrets: 35, deployments: 4 }), 'loss b0');
+    assert.equal(await run({ secrets: 36 }), '');
+    assert.equal(kept(), 'b0 b4');
+    assert.match(
+      (await world.assess()).warnings.join(),
+      /^prod has lost much.* b0 from before that .*unpin prod b0"$/,
+    );
+  });
+
+  test('a killed run hides nothing, and each problem is acknowledged by itself', async () => {
+    const { world, run, problems, kept } = await begin();
+    await run({ persistentvolumeclaims: 0 });
+    world.cluster.objects.shop.deployments = 0;
+    world.prove(world.upload(world.begin()));
+    assert.equal(await problems(), 'loss b0, loss b1');
+    assert.match(
+      (await world.assess()).problems[1].text,
+      /: the number of deployments fell from 4 to 0\. .*use "pin" instead$/,
+    );
+    await world.unpin('b1');
+    assert.equal(await problems(), 'loss b0');
+    await world.pin('b0');
+    assert.deepEqual([await run(), kept()], ['', 'b0 b3']);
+  });
+
+  test("a drill's temporary pin does not take the backup with it", async () => {
+    const { world, run } = await begin();
+    await world.pin('b0');
+    assert.equal(await run({ secrets: 0 }), 'loss b0');
+    const { record } = await world.assess();
+    const after = withTemporaryPinRemoved(record, 'b0');
+    assert.deepEqual([after.pins.b0.actor, after.findings], ['the content check', record.findings]);
+    assert.deepEqual(withTemporaryPinRemoved({ ...record, pins: { ...record.pins, b1: {} } }, 'b1'), record);
+  });
+
+  for (const isOldRelease of [false, true])
+    for (const [what, left] of Object.entries({
+      '1% a day': (day) => 0.99 ** day,
+      '10% a day': (day) => 0.9 ** day,
+      '30% a day': (day) => 0.7 ** day,
+      'a twelfth of the start each day': (day) => 1 - day / 12,
+    }))
+      test(`a loss of ${what} pins a backup from its beginning${isOldRelease ? ', also without counts by kind' : ''}`, async () => {
+        const { world, run } = await begin({ shop: { configmaps: 100 }, isOldRelease });
+        let problem = '';
+        for (let day = 1; left(day - 1) > 0.5; day++)
+          problem = await run({ configmaps: Math.floor(100 * left(day)) }, { after: DAY });
+        assert.equal(problem, `loss ${world.stored[0].name}`);
+        assert.ok(world.stored[0].cluster.objects.shop.configmaps >= 90);
+      });
+
+  test('a smaller decline keeps a backup for 90 days, and is the usual level afterwards', async () => {
+    const { run, kept } = await begin({ shop: { secrets: 100, deployments: 9 } });
+    assert.deepEqual([await run({ deployments: 7 }), kept()], ['', 'b1']);
+    assert.deepEqual([await run({ secrets: 70 }, { after: 89 * DAY }), kept()], ['', 'b1 b2']);
+    assert.deepEqual([await run({}, { after: 2 * DAY }), kept()], ['', 'b3']);
+    assert.equal(await run({ secrets: 45 }), '');
+  });
+
+  test('after a decline, a sharp fall names the previous backup and keeps both', async () => {
+    const { run, kept } = await begin({ shop: { secrets: 100 } });
+    await run({ secrets: 70 });
+    assert.deepEqual([await run({ secrets: 30 }), await run(), kept()], ['loss b1', 'loss b1', 'b0 b1 b3']);
+  });
+
+  for (const [kind, settlingMs] of [
+    ['configmaps', DAY],
+    ['example.com/databases', 7 * DAY],
+  ] as const)
+    test(`a rise of ${kind} becomes the usual level after ${settlingMs / DAY} days`, async () => {
+      async function fallsAfter(after) {
+        const { run } = await begin({ shop: { secrets: 100, [kind]: 5 }, rules: {} });
+        await run({ [kind]: 60 });
+        await run({}, { after });
+        return run({ [kind]: 5 });
+      }
+      assert.deepEqual([await fallsAfter(settlingMs - HOUR), await fallsAfter(settlingMs)], ['', 'loss b2']);
+    });
+
+  test('new namespaces can be deleted, unless they held nearly everything', async () => {
+    async function deleted(count, configmaps, ageMs = 0) {
+      const { world, run } = await begin({ shop: { secrets: 10 } });
+      const names = Array.from({ length: count }, (_, n) => `new-${n}`);
+      for (const name of names) {
+        world.cluster.objects[name] = { configmaps };
+        world.cluster.namespaceTimes[name] = world.bucket.now;
+      }
+      await run({}, { after: ageMs });
+      await run();
+      for (const name of names) delete world.cluster.objects[name];
+      return run();
+    }
+    assert.deepEqual(
+      [await deleted(1, 19), await deleted(2, 44), await deleted(2, 9, 13 * DAY)],
+      ['', '', ''],
+    );
+    assert.deepEqual(
+      [await deleted(1, 20), await deleted(2, 45), await deleted(2, 9, 14 * DAY)],
+      Array(3).fill('loss b2'),
+    );
+  });
+
+  test('if the pinned snapshot disappears, the backup before it is kept', async () => {
+    const { run, kept, deleteSnapshot } = await begin({ rules: { ...rules, last: 3 } });
+    await run();
+    await run({ secrets: 0 });
+    deleteSnapshot('b1');
+    for (const _ of [3, 4, 5]) await run();
+    assert.equal(kept(), 'b0 b1 b3 b4 b5');
+  });
+});
+
+suite('restores and copies', () => {
+  const at = (hours, revision, raftIndex, more) => {
+    const time = new Date(hours * HOUR).toISOString();
+    return { startedAt: time, readFrom: time, readUntil: time, clusterId: '1', revision, raftIndex, ...more };
+  };
+  for (const [what, later, why] of [
+    ['an idle etcd', at(2, 9_000, 9_000)],
+    ['a busy etcd', at(2, 2e9, 2e9)],
+    ['a member that applies late', at(2, 14_000, 9_000)],
+    ['a member whose log is behind', at(2, 9_000, 4_000)],
+    ['a member without a quorum', at(2, 10, 10, { mayLag: true })],
+    ['a run that overlaps', at(2, 10, 10, { readFrom: at(1).readFrom })],
+    ['a busy month without a Raft index', at(700, 2e9)],
+    ['a busy hour without a Raft index', at(2, 1e7)],
+    ['another cluster id', at(2, 9_000, 9_000, { clusterId: '2' }), /cluster id/],
+    ['a lower revision', at(2, 8_999, 9_000), /fell from 9000 to 8999/],
+    ['more revisions than entries', at(2, 14_001, 9_000), /jumped/],
+    ['a bump without a Raft index', at(2, 1e9), /jumped/],
+    ['a shorter log', at(2, 9_000, 3_999), /Raft log/],
+  ] as const)
+    test(`${what} ${why ? 'begins a history' : 'continues its history'}`, () => {
+      for (const pair of [
+        [at(1, 9_000, 9_000), later],
+        [later, at(1, 9_000, 9_000)],
+      ])
+        assert.match(whyOtherHistory(...pair) ?? '', why ?? /^$/);
+    });
+
+  for (const zone of ['prod', 'zone03'])
+    test(`a restore of ${zone} in place is a problem, and is latest at once`, async () => {
+      const { world, run, first, kept, latest } = await begin({ zone });
+      await run();
+      world.cluster = world.restored(first, { isInPlace: true });
+      assert.deepEqual(
+        [await run(), await run(), kept(), await latest()],
+        ['restore b1', 'restore b1', 'b1 b3', 'b3'],
+      );
+      assert.partialDeepStrictEqual(await world.assess(), {
+        warnings: [],
+        own: [{ backup: 'b3' }, { backup: 'b1' }],
+      });
+      await world.unpin('b1');
+      assert.deepEqual([await run(), kept()], ['', 'b4']);
+    });
+
+  for (const [how, act, expected] of [
+    ['when it is acknowledged', ({ world }) => world.pin('b0'), 'b2'],
+    ['after a day', ({ run }) => run({}, { after: 2 * HOUR }), 'b3'],
+    [
+      'if the original has no backup left',
+      ({ run, deleteSnapshot }) => deleteSnapshot('b0') && run({}, { after: 0 }),
+      'b3',
+    ],
+  ] as const)
+    test(`a recovery on other addresses takes over ${how}`, async () => {
+      const scene = await begin();
+      const { world, run, first, latest } = scene;
+      world.cluster = world.restored(first);
+      await run({}, { after: 3 * DAY });
+      assert.deepEqual([await run({}, { after: 23 * HOUR }), await latest()], ['restore b0', 'b0']);
+      await world.pin('b2');
+      assert.equal(await latest(), 'b0');
+      await act(scene);
+      const { own, record } = await world.assess();
+      assert.deepEqual([own[0].backup, record.findings.length], [expected, 1]);
+    });
+
+  test('a second recovery keeps the last backup of the first', async () => {
+    const { world, run, first, kept } = await begin();
+    for (const _ of [1, 2]) {
+      world.cluster = world.restored(first);
+      await run();
+    }
+    await world.unpin('b0');
+    assert.deepEqual([await run(), kept()], ['', 'b1 b3']);
+  });
+
+  for (const isInPlace of [false, true])
+    test(`two live clusters with ${isInPlace ? 'the same' : 'different'} addresses are a problem while the copy is backed up`, async () => {
+      const { world, run, first, kept, latest } = await begin();
+      const cluster = (world.copy = world.restored(first, { isInPlace }));
+      await run({}, { cluster });
+      assert.equal(await run(), 'two clusters b1');
+      assert.match(
+        (await world.assess()).problems[0].text,
+        /^prod: two live clusters.* b1 of the other cluster/,
+      );
+      for (const _ of [1, 2]) {
+        await run({}, { after: 2 * DAY });
+        assert.equal(await run({}, { cluster, after: 2 * DAY }), 'two clusters b1');
+      }
+      assert.deepEqual([kept(), await latest()], ['b0 b1 b5 b6', 'b5']);
+      await world.pin('b1');
+      assert.equal(await run(), '');
+      assert.equal(await run({}, { cluster }), 'two clusters b8');
+      await world.pin('b8');
+      await run({ secrets: 0 });
+      assert.equal(
+        await run({}, { cluster }),
+        'loss b7, two clusters b10',
+        "the copy's Secrets cure nothing",
+      );
+    });
+
+  test('an old member that comes back days after a recovery does not become latest', async () => {
+    const { world, run, first, latest } = await begin();
+    [world.copy, world.cluster] = [world.cluster, world.restored(first)];
+    await run();
+    await world.pin('b0');
+    await run({}, { after: 2 * DAY });
+    assert.deepEqual([await run({}, { cluster: world.copy }), await latest()], ['two clusters b3', 'b2']);
+    assert.equal(await run({}, { cluster: world.copy, after: 2 * DAY }), 'two clusters b3, restore b2');
+  });
+
+  for (const [what, { hasSafetyBackup = true, secrets = 40, releases }, expected] of [
+    ['its safety backup', {}, 'b0 b2 b3'],
+    ['the last backup, without a safety backup', { hasSafetyBackup: false }, 'b0 b1 b2'],
+    ['the last backup too, if the safety backup shows a loss', { secrets: 0 }, 'b0 b1 b2 b3'],
+    ['no safety backup that a user has released', { releases: 'b2' }, 'b0 b3'],
+  ] as const)
+    test(`"etcd restore" is no problem, and keeps ${what}`, async () => {
+      const { world, run, first, kept } = await begin({ zone: 'zone03' });
+      await world.pin('b0');
+      await run();
+      world.cluster.objects.shop.secrets = secrets;
+      await world.restoreZone(first, { hasSafetyBackup });
+      if (releases) await world.unpin(releases);
+      assert.deepEqual([await run(), kept()], ['', expected]);
+    });
+
+  test('the rollback of "etcd restore" is no problem either', async () => {
+    const { world, run, first, latest } = await begin({ zone: 'zone03' });
+    const { cluster } = world;
+    await world.restoreZone(first);
+    await run();
+    assert.deepEqual([await run({}, { cluster }), await latest()], ['', 'b3']);
+  });
+
+  test('a backup that is imported from before a restore changes nothing', async () => {
+    const { world, run, first, latest } = await begin({ zone: 'zone03' });
+    const objects = world.bucket.below(first.folder);
+    await world.restoreZone(first, { hasSafetyBackup: false });
+    await run();
+    await world.unpin('b0');
+    for (const _ of [2, 3]) await run();
+    for (const object of objects) world.bucket.objects.set(object.key, object);
+    assert.deepEqual([await latest(), await run()], ['b3', '']);
+  });
+
+  test('after a restore, a fall from a level that has not settled pins a backup without an alarm', async () => {
+    const { world, run, first, kept } = await begin({ zone: 'zone03' });
+    await world.restoreZone(first);
+    await run();
+    assert.deepEqual([await run({ configmaps: 10 }), kept()], ['', 'b0 b1 b2 b3']);
+    assert.equal(await run({ persistentvolumeclaims: 0 }), 'loss b3');
+    assert.equal(
+      await run({ deployments: 0, 'example.com/databases': 0 }, { after: DAY }),
+      'loss b3, loss b4',
+    );
+  });
+});
+
+suite('keys', () => {
+  test('an overwritten key file is a problem until the saved key is back, and its backups displace no others', async () => {
+    const { world, run, kept, problems } = await begin({ rules: { ...rules, last: 2 } });
+    await run();
+    world.keyFile = ['other', 'another'];
+    assert.equal(await problems(), 'not restorable b1');
+    assert.deepEqual([await run(), await run(), await run(), kept()], ['key', 'key', 'key', 'b0 b1 b3 b4']);
+    world.keyFile = ['key-0'];
+    assert.equal(await problems(), 'not restorable b4, key');
+    assert.equal(await run(), '');
+  });
+
+  test('the first backup must have the key that was attached', async () => {
+    const world = Object.assign(new World(), { keyFile: ['other'] });
+    assert.equal(kindsOf(await world.backUp()), 'key');
+    world.attach(['other']);
+    assert.equal(kindsOf(await world.assess()), '');
+  });
+
+  test('two machines with different first keys raise no alarm, and keep a bounded number of backups', async () => {
+    const { world, run, kept } = await begin();
+    for (let turn = 1; turn < 7; turn++) {
+      world.keyFile = turn % 2 ? ['new', 'spare', 'key-0'] : ['key-0'];
+      assert.equal(await run(), '');
+    }
+    assert.equal(kept(), 'b0 b1 b5 b6');
+  });
+
+  test('turning encryption on does not keep a readable backup', async () => {
+    const { world, run, kept } = await begin({ zone: 'zone03' });
+    world.keyFile = ['key-0'];
+    assert.deepEqual([await run(), kept()], ['', 'b1']);
+  });
+});
+
+suite('the bucket', () => {
+  for (const [state, damage] of [
+    ['missing', { versionId: 'other' }],
+    ['missing', { versionId: 'null', isCurrent: false }],
+    ['missing', { bytes: 7 }],
+    ['archived', { isArchived: true }],
+  ] as const)
+    test(`a snapshot with ${JSON.stringify(damage)} is ${state}, displaces no backup, and expires`, async () => {
+      const { world, run, kept, latest, problems } = await begin({ rules: { ...rules, last: 2 } });
+      await run();
+      Object.assign(world.bucket.objects.get(world.backups.get('b1').record.key), damage);
+      assert.deepEqual(
+        [(await world.assess()).backups[0].state, await latest(), await problems()],
+        [state, 'b0', 'not restorable b1'],
+      );
+      assert.deepEqual([await run(), kept()], ['', 'b0 b1 b2']);
+      assert.match((await world.assess()).warnings[0], /^b1 cannot be restored: [^.]*$/);
+      assert.deepEqual([await run(), kept()], ['', 'b2 b3']);
+    });
+
+  test("the deletion of the newest backup's whole folder is a problem", async () => {
+    const { world, run, problems } = await begin({ rules: {} });
+    await run();
+    for (const { key } of world.bucket.below(world.backups.get('b1').folder))
+      world.bucket.objects.delete(key);
+    assert.equal(await problems(), 'not restorable b1');
+  });
+
+  test('a backup without a proof is a problem only after its time limit', async () => {
+    const { world, problems } = await begin();
+    world.begin();
+    world.wait(2 * DAY);
+    world.upload(world.begin());
+    world.wait(4 * HOUR);
+    assert.equal(await problems(), '');
+    world.begin();
+    assert.equal(await problems(), 'not restorable b2');
+  });
+
+  test('a hidden backup displaces no other, because a lifecycle rule may delete it', async () => {
+    const { world, run, kept } = await begin({ rules: { ...rules, last: 2 } });
+    await run();
+    for (const object of world.bucket.below(world.backups.get('b1').folder)) object.isCurrent = false;
+    assert.deepEqual([await run(), kept()], ['', 'b0 b1 b2']);
+    assert.match((await world.assess()).warnings.join(), /^delete markers hide 1 backups/);
+  });
+
+  test('an unreadable retention record is a problem, but does not hide latest', async () => {
+    const { world, latest, problems } = await begin();
+    world.bucket.put('zones/prod/backups/retention.json', { pins: 7 });
+    assert.deepEqual([await problems(), await latest()], ['not checked', 'b0']);
+  });
+
+  test('a new cluster under the name inherits the pins, but not the problems', async () => {
+    const { world, run, kept, problems } = await begin();
+    await run({ secrets: 0 });
+    world.createdAt = world.bucket.now;
+    world.attach(['new']);
+    assert.deepEqual([await problems(), await run({ configmaps: 0 }), kept()], ['', '', 'b0 b1 b2']);
+  });
+});
+
+test('an upgrade raises no alarm about what happened before it, but keeps those backups', async () => {
+  const world = Object.assign(new World({ rules }), { isOldRelease: true });
+  const take = () => world.prove(world.upload(world.begin()));
+  world.attach(['key-0']);
+  world.cluster = world.restored(take());
+  take();
+  world.keyFile = ['other'];
+  take();
+  world.cluster.objects.shop = { 'example.com/exports': 20 };
+  take();
+  assert.deepEqual([kindsOf(await world.assess()), (await world.assess()).latest.backup], ['', 'b3']);
+  world.isOldRelease = false;
+  assert.equal(kindsOf(await world.backUp({ after: MINUTE })), '');
+  assert.deepEqual(
+    world.stored.map(({ name }) => name),
+    ['b0', 'b1', 'b2', 'b4'],
+  );
+  world.cluster.objects.shop = {};
+  assert.equal(kindsOf(await world.backUp()), '', 'the first counts may have been taken during a burst');
+});
