@@ -174,11 +174,14 @@ const storeRecord = (
       const stored = await readTextWithEtag(aws, bucket, key);
       const earlier = stored && parseStoredJsonText(attachedClusterSchema, stored.text, `"${key}"`);
       const cluster = earlier ? replacing(earlier, wanted) : wanted;
-      const changes = earlier?.attachedAt === cluster.attachedAt ? restoreWarnings(earlier, cluster) : [];
-      if (keys && earlier?.state === 'attached')
-        changes.push(
-          ...(await checkKeyFile(await assessBackupsWith(aws, context, { zone: wanted.name }), keys)),
-        );
+      const isSame = earlier?.attachedAt === cluster.attachedAt;
+      const changes = isSame ? restoreWarnings(earlier, cluster) : [];
+      if (isSame && keys) {
+        const assessment = await assessBackupsWith(aws, context, { zone: wanted.name });
+        // Detaching ends a cluster's settings, its key among them.
+        const replaceKey = keys.replaceKey || earlier.state === 'detached';
+        changes.push(...(await checkKeyFile(assessment, { ...keys, replaceKey })));
+      }
       if (await writeTextIfUnchanged(aws, { bucket, key }, JSON.stringify(cluster), stored?.etag))
         return { cluster, changes };
     }

@@ -63,13 +63,16 @@ export function assessBackups(facts: BackupFacts): BackupAssessment {
   const backups = facts.backups.map((one) =>
     withKeyChecked(isOfCopy(record, one) ? { ...one, ofCopy: true } : one, keyIds),
   );
-  const own = backups.filter(
-    (one) => isOfCluster(one) && !one.ofCopy && Date.parse(one.startedAt) <= now + CLOCK_TOLERANCE_MS,
+  const own = backups.filter((one) => isOfCluster(one) && !one.ofCopy);
+  // A wrong date must not make an old backup the newest. The last run's backup counts even if this clock is behind.
+  const taken = own.filter(
+    ({ backup, startedAt }) =>
+      backup === record.tracking.lastProven?.backup || Date.parse(startedAt) <= now + CLOCK_TOLERANCE_MS,
   );
   const open = findingsOf(record).filter(({ isOpen }) => isOpen);
   const problems = [
-    ...newestBackupProblems(zone, own, record, now),
-    ...keyProblems(zone, own, record),
+    ...newestBackupProblems(zone, taken, record, now),
+    ...keyProblems(zone, taken, record),
     ...open.map((one) => ({ kind: one.kind, backup: one.backup, text: findingText(zone, one) })),
   ];
   const warnings = [

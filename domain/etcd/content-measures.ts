@@ -99,5 +99,14 @@ export function isLossOfLevel(drop: Drop): boolean {
   return hasLost(drop, 1 / 2) || (has === 0 && had >= MIN_LOST_OF_WHOLE_KIND);
 }
 
+/** Like `suddenDrops`, but also takes the earlier backup's counts for the usual levels. */
+export function mayHaveLostContent(before: Backup, after: Backup): boolean {
+  const isLost = (measure: string): boolean => {
+    const [had = 0, has = had] = [before, after].map((one) => countOf(one, measure, 'lasting'));
+    return isLossOfLevel({ measure, had, has });
+  };
+  return suddenDrops(before, after).length > 0 || [...measuresWithLevel(before, [])].some(isLost);
+}
+
 /** True if a count is not clearly below an earlier count. */
 export const isAbout = (count: number | undefined, earlier: number): boolean => (count ?? 0) >= 0.9 * earlier;

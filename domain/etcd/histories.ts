@@ -6,7 +6,7 @@ import { isAttachedClusterName } from '../attached-cluster.ts';
 import { DAY, HOUR } from '../durations.ts';
 import type { SnapshotRecord } from './backup.ts';
 import { isProven, isSafetyBackup, millisecondsBetween, type Backup } from './catalogue.ts';
-import { suddenDrops } from './content-measures.ts';
+import { mayHaveLostContent } from './content-measures.ts';
 import { findingsOf, isBeforeTracking, withFinding, withFindingsClosed } from './findings.ts';
 import type { EtcdHistory, EtcdPosition, TrackedRecord } from './retention-record.ts';
 
@@ -60,6 +60,7 @@ export function withHistoryTracked(
   const position = positionOf(backup);
   const { histories, current: currentId } = record.tracking;
   const current = histories.find(({ id }) => id === currentId);
+  // The most recent history comes first, because a restored etcd can catch up with the counters of its predecessor.
   const known = histories.findLast(({ head }) => whyOtherHistory(head, position) === undefined);
   const id = known?.id ?? Math.max(-1, ...histories.map((one) => one.id)) + 1;
   // An imported backup, or a slow run's, says nothing about what etcd is doing now.
@@ -115,7 +116,7 @@ function withZoneRestore(record: TrackedRecord, change: Change): TrackedRecord {
   const [last, previous] = bestFirst(record, current, backups);
   if (!isOwn || last === undefined || !isSafetyBackup(last)) return withRestore(record, change, !isOwn);
   const kept = record.pins[last.backup] === undefined ? record : withRestore(record, change, false);
-  const followsLoss = previous !== undefined && suddenDrops(previous, last).length > 0;
+  const followsLoss = previous !== undefined && mayHaveLostContent(previous, last);
   return followsLoss ? withRestore(kept, { ...change, backups: [previous] }, false) : kept;
 }
 

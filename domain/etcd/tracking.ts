@@ -1,5 +1,5 @@
 /** Brings a retention record up to date with the backups that it has not seen yet. */
-import type { Backup } from './catalogue.ts';
+import { BACKUP_TIME_LIMIT_MS, millisecondsBetween, type Backup } from './catalogue.ts';
 import { withLossesPinned } from './content-loss.ts';
 import { findingsOf, isBeforeTracking, withFindingsClosed } from './findings.ts';
 import {
@@ -62,6 +62,9 @@ export function trackBackups({
 /** Remembers a run's own backup, so that the deletion of its whole folder is noticed too. */
 function withLastProven(record: TrackedRecord, proven: Backup | undefined): TrackedRecord {
   if (proven === undefined || isOfCopy(record, proven)) return record;
+  // A slow run can end after a later run.
+  const behindMs = millisecondsBetween(proven, record.tracking.lastProven ?? proven);
+  if (behindMs > 0 && behindMs < BACKUP_TIME_LIMIT_MS) return record;
   const { backup, startedAt } = proven;
   return { ...record, tracking: { ...record.tracking, lastProven: { backup, startedAt } } };
 }

@@ -130,6 +130,26 @@ suite('backups that do not count', () => {
     assert.deepEqual([await problems(), (await world.assess()).warnings], ['', []]);
   });
 
+  test("a clock that is behind S3's does not make the newest backup look deleted", async () => {
+    const { world, problems } = await begin();
+    world.bucket.now -= HOUR;
+    assert.equal(await problems(), '');
+  });
+
+  test('a slow run that ends last does not hide the deletion of a later backup, and a wrong date does not last', async () => {
+    for (const [after, problem] of [
+      [HOUR, 'not restorable b2'],
+      [DAY, ''],
+    ]) {
+      const { world, run, problems } = await begin({ rules: {} });
+      const slow = world.take();
+      await run({}, { after });
+      await world.end(slow);
+      world.deleteFolder('b2');
+      assert.equal(await problems(), problem);
+    }
+  });
+
   test('a stray object does not hide the cluster', async () => {
     const world = new World({ zone: 'zone03' });
     world.take();
@@ -210,6 +230,28 @@ suite('histories', () => {
     assert.equal(await run({ configmaps: 30 }, { cluster }), 'two clusters b2');
   });
 
+  test('a restored etcd whose counters catch up with those of the old etcd stays one history', async () => {
+    const { world, run, first } = await begin();
+    world.cluster = world.restored(first, { isInPlace: true, bump: 0 });
+    await run();
+    world.wait(8 * DAY);
+    assert.equal(
+      await run({}, { cluster: { ...first.cluster, revision: 5_050_000, raftIndex: 6_060_000 } }),
+      'restore b0',
+    );
+  });
+
+  test('a safety backup that lacks a large new namespace shows a loss too', async () => {
+    const { world, run, first } = await begin({ zone: 'zone03', rules: {} });
+    world.cluster.objects.new = { secrets: 900 };
+    world.cluster.namespaceTimes.new = world.bucket.now;
+    await run();
+    delete world.cluster.objects.new;
+    await world.restoreZone(first);
+    await run();
+    assert.equal(await pinsOf(world), 'b0 b2 b1');
+  });
+
   test('a restore by hand after a safety backup is a problem', async () => {
     const { world, run, first } = await begin({ zone: 'zone03' });
     world.prove(world.upload(world.begin({ safety: true })));
@@ -234,7 +276,7 @@ suite('histories', () => {
     ]) {
       const { world, run, first } = await begin({ zone: 'zone03', rules: {} });
       await run();
-      world.cluster.objects.shop = {};
+      world.cluster.objects.shop['example.com/databases'] = 0;
       await world.restoreZone(first);
       for (const name of deleted) world.deleteFolder(name);
       await run();

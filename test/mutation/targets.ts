@@ -23,7 +23,7 @@ export const TARGETS: readonly Target[] = [
     file: 'domain/etcd/assessment.ts',
     tests: BACKUP_TESTS,
     reasons: {
-      'assessBackups: Date.parse(one.startedAt) <= now + CLOCK_TOLERANCE_MS → <': BOUNDARY,
+      'assessBackups: Date.parse(startedAt) <= now + CLOCK_TOLERANCE_MS → <': BOUNDARY,
       "newestBackupProblems: (newest?.startedAt ?? '') < lastProven.startedAt → <=": BOUNDARY,
       'planDeletions: contentCheck → true': 'Narrows a type: each history has been checked.',
       'planDeletions: historyOf[one.backup] !== undefined → true':
@@ -36,6 +36,7 @@ export const TARGETS: readonly Target[] = [
     reasons: {
       "withContentChecked: one.kind === 'loss' → true":
         "Only a key's finding has no history, and its history is never read.",
+      'withLastProven: behindMs < BACKUP_TIME_LIMIT_MS → <=': BOUNDARY,
       'withAcknowledged: newest > record.tracking.current → >=': 'Makes the current history current again.',
     },
   },
