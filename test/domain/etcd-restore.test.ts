@@ -9,6 +9,8 @@ import { planRestore, etcdRevisionBumpForRestore } from '../../domain/plans/etcd
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { backup, CREATED, SHA256 } from './backup-fixture.ts';
 import { activeZone } from './zone-fixtures.ts';
+import fc from 'fast-check';
+import { seed } from '../sampling.ts';
 
 const zone = activeZone({}, CREATED);
 /** The `machine.json` that the user data writes. */
@@ -85,6 +87,26 @@ suite('restore plan', () => {
     );
     assert.ok(second > first + 10_000_000);
     assert.ok(Number.isSafeInteger(second + 1_000_000_000));
+  });
+
+  test('does not reuse revisions in any series of restores, whichever of them were backed up', () => {
+    const restore = fc.record({
+      afterSeconds: fc.integer({ min: 10, max: 2_000 }),
+      isBackedUp: fc.boolean(),
+    });
+    fc.assert(
+      fc.property(fc.array(restore), (restores) => {
+        let [now, revision, lastRevision] = [Date.parse('2026-01-01'), 2_250, '2250'];
+        for (const { afterSeconds, isBackedUp } of restores) {
+          if (isBackedUp) lastRevision = String(revision);
+          now += afterSeconds * 1_000;
+          const reached = revision + afterSeconds * 10_000;
+          revision = Number(lastRevision) + etcdRevisionBumpForRestore({ lastRevision }, [], now);
+          assert.ok(revision > reached);
+        }
+      }),
+      { seed: Number(seed) },
+    );
   });
 
   const REFUSED: readonly (readonly [string, Partial<ZoneManifest>, Backup, RegExp])[] = [

@@ -128,6 +128,17 @@ async function replaceDeadBorders(
   }
 }
 
+/** Patch id. Older runs add a margin even if that puts the revision ahead of the clock. */
+const REVISION_FOLLOWS_CLOCK = 'restore-revision-follows-clock';
+
+function revisionBump({ snapshot }: Plan, seen: readonly string[]): number {
+  const [byClock, byMargin] = [
+    etcdRevisionBumpForRestore(snapshot, seen, Date.now()),
+    etcdRevisionBumpForRestore(snapshot, seen),
+  ];
+  return patched(REVISION_FOLLOWS_CLOCK) ? byClock : Math.max(byClock, byMargin);
+}
+
 async function restoreOnNewDirector(
   operation: Operation<Checkpoint>,
   input: Input,
@@ -141,7 +152,7 @@ async function restoreOnNewDirector(
     : undefined;
   // The revision bump depends on the old etcd's latest revision, which was unknown at planning time.
   const seen = [...plan.seen, marker?.revision ?? '0'];
-  const bumpRevision = etcdRevisionBumpForRestore(plan.snapshot, seen, Date.now());
+  const bumpRevision = revisionBump(plan, seen);
   const manifest = createManifestEditor(operation, input, plan.steps);
   await manifest.hold();
   // After a rollback, the new borders need the old discovery etcd.

@@ -71,8 +71,9 @@ const REVISION_MARGIN = 1_000_000_000;
 /**
  * Returns how much to bump etcd's revision in a restore. Kubernetes clients watch from revisions that they have seen,
  * so etcd must never reuse one (https://github.com/etcd-io/etcd/issues/16028). An earlier restore can have raised the
- * revision without any backup recording that. The new revision is therefore also at least the current time in
- * microseconds, which is safe because etcd never writes a million revisions per second.
+ * revision without any backup recording that. The new revision is therefore the current time in microseconds, which is
+ * safe because etcd never writes a million revisions per second. A margin would put it ahead of the clock, so that two
+ * restores could choose the same revision; it is added only if the clock is behind already.
  *
  * @param seen revisions that the zone's etcd is known to have had
  * @param nowMs the time of the restore, in milliseconds since the epoch
@@ -83,7 +84,7 @@ export function etcdRevisionBumpForRestore(
   nowMs = 0,
 ): number {
   const highest = Math.max(...[lastRevision, ...seen].map(Number));
-  return Math.max(highest + REVISION_MARGIN, nowMs * 1_000) - Number(lastRevision);
+  return (nowMs * 1_000 > highest ? nowMs * 1_000 : highest + REVISION_MARGIN) - Number(lastRevision);
 }
 
 export const stopInstanceStepId = (machine: string): StepName<'instance-halt'> =>
