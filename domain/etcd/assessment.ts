@@ -11,7 +11,7 @@ import { hasAcceptedKey, keyIdOf } from './key-changes.ts';
 import { latestBackup } from './latest.ts';
 import type { Finding, RetentionRecord, TrackedRecord } from './retention-record.ts';
 import { planRetention, type Retention, type RetentionCandidate, type RetentionPlan } from './retention.ts';
-import { trackBackups } from './tracking.ts';
+import { lastProvenOf, trackBackups } from './tracking.ts';
 import type { BackupProblem } from './problems.ts';
 
 export interface BackupFacts {
@@ -67,7 +67,7 @@ export function assessBackups(facts: BackupFacts): BackupAssessment {
   // A wrong date must not make an old backup the newest. The last run's backup counts even if this clock is behind.
   const taken = own.filter(
     ({ backup, startedAt }) =>
-      backup === record.tracking.lastProven?.backup || Date.parse(startedAt) <= now + CLOCK_TOLERANCE_MS,
+      backup === lastProvenOf(record)?.backup || Date.parse(startedAt) <= now + CLOCK_TOLERANCE_MS,
   );
   const open = findingsOf(record).filter(({ isOpen }) => isOpen);
   const problems = [
@@ -94,9 +94,10 @@ function withKeyChecked(backup: Backup, keyIds: readonly string[] | undefined): 
 function newestBackupProblems(
   zone: string,
   own: readonly Backup[],
-  { tracking: { lastProven } }: TrackedRecord,
+  record: TrackedRecord,
   now: number,
 ): BackupProblem[] {
+  const lastProven = lastProvenOf(record);
   const hasNoResult = ({ state, startedAt }: Backup): boolean =>
     state === 'under way' ||
     state === 'abandoned' ||

@@ -75,6 +75,8 @@ const historySchema = z.object({
   currentUntil: z.string().optional(),
   /** It has been reported as a second cluster. */
   isReported: z.boolean().optional(),
+  /** The backup of its last complete run. */
+  lastProven: z.object({ backup: z.string(), startedAt: z.string() }).optional(),
   contentCheck: contentCheckSchema.optional(),
 });
 export type EtcdHistory = z.output<typeof historySchema>;
@@ -91,7 +93,6 @@ const trackingSchema = z.object({
   /** The history of each backup that has been seen. */
   historyOf: z.record(z.string(), z.number()),
   acceptedKeyIds: z.array(z.string()),
-  lastProven: z.object({ backup: z.string(), startedAt: z.string() }).optional(),
 });
 
 export const retentionRecordSchema = z.object({

@@ -2,13 +2,7 @@
 import { BACKUP_TIME_LIMIT_MS, millisecondsBetween, type Backup } from './catalogue.ts';
 import { withLossesPinned } from './content-loss.ts';
 import { findingsOf, isBeforeTracking, withFindingsClosed } from './findings.ts';
-import {
-  isOfCopy,
-  withCurrentHistory,
-  withHistory,
-  withHistoryTracked,
-  type TakenBackup,
-} from './histories.ts';
+import { withCurrentHistory, withHistory, withHistoryTracked, type TakenBackup } from './histories.ts';
 import { withKeyAccepted, withKeyTracked } from './key-changes.ts';
 import type { EtcdHistory, RetentionRecord, TrackedRecord } from './retention-record.ts';
 
@@ -61,13 +55,19 @@ export function trackBackups({
 
 /** Remembers a run's own backup, so that the deletion of its whole folder is noticed too. */
 function withLastProven(record: TrackedRecord, proven: Backup | undefined): TrackedRecord {
-  if (proven === undefined || isOfCopy(record, proven)) return record;
-  // A slow run can end after a later run.
-  const behindMs = millisecondsBetween(proven, record.tracking.lastProven ?? proven);
-  if (behindMs > 0 && behindMs < BACKUP_TIME_LIMIT_MS) return record;
+  if (proven === undefined) return record;
   const { backup, startedAt } = proven;
-  return { ...record, tracking: { ...record.tracking, lastProven: { backup, startedAt } } };
+  const id = record.tracking.historyOf[backup] ?? 0;
+  // A slow run can end after a later run.
+  const behindMs = millisecondsBetween(proven, lastProvenOf(record, id) ?? proven);
+  if (behindMs > 0 && behindMs < BACKUP_TIME_LIMIT_MS) return record;
+  return withHistory(record, id, { lastProven: { backup, startedAt } });
 }
+
+export const lastProvenOf = (
+  { tracking }: TrackedRecord,
+  id: number = tracking.current,
+): EtcdHistory['lastProven'] => tracking.histories.find((one) => one.id === id)?.lastProven;
 
 /** A new cluster with the name of an earlier one inherits its pins, but not its problems. */
 function trackedRecordOf(record: RetentionRecord, cluster: string, since: string | undefined): TrackedRecord {

@@ -252,6 +252,15 @@ suite('histories', () => {
     assert.equal(await pinsOf(world), 'b0 b2 b1');
   });
 
+  test("the deletion of a restored etcd's only backup is a problem once that etcd has taken over", async () => {
+    const { world, run, first, problems } = await begin();
+    world.cluster = world.restored(first);
+    await run();
+    await world.pin('b0');
+    world.deleteFolder('b1');
+    assert.equal(await problems(), 'not restorable b1');
+  });
+
   test('a restore by hand after a safety backup is a problem', async () => {
     const { world, run, first } = await begin({ zone: 'zone03' });
     world.prove(world.upload(world.begin({ safety: true })));
