@@ -199,16 +199,18 @@ function nextLevels(
       drops.some((drop) => drop.measure === measure || isTotal({ measure })) ||
       millisecondsBetween({ startedAt: at }, after) > LEVEL_LIFETIME_MS;
     const kept = hasEnded && !isAbout(has, count) ? 0 : count;
-    const level = Math.max(kept, has > kept ? settledCount(measure, has, after, earlier) : 0);
+    const level = Math.max(kept, settledCount({ measure, had: kept, has }, after, earlier));
     if (level > 0) next[measure] = { count: level, at: isAbout(has, level) ? after.startedAt : at };
   }
   return next;
 }
 
 /** The lowest count during the measure's settling time, and in the last backup before that time. */
-function settledCount(measure: string, has: number, after: Backup, earlier: readonly Backup[]): number {
+function settledCount({ measure, had: level, has }: Drop, after: Backup, earlier: readonly Backup[]): number {
   let lowest = has;
   for (const one of earlier) {
+    // An even lower count would not change the level.
+    if (lowest <= level) break;
     const count = countOf(one, measure, 'lasting');
     if (count === undefined) continue;
     lowest = Math.min(lowest, count);
