@@ -41,10 +41,10 @@ export const GATE_FILES = {
     'test/agents/sign-in.test.ts': 0.3,
     'test/clients/cli/etcd-open.test.ts': 1.5,
     'test/clients/cli/etcd-open-sources.test.ts': 1.5,
-    'test/attached/existing-cluster.test.ts': 2.5,
-    'test/attached/buckets.test.ts': 1.5,
-    'test/attached/restorable.test.ts': 4,
-    'test/attached/one-shot.test.ts': 4.5,
+    'test/attached/existing-cluster.test.ts': 4.3,
+    'test/attached/buckets.test.ts': 2.1,
+    'test/attached/restorable.test.ts': 6,
+    'test/attached/one-shot.test.ts': 6.9,
     'test/clients/cli/serve.test.ts': 1.1,
     'test/clients/cli/serve-upgrade.test.ts': 1.2,
     'test/workers/stranded-runs.test.ts': 1.2,
@@ -142,23 +142,23 @@ export const GATE_FILES = {
   },
   // The steps of a story use one zone in this order, and the last step destroys it. See `test/zone/stories.ts`.
   'story: default settings': {
-    'test/zone/adopted.test.ts': 9.3,
-    'test/zone/failover.test.ts': 7,
-    'test/zone/service-options.test.ts': 3.6,
-    'test/zone/hardening.test.ts': 7.3,
+    'test/zone/adopted.test.ts': 8.1,
+    'test/zone/failover.test.ts': 2.2,
+    'test/zone/service-options.test.ts': 3.2,
+    'test/zone/hardening.test.ts': 6.8,
   },
   'story: optional settings': {
-    'test/zone/hosts.test.ts': 5.3,
-    'test/zone/node-router.test.ts': 2.1,
-    'test/zone/changes.test.ts': 4.3,
+    'test/zone/hosts.test.ts': 7.1,
+    'test/zone/node-router.test.ts': 1.6,
+    'test/zone/changes.test.ts': 4.5,
   },
   'story: three directors': {
-    'test/zone/encryption.test.ts': 6.8,
+    'test/zone/encryption.test.ts': 6.4,
     'test/zone/lost-directors.test.ts': 6.5,
   },
   'story: outages': {
-    'test/zone/mishaps.test.ts': 5.7,
-    'test/zone/resiliency.test.ts': 9.4,
+    'test/zone/mishaps.test.ts': 4,
+    'test/zone/resiliency.test.ts': 8.3,
   },
   // These need a zone with other settings, or damage their zone for good.
   'own zone': {
