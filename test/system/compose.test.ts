@@ -28,7 +28,8 @@ import {
   type TestAwsProxy,
 } from '../sandbox/aws-proxy-fixture.ts';
 import { ContainerEngine, run } from './compose/engine.ts';
-import { buildImage, buildPreviousImage, loadStandIns, qualified } from './compose/images.ts';
+import { buildImage, qualified } from './compose/build-image.ts';
+import { buildPreviousImage, loadStandIns } from './compose/images.ts';
 import { obtainCheckout } from './old-checkout.ts';
 import { Cli } from './old-release.ts';
 import { createStrayVpc } from './stray-vpc.ts';

@@ -16,7 +16,7 @@ import { attachCommand, ClusterUser } from '../attached/user.ts';
 import { BUCKET, CREDENTIALS } from '../machine/stand-ins.ts';
 import { skipWithout } from '../optional-tools.ts';
 import { ContainerEngine } from '../system/compose/engine.ts';
-import { buildImage, qualified } from '../system/compose/images.ts';
+import { buildImage, qualified } from '../system/compose/build-image.ts';
 import { buildNodeStandIn } from '../system/compose/node-image.ts';
 import { adminKubeconfig, inside, kubectl, nsenterCommand } from '../system/machines.ts';
 import { until } from '../waiting.ts';

@@ -1,12 +1,11 @@
 /** Makes every image that the Compose test runs, without a registry. docs/develop/testing.md lists what is substituted. */
-import { existsSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import { readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { cacheFolderOfPackage, ensureCacheFolder } from '../../../toolchain/cache.ts';
 import { obtainAllTools } from '../../../toolchain/index.ts';
-import { type ContainerEngine, run } from './engine.ts';
+import type { ContainerEngine } from './engine.ts';
 import { BUILD, CONTAINERFILE, npmFolder } from './node-image.ts';
-
-const ROOT = join(import.meta.dirname, '../../..');
+import { qualified } from './build-image.ts';
 
 /** The stand-in for each published image, by repository. */
 const STAND_INS: Readonly<Record<string, string>> = {
@@ -17,10 +16,6 @@ const STAND_INS: Readonly<Record<string, string>> = {
 };
 
 const localName = (standIn: string): string => `localhost/${standIn}-stand-in`;
-
-/** The name under which Docker's API looks for an image. */
-export const qualified = (image: string): string =>
-  `docker.io/${image.includes('/') ? '' : 'library/'}${image}`;
 
 /** Loads the stand-ins from the tool cache, and gives them the names of the images that have one. */
 export async function loadStandIns(engine: ContainerEngine, images: readonly string[]): Promise<void> {
@@ -56,22 +51,6 @@ export async function loadStandIns(engine: ContainerEngine, images: readonly str
     if (standIn === undefined) continue;
     await engine.podman('tag', localName(standIn), qualified(image));
   }
-}
-
-/** Builds the checkout's Dockerfile. Its `npm ci` uses the host's network, npm cache and extra CA certificates. */
-export async function buildImage(
-  engine: ContainerEngine,
-  target: string,
-  image: string,
-  more: readonly string[] = [],
-): Promise<void> {
-  const cache = (await run('npm', ['config', 'get', 'cache'], process.env)).trim();
-  mkdirSync(cache, { recursive: true });
-  const flags = ['--network=host', '--layers=false', `--volume=${cache}:/root/.npm`, ...more];
-  const certificates = process.env['NODE_EXTRA_CA_CERTS'];
-  if (certificates !== undefined && existsSync(certificates))
-    flags.push(`--volume=${certificates}:/tools/extra-ca.crt:ro`);
-  await engine.podman(...BUILD, ...flags, `--target=${target}`, `--tag=${qualified(image)}`, ROOT);
 }
 
 /** Builds an image with the code of an earlier release, and the `node_modules` of the current image. */
