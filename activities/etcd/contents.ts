@@ -1,7 +1,7 @@
 /** Lists what a restored backup holds. */
 import type { Etcd3 } from 'etcd3';
 import type { BackupContents } from '../../domain/etcd/backup.ts';
-import { ContentCounter } from '../../domain/etcd/content-counts.ts';
+import { ContentCounter } from '../../domain/objects/content-counts.ts';
 import { creationTimeOfStoredNamespace } from '../../domain/etcd/identity.ts';
 import { keysBelow } from './keys.ts';
 

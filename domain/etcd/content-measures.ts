@@ -2,7 +2,12 @@
 import { DAY } from '../durations.ts';
 import type { BackupContents } from './backup.ts';
 import { contentsOf, type Backup } from './catalogue.ts';
-import { APPLICATION_KINDS } from './content-counts.ts';
+
+/** The kinds that applications consist of. Other kinds can come and go in ways that zonewright does not know. */
+export const APPLICATION_KINDS: ReadonlySet<string> = new Set(
+  `configmaps cronjobs daemonsets deployments ingresses networkpolicies persistentvolumeclaims rolebindings roles
+  secrets serviceaccounts services statefulsets`.split(/\s+/),
+);
 
 /** A smaller drop is routine even in a tiny cluster, unless it takes every object of a kind. */
 export const MIN_LOST = 10;

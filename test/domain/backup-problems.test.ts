@@ -11,7 +11,10 @@ suite('a loss of content', () => {
   for (const [kind, had, isLossAt] of [
     ['secrets', 40, 20],
     ['secrets', 14, 4],
-    ['deployments', 3, 0],
+    ...`configmaps cronjobs daemonsets deployments ingress networkpolicies persistentvolumeclaims rolebindings roles
+      serviceaccounts services/specs statefulsets`
+      .split(/\s+/)
+      .map((folder) => [folder, 3, 0] as const),
     ['example.com/databases', 100, 10],
   ] as const)
     test(`${had} ${kind} are lost when ${isLossAt} are left`, async () => {

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { DAY, HOUR } from '../../../domain/durations.ts';
 import { backupFolder, backupKeys } from '../../../domain/etcd/backup.ts';
-import { ContentCounter } from '../../../domain/etcd/content-counts.ts';
+import { ContentCounter } from '../../../domain/objects/content-counts.ts';
 import { backup as sample } from '../backup-fixture.ts';
 import { ModelBucket, Refused } from './bucket.ts';
 import * as product from './product.ts';

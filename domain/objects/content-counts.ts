@@ -1,7 +1,8 @@
 /** Counts what a backup holds, from the keys of its etcd. */
 import { DAY } from '../durations.ts';
-import { parseRegistryKey } from '../objects/registry-keys.ts';
-import type { BackupContents } from './backup.ts';
+import { parseRegistryKey } from './registry-keys.ts';
+import type { BackupContents } from '../etcd/backup.ts';
+import { APPLICATION_KINDS } from '../etcd/content-measures.ts';
 
 const setOf = (names: string): ReadonlySet<string> => new Set(names.split(/\s+/));
 
@@ -15,11 +16,6 @@ const DERIVED_KINDS =
   setOf(`analysisruns blockaffinities certificaterequests challenges ciliumnodes cninodes csistoragecapacities
   ephemeralrunners ipaddresses ipamblocks ipamhandles namespaces nodeclaims orders pipelineruns resourceclaims
   resourceslices taskruns workflows workflowtaskresults`);
-
-/** The kinds that applications consist of. Other kinds can come and go in ways that zonewright does not know. */
-export const APPLICATION_KINDS: ReadonlySet<string> =
-  setOf(`configmaps cronjobs daemonsets deployments ingresses networkpolicies persistentvolumeclaims rolebindings roles
-  secrets serviceaccounts services statefulsets`);
 
 /** A younger namespace may be a preview environment, whose deletion is routine. */
 const LASTING_NAMESPACE_MS = 14 * DAY;
