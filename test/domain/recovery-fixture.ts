@@ -5,19 +5,26 @@ import type { RecoveryStore } from '../../connections/backups/recovery-source.ts
 import { servicesRecordKey, type ServicesRecord } from '../../domain/services/state/record.ts';
 import { secretKey, type StoredSecret } from '../../domain/services/state/secret-versions.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { backup as provenBackup } from './backup-fixture.ts';
+import { backup as provenBackup, SNAPSHOT_CONTENT } from './backup-fixture.ts';
 
-export type Documents = Readonly<Record<string, object>>;
+export type Documents = Readonly<Record<string, object | string>>;
 
 export const BACKUP = provenBackup().backup;
 export const BACKUP_KEYS = backupKeys(provenBackup().folder);
 export const PROOF_KEY = BACKUP_KEYS.proof('first');
 
-/** @param manifest of zone03 */
-export function backupDocuments(manifest: ZoneManifest, services: ServicesRecord['services']): Documents {
+/**
+ * @param manifest of zone03
+ * @param versionId of the snapshot. `null` matches the version that a real bucket gives it.
+ */
+export function backupDocuments(
+  manifest: ZoneManifest,
+  services: ServicesRecord['services'],
+  versionId = 'v1',
+): Documents {
   const { zone, domain, createdAt: zoneCreatedAt } = manifest;
   const { claim = {}, snapshot, startedAt: at } = provenBackup({}, { zoneCreatedAt });
-  const { key, versionId, sha256, bytes } = snapshot!;
+  const { key, sha256, bytes } = snapshot!;
   const proof: ProofRecord = {
     format: 1,
     backup: BACKUP,
@@ -46,7 +53,8 @@ export function backupDocuments(manifest: ZoneManifest, services: ServicesRecord
   };
   return {
     [BACKUP_KEYS.claim]: claim,
-    [BACKUP_KEYS.record]: snapshot!,
+    [BACKUP_KEYS.record]: { ...snapshot, versionId },
+    [key]: SNAPSHOT_CONTENT,
     [PROOF_KEY]: proof,
     [BACKUP_KEYS.recoverySet]: set,
   };
@@ -64,10 +72,15 @@ export function secretDocument(name: string, ...versions: string[]): Documents {
 
 /** A read-only zone store that holds the documents. */
 export const storeWith = (documents: Documents): RecoveryStore => ({
-  list: async (prefix) =>
+  listVersions: async (prefix) =>
     Object.keys(documents)
       .filter((key) => key.startsWith(prefix))
-      .map((key) => ({ key, modifiedAt: new Date(provenBackup().startedAt) })),
+      .map((key) => ({
+        key,
+        versionId: 'v1',
+        isCurrent: true,
+        modifiedAt: new Date(provenBackup().startedAt),
+      })),
   read: async (key) => documents[key] && { text: JSON.stringify(documents[key]), etag: '1' },
   write: () => Promise.reject(new Error('read-only')),
   recoverySet: async (folder) =>

@@ -65,7 +65,8 @@ before(async () => {
   };
   sources = { context, temporal: async () => client };
   const world = joinNodes(activeZone(keys(), { imageId, environmentHostedZoneId: undefined }), 0, 0);
-  for (const [key, document] of Object.entries(backupDocuments(world.manifest, {}))) await put(key, document);
+  for (const [key, document] of Object.entries(backupDocuments(world.manifest, {}, 'null')))
+    await put(key, document);
   ({ manifest } = joinNodes(world, 0));
   await put(manifestKey('zone03'), manifest);
 });

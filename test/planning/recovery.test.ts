@@ -69,7 +69,7 @@ before(async () => {
   };
   sources = { context } as RequestDependencies;
   writeFileSync(file, JSON.stringify(zoneSpec({ image: { id: cloud.front.sourceImageId } })));
-  await put(backupDocuments(manifest(), { web: recordedService('web') }));
+  await put(backupDocuments(manifest(), { web: recordedService('web') }, 'null'));
 });
 after(async () => {
   await cloud.stop();
