@@ -593,18 +593,15 @@ export interface ZoneFile<C extends Checking = 'compatible'> {
     readonly instanceTypes?: readonly string[] | undefined;
     /** Run the pool on spot instances: true, or { instanceTypes, onDemandFallback }. Changing it replaces the nodes. Default: false. */
     readonly spot?:
-      | IfExact<
-          C,
-          | boolean
-          | {
-              /** Types to try, in order, if EC2 has no spot capacity for the pool's "instanceType". Default: none. */
-              readonly instanceTypes?: readonly string[] | undefined;
-              /** Launch an on-demand instance if no type has spot capacity. Default: true. */
-              readonly onDemandFallback?: boolean | ('true' | 'false') | undefined;
-            }
-          | ('true' | 'false')
-          | false
-        >
+      | boolean
+      | {
+          /** Types to try, in order, if EC2 has no spot capacity for the pool's "instanceType". Default: none. */
+          readonly instanceTypes?: readonly string[] | undefined;
+          /** Launch an on-demand instance if no type has spot capacity. Default: true. */
+          readonly onDemandFallback?: boolean | ('true' | 'false') | undefined;
+        }
+      | ('true' | 'false')
+      | false
       | undefined;
     /** A volume mounted at /srv/data that outlives the instance. "node replace" passes it to the replacement, and "node remove" deletes it. Default: none. */
     readonly dataVolume?:

@@ -3,7 +3,7 @@
  * field in the forms of its own release, and another program write it in the forms of a later release.
  */
 const CHANGED_FIELDS: readonly RegExp[] = [
-  /^\.workers\[\]\.(count|spot|taints\[\])$/,
+  /^\.workers\[\]\.(count|taints\[\])$/,
   /^\.network\..*\[\]\.port$/,
   /\.canary\.traffic_percent$/,
 ];

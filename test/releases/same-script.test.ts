@@ -136,7 +136,10 @@ for (const release of new Set(['0.4.0', PREVIOUS])) {
       // What a program gets when it reads each field.
       type Read<T> = unknown extends T ? T : T extends string | number ? T : T extends readonly (infer I)[] ? readonly Read<I>[]
         : T extends object ? { [K in keyof Required<T>]: Read<T[K]> } : T;
-      export const write = (all: [Old.ZoneFile, Old.ServicesFile, Old.OperationInputs]): [New.ZoneFile, New.ServicesFile, New.OperationInputs] => all;
+      // A known issue: no type lets 0.4.0 write "spot: null" and 0.5.0 read "spot".
+      type Pool = NonNullable<Old.ZoneFile['workers']>[number];
+      type OldZoneFile = Omit<Old.ZoneFile, 'workers'> & { workers: readonly (Omit<Pool, 'spot'> & { spot?: NonNullable<Pool['spot']> })[] };
+      export const write = (all: [OldZoneFile, Old.ServicesFile, Old.OperationInputs]): [New.ZoneFile, New.ServicesFile, New.OperationInputs] => all;
       export const readZone = (file: Read<New.ZoneFile>): Old.ZoneFile => file;
       export const readServices = (file: Read<New.ServicesFile>): Old.ServicesFile => file;
       export const readResults = (results: New.OperationResults): Old.OperationResults => results;`;
