@@ -165,7 +165,8 @@ export interface BackupToRead {
  * Selects the backup to restore, download or open.
  *
  * @param options `orElse` selects a backup for `latest` if none is fully proven
- * @throws {ClientError} if no backup or more than one matches, or its snapshot is not available
+ * @throws {ClientError} if no backup or more than one matches
+ * @throws {ZonewrightError} `GateFailed` if its snapshot is missing or archived
  */
 export async function chooseBackupToRead(
   context: ZonewrightContext,
@@ -183,7 +184,12 @@ export async function chooseBackupToRead(
     problems,
     facts,
   } = await assessZoneBackups(context, { zone, keyFile });
-  const best = latest ?? all.find(orElse) ?? all.find(({ unavailable }) => unavailable !== undefined);
+  // A wrong key file must fail, instead of selecting an old backup from before the encryption was turned on.
+  const isUnencrypted = latest !== undefined && latest.snapshot?.encryption === undefined;
+  const newest = isUnencrypted
+    ? all.find((one) => one === latest || one.state === 'missing its key')
+    : latest;
+  const best = newest ?? all.find(orElse) ?? all.find(({ unavailable }) => unavailable !== undefined);
   const backup = chooseBackup(all, name, zone, { isFit: (one) => one === best, what: 'proven backup' });
   // The code that opens the snapshot explains a wrong key, with the file's name.
   if (backup.state === 'missing its key')

@@ -13,6 +13,7 @@ import { BUCKET, CREDENTIALS, openTestStore, REGION } from '../../machine/stand-
 import { ToyOperations } from './toy-operations.ts';
 import { SECRET, WebhookReceiver } from './webhook-receiver.ts';
 import { BackupMetrics } from '../../../clients/metrics/backups.ts';
+import { chooseBackupToRead } from '../../../planning/etcd/backups.ts';
 
 const [store, toys] = await Promise.all([openTestStore(), ToyOperations.open()]);
 after(() => Promise.all([store[Symbol.asyncDispose](), toys.close()]));
@@ -195,4 +196,16 @@ test('a snapshot that is damaged after its proof fails the health check, the met
   assert.match(texts().join(), /cut, cannot be restored: its snapshot has 5 bytes/);
   await putBackup('next', 0);
   assert.equal((await health()).healthy, true);
+});
+
+test('a mistyped key file does not turn latest into a backup from before the encryption', async () => {
+  await putBackup('plain', 0);
+  await putBackup('sealed', 0);
+  const { record } = backupKeys(backupFolder('prod', 'sealed'));
+  await put(record, {
+    ...JSON.parse(await store.get(record)),
+    encryption: { format: 'age', keyId: 'saved' },
+  });
+  const chosen = await chooseBackupToRead(context, 'prod', 'latest', { keyFile: 'no-such.key' });
+  assert.equal(chosen.backup.backup, 'sealed');
 });
