@@ -65,12 +65,13 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     // The copy comes last, so that a broken replica does not stop retention and defragmentation.
     const copied = attached ? {} : await copyBackupToReplica(operation, { zone, backup }, limitMs);
     const notCompared = skippedChecksText(checks);
+    const problems = retained.problems && patched(ALWAYS_ASSESSES_PATCH) ? retained.problems : undefined;
     const concern =
-      retained.problems?.map(({ text }) => text).join('\n') ??
+      problems?.map(({ text }) => text).join('\n') ??
       retained.contentLoss ??
       (verdict === 'proven' ? undefined : `Backup "${backup}" is only ${verdict}: ${notCompared}`);
     if (input.strict && concern !== undefined) throw ApplicationFailure.nonRetryable(concern, 'GateFailed');
-    const pinged = verdict === 'proven' ? await pingMonitor(operation, zone, retained) : {};
+    const pinged = verdict === 'proven' ? await pingMonitor(operation, zone, problems) : {};
     const { key, versionId, bytes, sha256, keys, lastRevision } = snapshot;
     return {
       backup,
@@ -196,7 +197,7 @@ const ASSESSMENT_MS = 60_000;
 export const exemptBackupFromRollback = (operation: Operation): void =>
   operation.commit(`backup ${operation.id} is proven`, 'etcd-backup');
 
-/** Patch id. Older runs check nothing if retention waits or fails, and call the outside monitor despite a problem. */
+/** Patch id. Older runs check nothing if retention waits or fails, and ignore the problems that a newer `aws` worker reports. */
 const ALWAYS_ASSESSES_PATCH = 'backup-always-assesses';
 
 type Retained = RetentionOutcome & Pick<EtcdBackupResult, 'notRemoved'>;
@@ -260,10 +261,10 @@ const isRestoreOpen = (zone: string): Promise<boolean> =>
 async function pingMonitor(
   operation: Operation,
   zone: string,
-  { problems }: Retained,
+  problems: Retained['problems'],
 ): Promise<Pick<EtcdBackupResult, 'notPinged'>> {
   if (!patched(CHECKS_CLUSTER_PATCH)) return {};
-  if (problems !== undefined && patched(ALWAYS_ASSESSES_PATCH))
+  if (problems !== undefined)
     return { notPinged: 'no outside monitor is called while the backups have an open problem' };
   try {
     await operation.mutateNonCancellable['backup.ping']({ zone }, 'telling the outside monitor', {
