@@ -41,6 +41,7 @@ import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 import { probeUserData } from '../../machine/probe-user-data.ts';
 import { supersedesStoredPlan } from '../../domain/plans/zone/replan-update.ts';
+import { appliesSameChanges } from '../../domain/plans/service/apply.ts';
 
 export interface PlanRequest<T extends PlannedOperation = PlannedOperation> {
   readonly operation: string;
@@ -97,7 +98,8 @@ export const planMutations = (
     const inputsHash = recorder.hash(plannerInput);
     const { text, texts } = serializePlanSplittingUserData(plan, { bucket: store.bucket, operation });
     if (stored !== undefined && !supersedesStoredPlan(stored, plan, part)) {
-      if (stored !== text) await requireSameInputs(store, operation, inputsHash, signal);
+      if (stored !== text && !appliesSameChanges(stored, plan))
+        await requireSameInputs(store, operation, inputsHash, signal);
       return textPageAt(planJsonAtPath(stored, part), 0);
     }
     await pMap(texts, ([name, content]) => store.write(name, content, signal), BOUNDED_CONCURRENCY);

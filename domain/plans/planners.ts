@@ -10,7 +10,7 @@ import type { InputOf } from '../operations.ts';
 import { planDrill, type KnownZone } from './recovery/drill.ts';
 import { assertNamesZone, planRecovery } from './recovery/recover.ts';
 import type { RecoverySource, RecoverySourceName } from '../recovery/source.ts';
-import { summarizeApplyPlan, planApply } from './service/apply.ts';
+import { summarizeApplyPlan, planApply, withApprovedHash } from './service/apply.ts';
 import { buildChangeRequest, planServiceChangeOrThrow, type DesiredService } from './service/change.ts';
 import { assertServicesAllowSettings } from './service/needed-settings.ts';
 import { planLikeTheClient } from '../compat/unfinished-rolls.ts';
@@ -305,7 +305,10 @@ export const planners = {
       computePlanMatchingApproval(
         request,
         (options, asEarlierRelease) =>
-          planApply({ services, ...request, ...state, options, asEarlierRelease }),
+          withApprovedHash(
+            planApply({ services, ...request, ...state, options, asEarlierRelease }),
+            request.approvedPlan,
+          ),
         ({ rolls, adjustments }) => [...rolls, ...adjustments].map(({ spec }) => spec),
       ),
     );

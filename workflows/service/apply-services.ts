@@ -153,7 +153,10 @@ async function planChanges(operation: Operation, input: Input): Promise<Proposal
       await compareWithCluster(operation, await readPlanItem(operation, 'ApplyServices', 'releases', at)),
     );
   const plan = { outline, done: 0, rolled: [], ...(lives.length > 0 && { lives }) };
-  return { plan, hash: hashWithLivePlans(outline.hash, lives), action: `change services of ${zone}` };
+  const whole = hashWithLivePlans(outline.hash, lives);
+  const hash =
+    input.approvedPlan === whole ? whole : hashWithLivePlans(outline.hashOfChanges ?? outline.hash, lives);
+  return { plan, hash, action: `change services of ${zone}` };
 }
 
 async function releaseItem(

@@ -71,17 +71,29 @@ export interface ApplyOutline {
   readonly releases?: readonly string[];
   readonly left?: readonly string[];
   readonly hash: string;
+  /** Absent in the plans of 0.5.0 and earlier. */
+  readonly hashOfChanges?: string;
 }
 
-export const summarizeApplyPlan = ({
-  rolls,
-  adjustments,
-  unchanged,
-  gone,
-  releases,
-  left,
-  hash,
-}: ApplyPlan): ApplyOutline => {
+/**
+ * The hash that a user approves. It leaves out the services that the apply only reports as not in the file, because other
+ * teams change them at any time. Clients up to 0.5.0 approve the hash of the whole plan.
+ */
+export const hashOfChanges = ({ hash: _whole, left: _left, ...plan }: ApplyPlan): string =>
+  sha256Hex(canonicalJson({ ...plan, gone: plan.prune ? plan.gone : [] }));
+
+/** Gives a plan the hash of its changes, if that is the approved hash. */
+export const withApprovedHash = (plan: ApplyPlan, approved: string | undefined): ApplyPlan =>
+  approved === hashOfChanges(plan) ? { ...plan, hash: approved } : plan;
+
+/** True if both are plans of an apply, and differ at most in services that it leaves alone. */
+export function appliesSameChanges(stored: string, fresh: object): boolean {
+  const hashOf = (plan: object) => (plan as { outline?: ApplyOutline }).outline?.hashOfChanges;
+  return hashOf(fresh) !== undefined && hashOf(fresh) === hashOf(JSON.parse(stored) as object);
+}
+
+export const summarizeApplyPlan = (plan: ApplyPlan): ApplyOutline => {
+  const { rolls, adjustments, unchanged, gone, releases, left, hash } = plan;
   const names = (parts: readonly { readonly service: string }[]) => parts.map(({ service }) => service);
   const fromManifests = names([...rolls, ...adjustments].filter(({ spec, former }) => spec.from ?? former));
   return {
@@ -90,6 +102,7 @@ export const summarizeApplyPlan = ({
     unchanged,
     gone: names(gone),
     hash,
+    hashOfChanges: hashOfChanges(plan),
     ...(left && { left }),
     ...(releases && { releases: releases.map(({ request }) => request.application) }),
     ...(fromManifests.length > 0 && { fromManifests }),
