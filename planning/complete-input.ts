@@ -13,6 +13,7 @@ import type { OperationResult } from '../domain/operations.ts';
 import { findRunningOperation, refuseDuplicate } from './running-operation.ts';
 import { planTextForApprover } from './plan-text.ts';
 import type { RequestDependencies } from './sources.ts';
+import { findDuplicateApply } from './services/open-releases.ts';
 
 /** Keeps a plan well within Temporal's limit of 2 MB for an activity's result and for a memo. */
 const MAX_PLAN_LENGTH = 200_000;
@@ -24,11 +25,9 @@ export async function planHandWrittenInput(
 ): Promise<PlannedInput> {
   const { request, planned } = await prepare(sources, given);
   // Temporal refuses a duplicate only by its workflow id, which the user chose.
+  const findDuplicate = request.otherIds ? findDuplicateApply : findRunningOperation;
   if (request.already === undefined)
-    refuseDuplicate(
-      request.id,
-      await findRunningOperation(await sources.temporal(), request, sources.workflowId),
-    );
+    refuseDuplicate(request.id, await findDuplicate(await sources.temporal(), request, sources.workflowId));
   return planned;
 }
 

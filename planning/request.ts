@@ -19,6 +19,8 @@ export interface OperationRequest<T extends OperationType = OperationType> {
   readonly type: T;
   /** Workflow id. */
   readonly id: string;
+  /** For an apply: the workflow ids to try, in order, while `id` is in use. */
+  readonly otherIds?: readonly string[];
   /** Confirmation prompt, e.g. `Remove worker-2 of zone03?`. */
   readonly question: string;
   /** The plan as lines of text. */

@@ -1,5 +1,5 @@
 /** Finds a running operation by its standard workflow id: the id that clients give it, such as `roll-zone03-web`. */
-import { WorkflowNotFoundError, type Client } from '@temporalio/client';
+import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 import { ClientError } from '../connections/errors.ts';
 import type { OperationType } from '../domain/operations.ts';
 import { STANDARD_ID_MEMO } from '../domain/operations/hand-written-inputs.ts';
@@ -28,9 +28,17 @@ export async function findRunningOperation(
 }
 
 export async function findByWorkflowId(client: Client, id: string): Promise<RunningOperation | undefined> {
+  const found = await describeIfRunning(client, id);
+  return found && runningOperationOf(found);
+}
+
+export async function describeIfRunning(
+  client: Client,
+  id: string,
+): Promise<WorkflowExecutionDescription | undefined> {
   try {
     const found = await client.workflow.getHandle(id).describe();
-    return found.status.name === 'RUNNING' ? runningOperationOf(found) : undefined;
+    return found.status.name === 'RUNNING' ? found : undefined;
   } catch (error) {
     if (error instanceof WorkflowNotFoundError) return undefined;
     throw error;

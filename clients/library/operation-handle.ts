@@ -53,8 +53,9 @@ export class OperationHandle<R = unknown> {
     session: TemporalSession,
     name: string,
     use: OperationUse,
+    actor?: string,
   ): Promise<OperationHandle<R>> {
-    return new OperationHandle(session, await resolveApplyId(session.client, name, use));
+    return new OperationHandle(session, await resolveApplyId(session.client, name, use, actor));
   }
 
   /** @throws {UnknownOperation} */

@@ -24,7 +24,7 @@ const followOptionsSchema = z.strictObject({
 export function publicOperation<R>(connection: LibraryConnection, id: string): Operation<R> {
   const { session, actor } = connection;
   const handle = (use: OperationUse): Promise<OperationHandle<R>> =>
-    OperationHandle.named(session, parse(nameSchema, id, "the operation's id"), use);
+    OperationHandle.named(session, parse(nameSchema, id, "the operation's id"), use, actor);
   const control = (name: 'pause' | 'resume' | 'abort', options: ControlOptions = {}): Promise<void> =>
     connection.call(async () => {
       const sender = { actor, ...parse(controlOptionsSchema, options, `the options of ${name}()`) };

@@ -3,11 +3,11 @@ import { ClientError, EXIT } from '../../connections/errors.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { describeWorkflow, UnknownOperation } from '../../planning/runs/describe.ts';
 import type { Requester } from '../runs/start-options.ts';
-import { startOperation, type StartableRequest } from '../runs/start.ts';
+import { startOperation, workflowIdsOf, type StartableRequest } from '../runs/start.ts';
 import { OperationHandle } from './operation-handle.ts';
 
 /**
- * @param requestId idempotency key: if the latest operation with the request's workflow id was started with this key, it
+ * @param requestId idempotency key: if the latest operation with one of the request's ids was started with this key, it
  * is returned and nothing is started
  */
 export async function startRequest<R = unknown>(
@@ -17,17 +17,22 @@ export async function startRequest<R = unknown>(
   requestId?: string,
   report?: (line: string) => void,
 ): Promise<OperationHandle<R>> {
-  const isStarted = async (): Promise<boolean> =>
-    requestId !== undefined && (await requestIdOf(session, request.id)) === requestId;
+  const findStarted = async (): Promise<string | undefined> => {
+    if (requestId === undefined) return undefined;
+    for (const id of workflowIdsOf(request)) if ((await requestIdOf(session, id)) === requestId) return id;
+    return undefined;
+  };
+  const start = () =>
+    request.start?.(session.client, requester, requestId) ??
+    startOperation(session.client, request, requester, requestId, report);
   try {
-    if (!(await isStarted()))
-      await (request.start?.(session.client, requester, requestId) ??
-        startOperation(session.client, request, requester, requestId, report));
+    return new OperationHandle<R>(session, (await findStarted()) ?? (await start()).workflowId);
   } catch (error) {
     const isRefused = error instanceof ClientError && error.exitCode === EXIT.refused;
-    if (!isRefused || !(await isStarted())) throw error;
+    const started = isRefused ? await findStarted() : undefined;
+    if (started === undefined) throw error;
+    return new OperationHandle<R>(session, started);
   }
-  return new OperationHandle<R>(session, request.id);
 }
 
 /** The idempotency key with which the latest operation with this workflow id was started, if any. */

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { WorkflowExecutionAlreadyStartedError, type Client, type WorkflowHandle } from '@temporalio/client';
 import { ClientError } from '../../connections/errors.ts';
 import { trySign } from '../../connections/proofs.ts';
@@ -13,6 +14,10 @@ import type { OperationRequest } from '../../planning/request.ts';
 import { findUnderAnotherId, refuseDuplicate } from '../../planning/running-operation.ts';
 import { controlOperation } from './controls.ts';
 import type { Requester } from './start-options.ts';
+import { lockScopeOf } from '../../domain/lock/scope.ts';
+import { INTENT_MEMO, type Intent } from '../../domain/operations/service-ids.ts';
+import { findDuplicateApply } from '../../planning/services/open-releases.ts';
+import { LIST_DELAY_MS } from './compat/apply-ids.ts';
 
 /** A longer plan is not passed on to the approver, because the memo is part of every list of operations. */
 const LONGEST_PLAN_IN_MEMO = 30_000;
@@ -28,7 +33,9 @@ export type StartFunction = (
  * `start`.
  */
 export interface StartableRequest
-  extends DescribedPlan, Pick<OperationRequest, 'type' | 'id' | 'hash' | 'provide' | 'supersedes'> {
+  extends
+    DescribedPlan,
+    Pick<OperationRequest, 'type' | 'id' | 'otherIds' | 'hash' | 'provide' | 'supersedes'> {
   readonly input: object;
   readonly start?: StartFunction;
 }
@@ -59,7 +66,7 @@ export async function startOperation(
   if (operations[type].conflicts === 'nothing')
     refuseDuplicate(id, await findUnderAnotherId(client, request));
   await request.provide?.();
-  const handle = await startWorkflow(client, request, requester, requestId);
+  const handle = await startUnderFreeId(client, request, requester, requestId);
   try {
     const abort = { actor: requester.actor, reason: `superseded by ${id}` };
     if (supersedes) await controlOperation(client, supersedes.operation, 'abort', abort);
@@ -71,20 +78,47 @@ export async function startOperation(
   return handle;
 }
 
+/** @throws {ClientError} if the same operation is already running, unless its type reuses the running workflow */
+async function startUnderFreeId(
+  client: Client,
+  request: StartableRequest,
+  requester: Requester,
+  requestId?: string,
+): Promise<WorkflowHandle> {
+  for (const id of workflowIdsOf(request)) {
+    // Checked for each id, because another client may just have taken the previous id.
+    const duplicate = request.otherIds && (await findDuplicateApply(client, request));
+    if (duplicate) throw alreadyRunning(duplicate.workflowId);
+    const handle = await startWorkflow(client, { ...request, id }, requester, requestId);
+    if (handle === undefined) continue;
+    // The user's next command can find this id only in Temporal's list.
+    if (id !== request.id) await sleep(LIST_DELAY_MS);
+    return handle;
+  }
+  throw alreadyRunning(request.id);
+}
+
+export const workflowIdsOf = ({ id, otherIds = [] }: StartableRequest): string[] => [id, ...otherIds];
+
+const alreadyRunning = (id: string): ClientError =>
+  new ClientError('refused', `Cannot start "${id}": an operation with this id is already running`, {
+    expectation: `no running operation with this id; inspect it with "zonewright op show ${id}"`,
+  });
+
 /**
  * Starts an operation's workflow. Starting it approves the plan, unless `--ask` defers the approval. Under an
  * approval policy, the input is signed with the user's AWS identity.
  *
- * @throws {ClientError} if an operation with this id is already running, unless its type reuses the running workflow
+ * @returns `undefined` if the id is in use
  */
 async function startWorkflow(
   client: Client,
   start: StartableRequest,
   requester: Requester,
   requestId?: string,
-): Promise<WorkflowHandle> {
+): Promise<WorkflowHandle | undefined> {
   const { type, id, hash, input } = start;
-  const { approval, again, summary } = operations[type];
+  const { approval, again, summary, conflicts } = operations[type];
   if (!approval && 'approvedPlan' in requester) {
     throw new ClientError('usage', `Cannot use --ask with "${id}": ${type} needs no approval`);
   }
@@ -99,6 +133,7 @@ async function startWorkflow(
   const memo = {
     ...(plan === undefined || plan.length > LONGEST_PLAN_IN_MEMO ? {} : { [STARTERS_PLAN_MEMO]: plan }),
     ...(requestId === undefined ? {} : { request: requestId }),
+    ...(conflicts === 'services' && { [INTENT_MEMO]: intentOf(input, requester) }),
     // The operation sets this too, but a control can be sent before a worker has run it.
     ...(proof === undefined ? {} : { [WANTS_PROOFS_MEMO]: true }),
   };
@@ -120,11 +155,15 @@ async function startWorkflow(
     });
   } catch (error) {
     if (!(error instanceof WorkflowExecutionAlreadyStartedError)) throw error;
-    throw new ClientError('refused', `Cannot start "${id}": an operation with this id is already running`, {
-      expectation: `no running operation with this id; inspect it with "zonewright op show ${id}"`,
-    });
+    return undefined;
   }
 }
+
+const intentOf = (input: object, { actor }: Requester): Intent => ({
+  locks: lockScopeOf(input),
+  actor,
+  isQueued: 'queued' in input,
+});
 
 /** Who started the operation and why, as Markdown. */
 const detailsOf = (requester: Requester): string =>

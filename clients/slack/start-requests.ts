@@ -202,14 +202,14 @@ export class SlackRequestHandler {
     const started: string[] = [];
     try {
       for (const request of bake === undefined ? requests : [bake]) {
-        await startRequest(
+        const { id } = await startRequest(
           this.#session,
           request,
           bake === undefined ? requester : bakeRequester,
           button.request,
           (line) => warnings.push(line),
         );
-        started.push(request.id);
+        started.push(id);
       }
     } catch (error) {
       if (started.length === 0) throw error;

@@ -14,6 +14,7 @@ import {
 import type { ApprovalPolicy, ApprovalRule } from '../approvals/policy.ts';
 import { RELEASE_TYPES, traitsOf, type OperationScope } from '../approvals/scope.ts';
 import type { QueryAudience } from './query-workflows.ts';
+import { serviceOperationIds } from '../operations/service-ids.ts';
 
 export interface WorkflowFacts {
   readonly id: string;
@@ -34,15 +35,6 @@ const coversZone = ({ zones }: ApprovalRule, zone: string = ''): boolean => zone
 const grants = (rule: ApprovalRule, permission: 'start' | 'approve', type: string): boolean =>
   rule[permission].some((listed) => listed === '*' || listed === type) &&
   (!isConfinedRule(rule) || RELEASE_TYPES.includes(type));
-
-/** The workflow ids that clients give the operations on these services or applications. */
-const serviceOperationIds = (zone: string | undefined, names: readonly string[]): string[] =>
-  names.flatMap((name) => [
-    `services-${zone}-${name}`,
-    `remove-${zone}-${name}`,
-    `roll-${zone}-${name}`,
-    `roll-${zone}-${name}_next`,
-  ]);
 
 export class UserRights {
   readonly person: string;

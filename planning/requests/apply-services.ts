@@ -33,6 +33,7 @@ import { routingDefinitionWithFqdns } from '../../domain/plans/service/roll.ts';
 import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 import { findDroppedServices, unprunedServicesNotes } from '../compat/stateful-set-manifests/pruning.ts';
 import { withDeployments } from '../compat/deployment-fields.ts';
+import { concurrentApplyId, queuedId } from '../../domain/operations/service-ids.ts';
 
 interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
@@ -189,7 +190,7 @@ async function requestApply(
     adjusted: [],
     removed: [],
   };
-  return {
+  return withOtherIds({
     type: 'ApplyServices',
     ...naming,
     plan: [
@@ -214,7 +215,17 @@ async function requestApply(
       await withAws(context, (aws) => uploadServicesSpec(aws, bucket, services));
     },
     done: (result) => [appliedText(result), ...addressLines(zoneState, services, only)].join('\n'),
-  };
+  });
+}
+
+/** All services files of a zone have the same standard id, so their other ids name a service. */
+function withOtherIds(request: OperationRequest<'ApplyServices'>): OperationRequest<'ApplyServices'> {
+  const { zone, changes = [], applications = [] } = request.input;
+  const [name] = [...changes, ...applications].toSorted();
+  if (request.id !== `services-${zone}` || name === undefined)
+    return { ...request, otherIds: [queuedId(request.id)] };
+  const id = concurrentApplyId(zone, name);
+  return { ...request, otherIds: [id, queuedId(id)] };
 }
 
 /** Without a public domain, the user cannot tell a service's URL from its name. */

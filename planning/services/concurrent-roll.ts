@@ -2,6 +2,7 @@
 import type { Client } from '@temporalio/client';
 import { ClientError } from '../../connections/errors.ts';
 import { findRunningOperation } from '../running-operation.ts';
+import { queuedId } from '../../domain/operations/service-ids.ts';
 
 export interface RunningRoll {
   readonly id: string;
@@ -23,8 +24,7 @@ export async function findRunningRoll(
   id: string,
   except?: string,
 ): Promise<RunningRoll | undefined> {
-  // Service names cannot contain underscores, so this cannot be another service's id.
-  const other = `${id}_next`;
+  const other = queuedId(id);
   const [first, second] = await Promise.all(
     [id, other].map((one) => findRunningOperation(client, { type: 'RollingServiceUpdate', id: one }, except)),
   );

@@ -31,6 +31,8 @@ import { approveWithoutLock } from './approval.ts';
 import { runChildOperation } from './child-operations.ts';
 import type { Operation } from './operation.ts';
 import { createDeclinedFailure } from './questions.ts';
+import { lockScopeOf } from '../../domain/lock/scope.ts';
+import { INTENT_MEMO } from '../../domain/operations/service-ids.ts';
 
 /** Patch id. Older runs fail on a hand-written input. */
 const HAND_WRITTEN_INPUTS = 'hand-written-inputs';
@@ -101,13 +103,16 @@ export class HandWrittenStart {
   }
 
   /** Makes the checks of the CLI, and completes `input`. It changes nothing. */
-  async plan({ status }: Operation): Promise<void> {
+  async plan({ status, row }: Operation): Promise<void> {
     const wait = { what: 'a Temporal worker to check the input and plan', progressMs: 5 * MINUTE };
     const planned = await status.whileWaiting(wait, () => planInput(this.#request));
     this.#adopt(planned);
     const { zone } = this.input;
     if (zone !== undefined) upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [zone] });
-    upsertMemo({ [STANDARD_ID_MEMO]: planned.standardId });
+    upsertMemo({
+      [STANDARD_ID_MEMO]: planned.standardId,
+      ...(row.conflicts === 'services' && { [INTENT_MEMO]: { locks: lockScopeOf(this.input) } }),
+    });
   }
 
   /** Asks for the approval if the operation needs one, and only then writes anything. Call it after `plan`. */

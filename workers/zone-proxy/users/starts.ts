@@ -18,6 +18,7 @@ import type { UserRights, WorkflowFacts } from '../../../domain/users/rights.ts'
 import { ZONE_WATCH_WORKFLOW_TYPE, zoneWatchWorkflowId } from '../../../domain/zone/automation/watch.ts';
 import { allowOnlyFields, Refusal } from './refusal.ts';
 import { readPayloads, STARTER_MEMO, type UserCall } from './user-call.ts';
+import { INTENT_MEMO } from '../../../domain/operations/service-ids.ts';
 
 const { WorkflowIdConflictPolicy } = protos.temporal.api.enums.v1;
 
@@ -61,7 +62,7 @@ export async function checkStart(request: StartRequest, call: UserCall): Promise
   else if (workflow.type === ZONE_WATCH_WORKFLOW_TYPE) checkZoneWatch(request, workflow, rights);
   else checkQuery(request, workflow, rights);
   const fields = request.memo?.fields ?? {};
-  allowOnlyFields(fields, [STARTERS_PLAN_MEMO, WANTS_PROOFS_MEMO, 'request']);
+  allowOnlyFields(fields, [STARTERS_PLAN_MEMO, WANTS_PROOFS_MEMO, INTENT_MEMO, 'request']);
   request.memo = { fields: { ...fields, [STARTER_MEMO]: defaultPayloadConverter.toPayload(rights.person) } };
 }
 
@@ -104,7 +105,7 @@ function checkOperation(request: StartRequest, workflow: NewWorkflow, rights: Us
   )
     throw new Refusal('users cannot terminate a running operation by starting another');
   refuseReservedId(id);
-  const names = [input['service'], input['applications'], input['only']].flat();
+  const names = [input['service'], input['applications'], input['only'], input['changes']].flat();
   if (
     !rights.mayUseId(
       workflow,
