@@ -37,6 +37,7 @@ export const servicesOperations = {
       prune: short.flag('Also remove services that are not in the services file.'),
       remove: short.text('Stop and remove this service, instead of applying a services file.').optional(),
       ...short.rolloutSettings,
+      queue: short.flag('If another operation is changing these services, start after it ends.'),
     }),
 
     input: onServices.extend({
@@ -55,6 +56,8 @@ export const servicesOperations = {
        * The services that the plan changes. The operation locks and can change only these. Default: it locks the zone.
        */
       changes: z.array(serviceName).min(1).optional(),
+      /** Set if the apply is queued behind another operation. The approval then covers this input, and the plan may delete only `deletions`. */
+      queued: z.strictObject({ deletions: z.array(z.string()) }).optional(),
       /** By service, how many pods its Deployment has in the zone that is being replaced. The new Deployment starts with no fewer. */
       inheritedCounts: z.record(serviceName, z.int().min(0)).optional(),
     }),

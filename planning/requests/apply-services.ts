@@ -25,7 +25,7 @@ import { withRunningServices } from '../services/running-services.ts';
 import { readFileInZone, type FileInZone } from '../services/applications-in-zone.ts';
 import { compareWithZone } from '../applications/live-plan.ts';
 import { applicationOf } from '../../domain/services/spec/deployment.ts';
-import { objectLabel } from '../../domain/plans/application/plan-text.ts';
+import { deletionsOf } from '../../domain/plans/service/queued-apply.ts';
 import { servicesNamed, type ZoneState } from '../../domain/services/state/zone-state.ts';
 import { computePlan } from '../compute-plan.ts';
 import { serviceUrls } from '../../domain/services/state/urls.ts';
@@ -53,7 +53,7 @@ export async function prepare(
   { what }: PlanningOptions,
 ): Promise<OperationRequest<'ApplyServices'>> {
   const { zone, only, prune, remove, namespace, application } = input;
-  const flags = rollFlagsOf(input, what);
+  const flags = { ...rollFlagsOf(input, what), ...defined({ queue: input.queue }) };
   if (remove === undefined) {
     const file = requireDocument(input, 'services', what);
     return prepareApplyServices(sources, file, {
@@ -168,6 +168,7 @@ async function requestApply(
   const plan = { ...whole, hash: hashOfChanges(whole) };
   const compared = await compareWithZone(sources, plan, bundles);
   const [{ hash }, releases] = [compared, plan.releases ?? []];
+  const lives = compared.releases.flatMap(({ live }) => live ?? []);
   const locked = new Set([
     ...(compared.applications ?? []),
     ...plan.rolls.flatMap(({ replaces }) => replaces?.application ?? []),
@@ -190,7 +191,7 @@ async function requestApply(
     adjusted: [],
     removed: [],
   };
-  return withOtherIds({
+  const request = withOtherIds({
     type: 'ApplyServices',
     ...naming,
     plan: [
@@ -198,10 +199,7 @@ async function requestApply(
       ...(await checkManifestsInZone(sources, zone, plan.rolls)),
       ...(plan.rolls.length > 0 ? olderBorderNotes(zoneState) : []),
     ].join('\n'),
-    destroys: [
-      ...(prune ? gone.map((service) => `service ${service}`) : []),
-      ...compared.releases.flatMap(({ live }) => live?.deletions.map(objectLabel) ?? []),
-    ],
+    destroys: deletionsOf(prune ? gone : [], lives),
     document: { plan: withDeployments(withDeprecatedApplyFields(plan), compared, ground), hash },
     hash,
     already: hasChangesToApply(plan) || compared.hasChanges ? undefined : noChangeResult,
@@ -216,6 +214,10 @@ async function requestApply(
     },
     done: (result) => [appliedText(result), ...addressLines(zoneState, services, only)].join('\n'),
   });
+  // A plan that has not been compared with the cluster shows no deletions, and must not become applicable by queuing.
+  if (!flags.queue || lives.length < releases.length) return request;
+  const { queueApply } = await import('../services/queued-apply.ts');
+  return withOtherIds(await queueApply(sources, request, plan.unchanged));
 }
 
 /** All services files of a zone have the same standard id, so their other ids name a service. */

@@ -34,6 +34,8 @@ import { compareWithCluster, releaseApplication, type ServiceResult } from './ap
 import { hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
 import { rollService } from './rolling-service-update.ts';
 import type { ApplyServicesResult, RollResult } from '../../domain/operations/services.ts';
+import { deletionsOf, queuedApplyHash } from '../../domain/plans/service/queued-apply.ts';
+import { createDeclinedFailure } from '../runtime/questions.ts';
 
 type Input = InputOf<'ApplyServices'>;
 type List = 'rolls' | 'adjustments' | 'releases' | 'gone';
@@ -52,13 +54,16 @@ interface Checkpoint {
 
 export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
   runOperation(operations.ApplyServices, raw, {
-    async plan(operation, input) {
+    async plan(operation, input): Promise<Proposal<Checkpoint | undefined>> {
       await storeInlineServices(operation, input, raw);
       await operation.authorization.checkRelease(input);
-      return planChanges(operation, input);
+      const action = `change services of ${input.zone}`;
+      if (input.queued) return { plan: undefined, hash: queuedApplyHash(input), action };
+      return { ...(await planChanges(operation, input)), action };
     },
 
-    async apply(operation, input, plan) {
+    async apply(operation, input, approved) {
+      const plan = approved ?? (await planQueuedChanges(operation, input));
       const { outline } = plan;
       checkLockScope(outline, input);
       for (const [list, at] of itemsOf(outline, input))
@@ -124,7 +129,10 @@ const itemsOf = (
 ];
 
 /** Describes the running services and makes the plan, in the form of a checkpoint at which nothing is done yet. */
-async function planChanges(operation: Operation, input: Input): Promise<Proposal<Checkpoint>> {
+async function planChanges(
+  operation: Operation,
+  input: Input,
+): Promise<Omit<Proposal<Checkpoint>, 'action'>> {
   const { zone, bucket, services, only, changes, applications } = input;
   const all = await operation.read['services.names']({ bucket, zone, services }, 'listing the services');
   const names = only === undefined ? all : all.filter((name) => only.includes(name));
@@ -156,7 +164,24 @@ async function planChanges(operation: Operation, input: Input): Promise<Proposal
   const whole = hashWithLivePlans(outline.hash, lives);
   const hash =
     input.approvedPlan === whole ? whole : hashWithLivePlans(outline.hashOfChanges ?? outline.hash, lives);
-  return { plan, hash, action: `change services of ${zone}` };
+  return { plan, hash };
+}
+
+/** @throws {ApplicationFailure} `Declined` if the plan deletes anything that the user has not approved */
+async function planQueuedChanges(operation: Operation, input: Input): Promise<Checkpoint> {
+  const { plan } = await planChanges(operation, input);
+  const removed = input.prune ? [...plan.outline.gone] : [];
+  for (const at of plan.outline.releases?.keys() ?? []) {
+    const { request } = await readPlanItem(operation, 'ApplyServices', 'releases', at);
+    removed.push(...request.removed.map(({ service }) => service));
+  }
+  const unapproved = deletionsOf(removed, plan.lives ?? []).filter(
+    (one) => !input.queued?.deletions.includes(one),
+  );
+  if (unapproved.length === 0) return plan;
+  throw createDeclinedFailure(
+    `Cannot delete ${unapproved.join(', ')}: the queued plan did not show that; review the plan again`,
+  );
 }
 
 async function releaseItem(

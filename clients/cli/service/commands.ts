@@ -33,6 +33,11 @@ const NAMESPACE_OPTION = [
   'namespace for Kubernetes objects that specify no namespace (default: default)',
 ] as const;
 
+const QUEUE_OPTION = [
+  '--queue',
+  'if another operation is changing these services, start after it ends',
+] as const;
+
 const withApplyOptions = (command: CliCommand): CliCommand =>
   withRollOptions(
     command.argument(
@@ -81,6 +86,7 @@ export function addServiceCommands(program: CliCommand): void {
   setStartOperationAction(
     'ApplyServices',
     withApplyOptions(service.command('apply'))
+      .option(...QUEUE_OPTION)
       .description(
         "create or update a zone's services from a services file, or release an application from its manifests",
       )
@@ -147,6 +153,7 @@ export function addServiceCommands(program: CliCommand): void {
   setStartOperationAction(
     'ApplyServices',
     serviceCommand('rm')
+      .option(...QUEUE_OPTION)
       .description('stop and remove a service; "service rollback" restores it')
       .example('service rm zone03 web'),
     ({ service: remove }) => ({ remove }),

@@ -1,0 +1,50 @@
+/** `--queue` of `service apply` and `service rm`. */
+import { lockScopeOf, scopesConflict } from '../../domain/lock/scope.ts';
+import { queuedApplyHash } from '../../domain/plans/service/queued-apply.ts';
+import type { OperationRequest } from '../request.ts';
+import type { RequestDependencies } from '../sources.ts';
+import { findOverlappingReleases } from './open-releases.ts';
+
+type Request = OperationRequest<'ApplyServices'>;
+
+/**
+ * Queues an apply behind the open operations on its services. Returns it unchanged if there are none.
+ *
+ * @param unchanged the services that match the file now. An open operation may yet change them, or be rolled back.
+ */
+export async function queueApply(
+  { temporal, workflowId }: RequestDependencies,
+  request: Request,
+  unchanged: readonly string[],
+): Promise<Request> {
+  const { zone, changes: planned = [], applications } = request.input;
+  const inZone = await findOverlappingReleases(await temporal(), { ...request, input: { zone } }, workflowId);
+  const changes = [
+    ...planned,
+    ...unchanged.filter((service) =>
+      inZone.some(({ locks }) => scopesConflict(locks, lockScopeOf({ service }))),
+    ),
+  ];
+  if (changes.length === 0 && applications === undefined) return request;
+  const after = inZone
+    .filter(({ locks }) => scopesConflict(locks, lockScopeOf({ changes, applications })))
+    .map((open) => open.workflowId);
+  if (after.length === 0) return request;
+  const deletions = [...(request.destroys ?? [])];
+  const input = { ...request.input, ...(changes.length > 0 && { changes }), queued: { deletions } };
+  const hash = queuedApplyHash(input);
+  const plan = [
+    request.plan.replace(`\nplan ${request.hash.slice(0, 12)}`, ''),
+    `queued behind ${after.join(', ')}: the changes to ${[...changes, ...(applications ?? [])].join(', ')} are planned again when this apply begins`,
+    `it may delete ${deletions.length === 0 ? 'nothing' : `only ${deletions.join(', ')}`}`,
+    `plan ${hash.slice(0, 12)}`,
+  ].join('\n');
+  return {
+    ...request,
+    input,
+    hash,
+    plan,
+    already: undefined,
+    document: { ...request.document, hash, after },
+  };
+}
