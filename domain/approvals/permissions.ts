@@ -46,6 +46,9 @@ export function whyNotCovered(rule: ApprovalRule, release: ReleaseScope | undefi
   return rule.imagesOnly && beyondImages ? `${beyondImages}, but the rule allows only images` : undefined;
 }
 
+const gives = (rule: ApprovalRule, permission: Permission, type: string, zone: string): boolean =>
+  lists(rule[permission], type) && (rule.zones?.includes(zone) ?? true);
+
 /** The actor's rules that give a permission for an operation type in a zone, whichever services they name. */
 export const rulesFor = (
   policy: ApprovalPolicy,
@@ -53,10 +56,11 @@ export const rulesFor = (
   permission: Permission,
   type: string,
   zone: string,
-): ApprovalRule[] =>
-  rulesOf(policy, actor).filter(
-    (rule) => lists(rule[permission], type) && (rule.zones?.includes(zone) ?? true),
-  );
+): ApprovalRule[] => rulesOf(policy, actor).filter((rule) => gives(rule, permission, type, zone));
+
+/** True if a rule that names services or applications could let a user approve the operation. */
+export const hasConfinedApprovers = (policy: ApprovalPolicy, type: string, zone: string): boolean =>
+  policy.rules.some((rule) => isConfinedRule(rule) && gives(rule, 'approve', type, zone));
 
 /** True if the rules give the actor this permission in every zone of the operation. */
 export function isPermitted(

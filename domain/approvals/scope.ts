@@ -25,6 +25,14 @@ export interface ReleaseScope extends ReleaseReach {
   readonly services: readonly { readonly service: string; readonly application?: string | undefined }[];
 }
 
+/** The memo field in which a workflow records its release for the zone proxy, which lets no user set it. */
+export const RELEASE_MEMO = 'release';
+
+/** Every user can read a memo, so it does not say what the release changes in its services. */
+export interface RecordedRelease extends Pick<ReleaseScope, 'services'> {
+  readonly staysWithinServices: boolean;
+}
+
 export interface OperationScope {
   readonly type: string;
   /** The zones that the operation changes or reads from, or `[EVERY_ZONE]`. */

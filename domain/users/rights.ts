@@ -1,5 +1,5 @@
 /**
- * What the zone proxy lets a user do. It decides by an operation's type, zone and id. The Temporal workers check the
+ * What the zone proxy lets a user do. It decides by an operation's type, zone and services. The Temporal workers check the
  * operation's input, and every approval.
  */
 import type { AccessLevel } from '../access.ts';
@@ -10,11 +10,12 @@ import {
   isPermitted,
   needsSecondPerson,
   rulesOf,
+  whyNotCovered,
 } from '../approvals/permissions.ts';
 import type { ApprovalPolicy, ApprovalRule } from '../approvals/policy.ts';
-import { RELEASE_TYPES, traitsOf, type OperationScope } from '../approvals/scope.ts';
+import { RELEASE_TYPES, traitsOf, type OperationScope, type RecordedRelease } from '../approvals/scope.ts';
 import type { QueryAudience } from './query-workflows.ts';
-import { serviceOperationIds } from '../operations/service-ids.ts';
+import { baseIdOf, serviceOperationIds } from '../operations/service-ids.ts';
 
 export interface WorkflowFacts {
   readonly id: string;
@@ -22,6 +23,8 @@ export interface WorkflowFacts {
   readonly zone: string | undefined;
   /** The user who started the workflow through the proxy. */
   readonly starter?: string | undefined;
+  /** Absent until a worker has inspected the release. */
+  readonly release?: RecordedRelease | undefined;
 }
 
 const namesIn = ({ applications = [], services = [] }: ApprovalRule): string[] => [
@@ -35,6 +38,16 @@ const coversZone = ({ zones }: ApprovalRule, zone: string = ''): boolean => zone
 const grants = (rule: ApprovalRule, permission: 'start' | 'approve', type: string): boolean =>
   rule[permission].some((listed) => listed === '*' || listed === type) &&
   (!isConfinedRule(rule) || RELEASE_TYPES.includes(type));
+
+/** The starter chooses the id, so the id never outweighs the services that a worker has recorded. */
+function coversRelease(rule: ApprovalRule, { id, zone, release }: WorkflowFacts): boolean {
+  if (release?.services.length) {
+    if (whyNotCovered(rule, release) !== undefined) return false;
+    if (release.staysWithinServices) return true;
+  }
+  // An apply of a services file is named after only one of its services.
+  return baseIdOf(id) !== `services-${zone}` && serviceOperationIds(zone, namesIn(rule)).includes(id);
+}
 
 export class UserRights {
   readonly person: string;
@@ -87,11 +100,12 @@ export class UserRights {
   }
 
   /** True if the user may send an operation controls and answers. That includes those that need no signature. */
-  mayControl({ id, type, zone, starter }: WorkflowFacts): boolean {
+  mayControl(facts: WorkflowFacts): boolean {
+    const { type, zone, starter } = facts;
     if (this.#reachesAllOperations || (starter === this.person && this.mayStart(type))) return true;
-    return this.#rulesFor(type, traitsOf(type).everyZone ? undefined : zone)
-      .map(namesIn)
-      .some((names) => names.length === 0 || serviceOperationIds(zone, names).includes(id));
+    return this.#rulesFor(type, traitsOf(type).everyZone ? undefined : zone).some(
+      (rule) => !isConfinedRule(rule) || coversRelease(rule, facts),
+    );
   }
 
   /** True if the user may pause, resume or remove a schedule or zone watch that starts this operation. */

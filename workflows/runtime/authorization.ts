@@ -1,5 +1,13 @@
 /** Applies the approval policy to an operation: to its start, and to each control that it receives. */
-import { CancellationScope, condition, upsertMemo, workflowInfo } from '@temporalio/workflow';
+import {
+  ActivityFailure,
+  CancellationScope,
+  condition,
+  isCancellation,
+  patched,
+  upsertMemo,
+  workflowInfo,
+} from '@temporalio/workflow';
 import { recordedActor, type OperationActors } from '../../domain/approvals/actors.ts';
 import {
   controlRefusal,
@@ -9,6 +17,7 @@ import {
 } from '../../domain/approvals/decisions.ts';
 import {
   approversOf,
+  hasConfinedApprovers,
   isConfinedRule,
   isPermitted,
   rulesFor,
@@ -19,7 +28,9 @@ import type { ApprovalPolicy } from '../../domain/approvals/policy.ts';
 import { controlSubject, WANTS_PROOFS_MEMO } from '../../domain/approvals/proof.ts';
 import {
   EVERY_ZONE,
+  RELEASE_MEMO,
   RELEASE_TYPES,
+  type RecordedRelease,
   scopeOf,
   type OperationScope,
   type ReleaseScope,
@@ -55,6 +66,12 @@ import { isForAutoscaling } from '../../domain/autoscaling/watch.ts';
 /** The memo field in which a parent tells its child who started and approved it. */
 export const PARENT_ACTORS_MEMO = 'parentActors';
 
+/** Patch id. Older runs inspect only a confined starter's release, and do not record it in the memo. */
+const RECORDS_RELEASE = 'records-release';
+
+const NEEDS_ANOTHER_APPROVAL =
+  'its services have changed, so that it needs another approval; review the plan again';
+
 export class Authorization {
   readonly #row: OperationDefinition;
   readonly #input: OperationInput & LockScopeInput;
@@ -63,7 +80,7 @@ export class Authorization {
   readonly #reading: Promise<void> | undefined;
   /** `null` if there is no policy, `undefined` until it is known. */
   #policy: ApprovalPolicy | null | undefined = null;
-  /** Set if the starter has a rule that names services or applications. It is carried across continue-as-new. */
+  /** Set if the starter or an approver has a rule that names services or applications. It is carried across continue-as-new. */
   release: ReleaseScope | undefined;
 
   constructor(row: OperationDefinition, input: OperationInput & LockScopeInput, status: OperationStatus) {
@@ -149,6 +166,43 @@ export class Authorization {
     Object.assign(this.#input, verifiedSender(starter, this.#input));
     this.#status.setActors({ verified: true });
     if (this.#needsConfinedRule(policy)) await this.#confine();
+    else if (this.#mayAskConfinedApprover(policy) && patched(RECORDS_RELEASE))
+      await this.#inspectForApprovers();
+  }
+
+  /** A release that its starter has approved, such as an administrator's rollback, stays out of confined users' reach. */
+  #mayAskConfinedApprover(policy: ApprovalPolicy): boolean {
+    const [{ type }, { zone = '', approvedPlan }] = [this.#scope, this.#input];
+    const isApproved = approvedPlan !== undefined && this.acceptsApprovalInInput;
+    return RELEASE_TYPES.includes(type) && !isApproved && hasConfinedApprovers(policy, type, zone);
+  }
+
+  async #inspectForApprovers(): Promise<void> {
+    try {
+      this.#recordRelease(await findReleaseScope(this.#input as ReleaseInput, true));
+    } catch (error) {
+      if (!(error instanceof ActivityFailure) || isCancellation(error)) throw error;
+      // The starter needs no confined rule, so the release goes on, and only unconfined users can approve it.
+      this.#recordRelease({ services: [], beyondService: 'could not be inspected' });
+    }
+  }
+
+  #recordRelease(release: ReleaseScope): void {
+    const isNew = !isEqualJson(this.release, release);
+    this.release = release;
+    const recorded: RecordedRelease = {
+      services: release.services,
+      staysWithinServices: release.beyondService === undefined,
+    };
+    if (isNew && patched(RECORDS_RELEASE)) upsertMemo({ [RELEASE_MEMO]: recorded });
+  }
+
+  /** The services may have changed while the release waited, so that its approver's rule no longer covers it. */
+  async #confirmConfinedApproval(policy: ApprovalPolicy): Promise<void> {
+    const approver = this.#status.actors?.approvedBy?.actor;
+    if (this.release === undefined || approver === undefined) return;
+    await this.#inspectForApprovers();
+    if (!isPermitted(policy, approver, 'approve', this.#scope)) throw refuseStart(NEEDS_ANOTHER_APPROVAL);
   }
 
   #needsConfinedRule(policy: ApprovalPolicy): boolean {
@@ -160,7 +214,7 @@ export class Authorization {
   async #confine(): Promise<void> {
     // An urgent rollback would preempt the operations of other users.
     Reflect.deleteProperty(this.#input, 'urgent');
-    this.release = await findReleaseScope(this.#input as ReleaseInput, true);
+    this.#recordRelease(await findReleaseScope(this.#input as ReleaseInput, true));
   }
 
   /**
@@ -174,18 +228,16 @@ export class Authorization {
     if (policy === undefined) return;
     if (rulesOf(policy, actor).some(isConfinedRule)) {
       const before = this.release;
-      this.release = await findReleaseScope(input, true);
+      this.#recordRelease(await findReleaseScope(input, true));
       this.assertStartPermitted();
-      const approversWith = (release: ReleaseScope): string[] =>
+      const approversWith = (release: ReleaseScope | undefined): string[] =>
         approversOf(policy, { ...this.#scope, release }, actor);
       if (before && !isEqualJson(approversWith(before), approversWith(this.release)))
-        throw refuseStart(
-          'its services have changed, so that it needs another approval; review the plan again',
-        );
-    } else if (
-      !isPermitted(policy, actor, 'start', { ...this.#scope, zones: [EVERY_ZONE] }) &&
-      checksBundles()
-    )
+        throw refuseStart(NEEDS_ANOTHER_APPROVAL);
+      return;
+    }
+    await this.#confirmConfinedApproval(policy);
+    if (!isPermitted(policy, actor, 'start', { ...this.#scope, zones: [EVERY_ZONE] }) && checksBundles())
       await findReleaseScope(input, false);
   }
 

@@ -107,7 +107,7 @@ export const RESPONSES_TO_CONFINED_USERS: Readonly<Record<string, Filter>> = {
   DescribeWorkflowExecution: filter(service.DescribeWorkflowExecutionResponse, (response, call) =>
     hideForeignPlan(response.workflowExecutionInfo, call),
   ),
-  ListWorkflowExecutions: filter(service.ListWorkflowExecutionsResponse, ({ executions }, call) => {
-    for (const info of executions) hideForeignPlan(info, call);
+  ListWorkflowExecutions: filter(service.ListWorkflowExecutionsResponse, async ({ executions }, call) => {
+    for (const info of executions) await hideForeignPlan(info, call);
   }),
 };

@@ -9,6 +9,7 @@ import { isOperation, zoneWatchScope } from './starts.ts';
 import {
   describeWorkflow,
   factsOf,
+  factsWithRelease,
   readPayloads,
   type Execution,
   type UserCall,
@@ -36,7 +37,7 @@ export async function checkRead(execution: Execution, call: UserCall): Promise<v
 
 /** The right to control an operation covers its child operations. */
 async function mayControl(info: WorkflowInfo, call: UserCall): Promise<boolean> {
-  if (call.rights.mayControl(factsOf(info))) return true;
+  if (call.rights.mayControl(await factsWithRelease(info, call))) return true;
   return (
     Boolean(info.parentExecution) && mayControl(await describeWorkflow(call, info.parentExecution), call)
   );
@@ -111,6 +112,7 @@ export function checkTermination(execution: Execution, { rights }: UserCall): vo
 }
 
 /** A confined user sees the status of every operation, which can hold the lock that they wait for, but not its plan. */
-export function hideForeignPlan(info: WorkflowInfo | null | undefined, { rights }: UserCall): void {
-  if (info?.memo?.fields && !rights.mayControl(factsOf(info))) delete info.memo.fields[STARTERS_PLAN_MEMO];
+export async function hideForeignPlan(info: WorkflowInfo | null | undefined, call: UserCall): Promise<void> {
+  if (info?.memo?.fields && !call.rights.mayControl(await factsWithRelease(info, call)))
+    delete info.memo.fields[STARTERS_PLAN_MEMO];
 }

@@ -6,6 +6,7 @@ import { SEARCH_ATTRIBUTES } from '../../../domain/operations/search-attributes.
 import type { UserRights, WorkflowFacts } from '../../../domain/users/rights.ts';
 import type { Sender } from '../relay.ts';
 import { Refusal } from './refusal.ts';
+import { RELEASE_MEMO, type RecordedRelease } from '../../../domain/approvals/scope.ts';
 
 const service = protos.temporal.api.workflowservice.v1;
 
@@ -53,6 +54,14 @@ export const factsOf = ({ execution, type, searchAttributes, memo }: WorkflowInf
   zone: textOf(searchAttributes?.indexedFields?.[SEARCH_ATTRIBUTES.zone]),
   starter: textOf(memo?.fields?.[STARTER_MEMO]),
 });
+
+/** Adds the release that a worker has recorded, which may be encrypted. */
+export async function factsWithRelease(info: WorkflowInfo, call: UserCall): Promise<WorkflowFacts> {
+  const payload = info.memo?.fields?.[RELEASE_MEMO];
+  // A memo whose key has been retired must not fail a whole list of operations.
+  const [release] = await readPayloads(call, payload && [payload]).catch(() => []);
+  return { ...factsOf(info), release: release as RecordedRelease | undefined };
+}
 
 /** Reads a string, or a list of one string. Returns `undefined` for any other payload. */
 function textOf(payload: Payload | undefined): string | undefined {
