@@ -46,6 +46,8 @@ export interface OperationFilter {
   readonly until?: Date | undefined;
   /** Include finished operations. */
   readonly all?: boolean | undefined;
+  /** Of the operations within `limit`, only those whose memo passes this test. */
+  readonly hasMemo?: ((memo: WorkflowRunInfo['memo']) => boolean) | undefined;
   readonly limit: number;
 }
 
@@ -53,6 +55,7 @@ export interface OperationFilter {
 export async function listOperations(client: Client, filter: OperationFilter): Promise<OperationSummary[]> {
   const { limit } = filter;
   const found: OperationSummary[] = [];
+  let matched = 0;
   const pageSize = Math.min(limit, 1_000);
   for await (const info of client.workflow.list({ query: queryOf(filter), pageSize })) {
     const one = summaryOf(info);
@@ -63,8 +66,8 @@ export async function listOperations(client: Client, filter: OperationFilter): P
       )
     )
       continue;
-    found.push(one);
-    if (found.length === limit) break;
+    if (filter.hasMemo?.(info.memo) ?? true) found.push(one);
+    if (++matched === limit) break;
   }
   return found.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt));
 }

@@ -10,6 +10,7 @@ import { describeWorkflow, UnknownOperation } from '../../../planning/runs/descr
 import {
   describeOperation,
   listOperations,
+  type OperationFilter,
   type OperationSummary,
 } from '../../../planning/runs/operations.ts';
 import { concurrentApplyId, intentIn } from '../../../domain/operations/service-ids.ts';
@@ -86,20 +87,27 @@ const newestFirst = (a: OperationSummary, b: OperationSummary): number =>
   b.startedAt.localeCompare(a.startedAt);
 
 /** Newest first. A script that uses `--queue` knows that the id varies, so queued applies are left out. */
-async function listOwnConcurrentApplies(
+const listOwnConcurrentApplies = (client: Client, zone: string, actor: string): Promise<OperationSummary[]> =>
+  listApplies(
+    client,
+    zone,
+    concurrentApplyId(zone, ''),
+    (memo) => intentIn(memo).actor === actor && !intentIn(memo).isQueued,
+  );
+
+async function listApplies(
   client: Client,
   zone: string,
-  actor: string,
+  prefix: string,
+  hasMemo?: OperationFilter['hasMemo'],
 ): Promise<OperationSummary[]> {
-  const all = await listApplies(client, zone, concurrentApplyId(zone, ''));
-  const intents = await Promise.all(
-    all.map(async ({ operation }) => intentIn((await describeWorkflow(client, operation)).memo)),
-  );
-  return all.filter((_, at) => intents[at]?.actor === actor && !intents[at].isQueued);
-}
-
-async function listApplies(client: Client, zone: string, prefix: string): Promise<OperationSummary[]> {
-  const all = await listOperations(client, { zone, type: 'ApplyServices', all: true, limit: MAX_LISTED });
+  const all = await listOperations(client, {
+    zone,
+    type: 'ApplyServices',
+    all: true,
+    limit: MAX_LISTED,
+    hasMemo,
+  });
   return all.filter(({ id }) => id.startsWith(prefix));
 }
 
