@@ -162,8 +162,13 @@ export class ApplicationCluster {
       );
   }
 
-  async objectsOfOtherApplications(): Promise<ListedObject[]> {
+  async objectsOfOtherApplications(): Promise<(ListedObject & { readonly application: string })[]> {
     const selector = `${APPLICATION_LABEL},${APPLICATION_LABEL}!=${this.application}`;
-    return (await this.list(this.#recordRef, selector)).flatMap((map) => recordIn(map).objects);
+    return (await this.list(this.#recordRef, selector)).flatMap((map) =>
+      recordIn(map).objects.map((one) => ({
+        ...one,
+        application: map.metadata.labels?.[APPLICATION_LABEL] ?? '',
+      })),
+    );
   }
 }

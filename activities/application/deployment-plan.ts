@@ -50,6 +50,8 @@ interface Question {
 interface PlannedDeployment {
   readonly target: DeploymentTarget;
   readonly change: DeploymentChange;
+  /** The method as it counts for the approval. */
+  readonly approvedMethod: DeploymentChange['method'];
   readonly refusal?: string | undefined;
   readonly notes: readonly string[];
   /** True if an earlier release has left a trial. */
@@ -94,13 +96,19 @@ export async function planDeployment(
     ...(live && object ? objectDifferenceLines(live, object) : []),
   ];
   const isUnchanged = lines.length + numbered.length === 0 && markedDeployment(marker) === target.name;
+  // The template of a paused Deployment can have changed without its pods.
+  const resumesRollout =
+    live?.spec.paused &&
+    !valueAt(object, 'spec.paused') &&
+    valueAt(live, 'status.updatedReplicas') !== valueAt(live, 'status.replicas');
   const keepsTemplate =
     scope === 'routing' ||
-    (live !== undefined && (content.spec.paused === true || isEqualJson(template, live.spec.template)));
+    (live !== undefined &&
+      (content.spec.paused === true || (isEqualJson(template, live.spec.template) && !resumesRollout)));
   const rollout = keepsTemplate
     ? ({ method: isUnchanged ? 'none' : 'apply', trialSize: 0 } as const)
     : await rolloutOf(cluster, question, wanted, { elsewhere, isRunning: same !== undefined });
-  if (!keepsTemplate && live?.spec.paused) lines.push('spec.paused: true → nothing');
+  if (!keepsTemplate && live?.spec.paused && !resumesRollout) lines.push('spec.paused: true → nothing');
   const change: DeploymentChange = {
     ...rollout,
     service: target.service,
@@ -111,11 +119,17 @@ export async function planDeployment(
     maxUnavailable: maxUnavailableOf(content),
     numbered,
   };
+  // While another writer's rollout replaces the pods of the wanted version, the method changes by itself.
+  const isPassing = !keepsTemplate && same !== undefined && !target.hasCanary;
+  const approved = isPassing
+    ? await rolloutOf(cluster, question, wanted, { elsewhere, isRunning: false })
+    : rollout;
   const isTaken = marker !== undefined && namespace !== target.namespace;
   const taken = isTaken ? `service "${target.service}" runs in namespace "${namespace}"` : undefined;
   return {
     target,
     change,
+    approvedMethod: approved.method,
     replaced,
     hasTrial: sets.some(isTrial),
     refusal: refusal ?? taken,

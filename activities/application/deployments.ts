@@ -15,6 +15,7 @@ import { bundledRef, type ApplicationCluster, type LiveObject } from './cluster.
 export interface ReplicaSet extends LiveObject {
   readonly spec: { readonly replicas: number; readonly template: PodTemplate };
   readonly status?: {
+    readonly observedGeneration?: number;
     readonly replicas?: number;
     readonly availableReplicas?: number;
     readonly conditions?: readonly { readonly type: string; readonly message?: string }[];

@@ -1,11 +1,13 @@
 /** What a plan says about objects that the API server accepts, but that may not work as their author expects. */
-import type { BundledObject } from '../../domain/applications/bundle.ts';
+import pMap from 'p-map';
+import { isBuiltIn, type BundledObject } from '../../domain/applications/bundle.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
-import { mapAt, valueAt } from '../../domain/applications/references.ts';
+import { mapAt, needsOf, podSpecIn, valueAt } from '../../domain/applications/references.ts';
 import { printable } from '../../domain/text/printable.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { bundledRef, type ApplicationCluster, type LiveObject } from './cluster.ts';
+import { bundledRef, CONCURRENT_REQUESTS, type ApplicationCluster, type LiveObject } from './cluster.ts';
 import { formerInstaller } from './objects.ts';
+import { objectKey } from '../../domain/services/spec/deployment.ts';
 
 /** @param lines how the object changes */
 export function notesOnObject(one: BundledObject, live: LiveObject, lines: readonly string[]): string[] {
@@ -28,6 +30,36 @@ export function notesOnObject(one: BundledObject, live: LiveObject, lines: reado
       ),
     );
   return notes;
+}
+
+/** Kubernetes creates these in every namespace. */
+const BUILT_IN = ['ServiceAccount default', 'ConfigMap kube-root-ca.crt'];
+
+/** Names what the pods of the bundle need, and neither the bundle nor the cluster has. */
+export async function notesOnMissingObjects(
+  cluster: ApplicationCluster,
+  bundle: readonly BundledObject[],
+): Promise<string[]> {
+  const written = new Set(bundle.map((one) => objectKey(bundledRef(one))));
+  const needs = bundle
+    .filter(({ content }) => isBuiltIn(content) && podSpecIn(content))
+    .flatMap((one) =>
+      [...needsOf(one.content)].flatMap((need) => {
+        const [kind = '', name = ''] = need.split(' ');
+        const apiVersion = kind === 'PriorityClass' ? 'scheduling.k8s.io/v1' : 'v1';
+        const ref = { apiVersion, kind, name, namespace: one.namespace };
+        return kind === 'Service' || BUILT_IN.includes(need) || written.has(objectKey(ref))
+          ? []
+          : { ref, by: bundledRef(one) };
+      }),
+    );
+  const found = await pMap(needs, ({ ref }) => cluster.read(ref), CONCURRENT_REQUESTS);
+  return needs
+    .filter((_, at) => found[at] === undefined)
+    .map(
+      ({ ref, by }) =>
+        `${objectLabel(by)} needs ${objectLabel(ref)}, which exists neither in the manifests nor in the cluster`,
+    );
 }
 
 const REMEDY = 'with "resources" in the zone file';

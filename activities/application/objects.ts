@@ -6,15 +6,17 @@ import {
   FIELD_MANAGER,
 } from '../../domain/applications/bundle.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
-import { isRecord, valueAt } from '../../domain/applications/references.ts';
+import { valueAt } from '../../domain/applications/references.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { httpStatusOfKubernetesError } from '../cloud/kubernetes/errors.ts';
+import { httpStatusOfKubernetesError, retryOnConflict } from '../cloud/kubernetes/errors.ts';
 import {
   installerOf,
   withFieldsTakenOver,
-  withoutInstalledFields,
+  appliedLocally,
+  managersOf,
+  type ManagedFields,
 } from '../cloud/kubernetes/field-managers.ts';
 import { installObjects, type InstalledObject } from '../cloud/kubernetes/installer.ts';
 import { UnknownKind, withoutContent } from '../cloud/kubernetes/objects-api.ts';
@@ -40,16 +42,25 @@ export const formerInstaller = (
 ): string | undefined =>
   isFilledAtRunTime(content) ? undefined : installerOf(live?.metadata.managedFields ?? []);
 
+const managersAfterTakeOver = (
+  content: KubernetesObject,
+  live: LiveObject | undefined,
+): ManagedFields[] | undefined =>
+  live && !isFilledAtRunTime(content) ? withFieldsTakenOver(managersOf(live), FIELD_MANAGER) : undefined;
+
 /** Makes the next apply remove the fields that kubectl or Helm has set, and that the manifest lacks. */
 export async function takeOverFields(
   cluster: ApplicationCluster,
   one: BundledObject,
   live: LiveObject | undefined,
 ): Promise<void> {
-  if (live === undefined || formerInstaller(one.content, live) === undefined) return;
-  const { resourceVersion, managedFields: entries = [] } = live.metadata;
-  const managedFields = withFieldsTakenOver(entries, FIELD_MANAGER);
-  await cluster.api.patch(bundledRef(one), { metadata: { resourceVersion, managedFields } });
+  if (managersAfterTakeOver(one.content, live) === undefined) return;
+  await retryOnConflict(async () => {
+    const latest = await cluster.read(bundledRef(one));
+    const managedFields = managersAfterTakeOver(one.content, latest);
+    const metadata = { resourceVersion: latest?.metadata.resourceVersion, managedFields };
+    if (managedFields) await cluster.api.patch(bundledRef(one), { metadata });
+  });
 }
 
 export async function applyObject(
@@ -82,16 +93,11 @@ export async function predictObject(
   const { object, namespace, isSecret } = asInstalled(one);
   try {
     if (live === undefined) return await predictCreation(cluster, object, namespace);
-    if (formerInstaller(object, live) === undefined)
+    if (managersAfterTakeOver(object, live) === undefined)
       return { object: (await cluster.dryRun.applyAndRead(object, namespace)) as KubernetesObject };
     // A dry run cannot take fields over, so try the object that would result.
-    const rest = withoutInstalledFields(live, live.metadata.managedFields ?? [], FIELD_MANAGER);
-    return {
-      object: (await cluster.dryRun.replace(
-        merged(rest, object) as KubernetesObject,
-        namespace,
-      )) as KubernetesObject,
-    };
+    const applied = appliedLocally(live, object, FIELD_MANAGER);
+    return { object: (await cluster.dryRun.replace(applied, namespace)) as KubernetesObject };
   } catch (error) {
     if (error instanceof UnknownKind) return { lacks: 'kind' };
     if (MISSING_PREREQUISITE.test(reasonOf(error))) return {};
@@ -113,12 +119,4 @@ async function predictCreation(
     SERVICES_NAMESPACE,
   );
   return { lacks: 'namespace' };
-}
-
-function merged(base: unknown, over: unknown): unknown {
-  if (!isRecord(base) || !isRecord(over)) return over;
-  return {
-    ...base,
-    ...Object.fromEntries(Object.entries(over).map(([key, value]) => [key, merged(base[key], value)])),
-  };
 }

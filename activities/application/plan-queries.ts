@@ -1,11 +1,17 @@
 /** Compares an application with the cluster, through dry runs of the API server. It changes nothing. */
 import pMap from 'p-map';
-import { isBuiltIn, isJob, type BundledObject } from '../../domain/applications/bundle.ts';
+import { isBuiltIn, isJob, isNeverDeleted, type BundledObject } from '../../domain/applications/bundle.ts';
 import { objectDifferenceLines } from '../../domain/applications/difference.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
-import { podSpecIn } from '../../domain/applications/references.ts';
-import type { HookPhase, LivePlan, ObjectChange, ReleaseRequest } from '../../domain/applications/release.ts';
-import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
+import { podSpecIn, valueAt } from '../../domain/applications/references.ts';
+import type {
+  ChangedWorkload,
+  HookPhase,
+  LivePlan,
+  ObjectChange,
+  ReleaseRequest,
+} from '../../domain/applications/release.ts';
+import { canonicalJson, isEqualJson, sha256Hex } from '../../domain/hash.ts';
 import { podIssues, podNeedsOf } from '../../domain/services/spec/zone-rules.ts';
 import { objectKey, podSpecSchema } from '../../domain/services/spec/deployment.ts';
 import { printableJson } from '../../domain/text/printable.ts';
@@ -13,7 +19,6 @@ import { apisDefinedByCrd } from '../../domain/zone/kubernetes/apis.ts';
 import { jobFailureReason } from '../../domain/zone/kubernetes/readiness.ts';
 import { statefulSetServicesUsing } from '../compat/stateful-set-manifests/conversion.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { soakQueries } from '../service/soak.ts';
 import {
   ApplicationCluster,
   bundledRef,
@@ -25,10 +30,12 @@ import {
 import { planDeployment } from './deployment-plan.ts';
 import { deploymentRef, WantedDeployments } from './deployments.ts';
 import { hooksOf } from './hooks.ts';
-import { notesOnObject, notesOnServing } from './notes.ts';
+import { notesOnMissingObjects, notesOnObject, notesOnServing } from './notes.ts';
 import { formerInstaller, predictObject, type Prediction } from './objects.ts';
 import { indicesInScope } from './scope.ts';
 import { planDeletions } from './pruning.ts';
+import { watchDeployment, type DeploymentWatch } from './deployment-watch.ts';
+import { watchWorkload, type WorkloadWatch } from './workload-watch.ts';
 
 export interface PlanInput {
   readonly request: ReleaseRequest;
@@ -55,8 +62,22 @@ export const applicationQueries = (access: ApplicationAccess) => ({
   ),
 
   /** `service.watch`, with the permission to watch the pods of any namespace. */
-  'application.watch': soakQueries(access)['service.watch'],
+  'application.watch': asActivity('watch instances', (watch: DeploymentWatch) =>
+    watchDeployment(access, watch),
+  ),
+
+  'application.watchWorkload': asActivity('watch a workload', (watch: WorkloadWatch) =>
+    watchWorkload(access, watch),
+  ),
 });
+
+/** A pause, a partition and a count of zero each hold back the pods of a template. */
+const startsNewVersion = (live: LiveObject, wanted: unknown): boolean =>
+  valueAt(live, 'spec.replicas') === 0
+    ? valueAt(wanted, 'spec.replicas') !== 0
+    : ['spec.template', 'spec.paused', 'spec.updateStrategy'].some(
+        (path) => !isEqualJson(valueAt(live, path), valueAt(wanted, path)),
+      );
 
 class Comparison {
   readonly #cluster: ApplicationCluster;
@@ -65,6 +86,9 @@ class Comparison {
   readonly #record: ApplicationRecord;
   readonly #refusals: LivePlan['refusals'][number][] = [];
   readonly #notes: string[] = [];
+  /** The bundle indices of the objects that are created, or whose change starts pods of a new version. */
+  readonly #startingPods = new Set<number>();
+  #ofOthers: ReturnType<ApplicationCluster['objectsOfOtherApplications']> | undefined;
   /** The APIs whose CustomResourceDefinition the release changes. */
   #redefined: ReadonlySet<string> = new Set();
 
@@ -104,7 +128,7 @@ class Comparison {
     }
     const deployments = planned.map(({ change }) => change);
     const hooks = await this.#hooks(deployments.every(({ method }) => method === 'install'));
-    const { deletions, kept } = await planDeletions(
+    const { deletions, kept, spared, refusals } = await planDeletions(
       cluster,
       request,
       bundle,
@@ -112,6 +136,7 @@ class Comparison {
     );
     const notes = [
       ...this.#notes.toSorted(),
+      ...(request.scope === 'application' ? await notesOnMissingObjects(cluster, bundle) : []),
       ...(await notesOnServing(
         cluster,
         indices.flatMap((at) => bundle[at] ?? []),
@@ -122,18 +147,21 @@ class Comparison {
       this.#record.operations.some((one) => one !== operation) || planned.some(({ hasTrial }) => hasTrial);
     const approved = [
       changes,
-      deployments.map(({ method, lines }) => [method, lines]),
+      planned.map(({ approvedMethod, change }) => [approvedMethod, change.lines]),
       hooks,
       deletions,
       isUnfinished,
     ];
     return {
-      refusals: this.#refusals.toSorted((a, b) => (a.key < b.key ? -1 : 1)),
+      refusals: [...this.#refusals, ...refusals].toSorted((a, b) => (a.key < b.key ? -1 : 1)),
       changes,
       deployments,
       hooks,
       deletions,
       kept,
+      spared,
+      workloads: this.#workloadsAt(indices.filter((index) => isUnfinished || this.#startingPods.has(index))),
+      permanent: changes.filter((one) => this.#outlastsUndo(one)).map(({ label }) => label),
       isUnfinished,
       notes: [...new Set(notes)],
       digest: sha256Hex(canonicalJson(approved)),
@@ -165,10 +193,33 @@ class Comparison {
       return [{ ...change, action: 'replace', uid: live.metadata.uid }];
     }
     this.#check(one, prediction);
+    if (!live || startsNewVersion(live, prediction.object)) this.#startingPods.add(index);
     if (live === undefined) return [{ ...change, action: 'create' }];
     const lines = this.#linesOf(one, live, prediction);
     this.#notes.push(...notesOnObject(one, live, lines));
-    return lines.length === 0 ? [] : [{ ...change, action: 'update', lines }];
+    if (lines.length === 0) return [];
+    await this.#noteOtherOwners(ref, live);
+    return [{ ...change, action: 'update', lines }];
+  }
+
+  async #noteOtherOwners(ref: Parameters<typeof objectKey>[0], { metadata }: LiveObject): Promise<void> {
+    for (const one of await (this.#ofOthers ??= this.#cluster.objectsOfOtherApplications()))
+      if (objectKey(one) === objectKey({ ...ref, namespace: metadata.namespace ?? one.namespace }))
+        this.#notes.push(
+          `${objectLabel(ref)} also belongs to application "${one.application}", and this release overwrites it`,
+        );
+  }
+
+  #workloadsAt(indices: readonly number[]): ChangedWorkload[] {
+    return indices
+      .map((index) => bundledRef(this.#bundle[index] as BundledObject))
+      .filter(({ apiVersion }) => apiVersion === 'apps/v1')
+      .map((ref) => ({ ...ref, label: objectLabel(ref) }));
+  }
+
+  #outlastsUndo({ index, action }: ObjectChange): boolean {
+    const { content, role } = this.#bundle[index] as BundledObject;
+    return action === 'create' && role !== 'copy' && content.kind !== 'Namespace' && isNeverDeleted(content);
   }
 
   #linesOf({ content }: BundledObject, live: LiveObject, { object }: Prediction): string[] {

@@ -1,13 +1,26 @@
-/** Finds the objects that an application no longer needs, and that no other application or service uses. */
+/** Finds and deletes the objects that an application no longer needs, by the rule in `domain/applications/deletion.ts`. */
 import pMap from 'p-map';
-import { isNeverDeleted, type BundledObject } from '../../domain/applications/bundle.ts';
+import { applyRank, isNeverDeleted, type BundledObject } from '../../domain/applications/bundle.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
-import { referencesOf } from '../../domain/applications/references.ts';
+import { mapAt, referencesOf, selects } from '../../domain/applications/references.ts';
 import type { LivePlan, ReleaseRequest } from '../../domain/applications/release.ts';
 import type { ListedObject } from '../../domain/resources/service-objects.ts';
 import { objectKey } from '../../domain/services/spec/deployment.ts';
 import { borderRoleObjects, statefulSetServicesUsing } from '../compat/stateful-set-manifests/conversion.ts';
 import { bundledRef, CONCURRENT_REQUESTS, type ApplicationCluster } from './cluster.ts';
+import {
+  KINDS_WITH_NEEDS,
+  placeOf,
+  placeOfObject,
+  podsCannotStartWithout,
+  remainingObjects,
+  sparedObjects,
+  whyObjectIsClaimed,
+} from '../../domain/applications/deletion.ts';
+import { hookOf } from '../../domain/zone/kubernetes/helm-hooks.ts';
+import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
+import { deploymentRef } from './deployments.ts';
+import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 
 export const listedObject = (one: BundledObject): ListedObject => ({
   ...bundledRef(one),
@@ -20,40 +33,150 @@ export const distinctObjects = (objects: readonly ListedObject[]): ListedObject[
   ...new Map(objects.map((one) => [objectKey(one), one])).values(),
 ];
 
-const keyInAnyNamespace = (ref: Parameters<typeof objectKey>[0]): string =>
-  objectKey({ ...ref, namespace: '' });
+type Ref = Parameters<typeof objectKey>[0];
+
+const keyInAnyNamespace = (ref: Ref): string => objectKey({ ...ref, namespace: '' });
+
+interface Candidate<T extends Ref> {
+  readonly ref: T;
+  readonly live: KubernetesObject;
+  /** Why it stays. */
+  readonly reason?: string | undefined;
+}
+
+/** Leaves out the objects that are gone, and those that `wanted` or another application lists. */
+async function readUnlisted<T extends Ref>(
+  cluster: ApplicationCluster,
+  refs: readonly T[],
+  wanted: readonly Ref[] = [],
+): Promise<Candidate<T>[]> {
+  if (refs.length === 0) return [];
+  const listed = [...(await cluster.objectsOfOtherApplications()), ...wanted];
+  const [keys, names] = [new Set(listed.map(objectKey)), new Set(listed.map(keyInAnyNamespace))];
+  const read = async (ref: T): Promise<Candidate<T>[]> => {
+    const live = keys.has(objectKey(ref)) ? undefined : await cluster.read(ref);
+    if (live === undefined) return [];
+    // A cluster-scoped object is the same, whichever namespace it is listed under.
+    return live.metadata.namespace === undefined && names.has(keyInAnyNamespace(ref)) ? [] : [{ ref, live }];
+  };
+  return (await pMap(refs, read, CONCURRENT_REQUESTS)).flat();
+}
+
+interface Future {
+  /** Objects that have yet to replace the live ones. */
+  readonly written?: readonly KubernetesObject[];
+  /** Services that lose their numbered instances and the trials of earlier releases. */
+  readonly services?: ReadonlySet<unknown>;
+  /** Workloads whose present pods are about to stop. */
+  readonly rolling?: readonly Parameters<typeof placeOf>[0][];
+}
+
+async function withReasonsToStay<T extends Ref>(
+  cluster: ApplicationCluster,
+  candidates: readonly Candidate<T>[],
+  { written = [], rolling = [], services }: Future,
+): Promise<Candidate<T>[]> {
+  const objects = candidates.map(({ live }) => live);
+  // Of the cluster-scoped kinds, pods need only a PriorityClass.
+  const namespaces = objects.flatMap(({ kind, metadata }) =>
+    kind === 'PriorityClass' ? [undefined] : (metadata.namespace ?? []),
+  );
+  const types = [...new Set(namespaces)].flatMap((namespace) =>
+    Object.entries(KINDS_WITH_NEEDS).flatMap(([apiVersion, kinds]) =>
+      kinds.map((kind) => ({ apiVersion, kind, namespace })),
+    ),
+  );
+  // A ReplicaSet stands for its pods, of which there can be thousands.
+  const live = await pMap(
+    types,
+    (type) => cluster.list(type, type.kind === 'Pod' ? '!pod-template-hash' : ''),
+    CONCURRENT_REQUESTS,
+  );
+  const ofServices = live.flat().filter((one) => services?.has(mapAt(one, 'metadata.labels')[SERVICE_LABEL]));
+  const going = new Set([...objects, ...written, ...ofServices].map(placeOfObject));
+  const spared = sparedObjects(objects, [
+    ...written,
+    ...remainingObjects(live.flat(), going, new Set(rolling.map(placeOf))),
+  ]);
+  return candidates.map((one) => ({ ...one, reason: spared.get(one.live) }));
+}
+
+/** Deletes those of the objects that nothing needs by now, and returns the others. */
+export async function deleteUnlessNeeded<T extends Ref>(
+  cluster: ApplicationCluster,
+  refs: readonly T[],
+  rolling: Future['rolling'] = [],
+): Promise<T[]> {
+  const judged = await withReasonsToStay(cluster, await readUnlisted(cluster, refs), {
+    rolling: [...rolling, ...refs],
+  });
+  for (const { ref, reason } of judged.toSorted((a, b) => applyRank(b.ref) - applyRank(a.ref)))
+    if (reason === undefined) await cluster.api.remove(ref);
+  return judged.flatMap(({ ref, reason }) => (reason === undefined ? [] : ref));
+}
 
 /** @param replaced Deployments whose service has moved to a different Deployment */
 export async function planDeletions(
   cluster: ApplicationCluster,
-  { isComplete, removed, formerObjects, deployments }: ReleaseRequest,
+  request: ReleaseRequest,
   bundle: readonly BundledObject[],
   replaced: readonly ListedObject[],
-): Promise<Pick<LivePlan, 'deletions' | 'kept'>> {
-  const [record, ofOthers] = await Promise.all([cluster.record(), cluster.objectsOfOtherApplications()]);
-  const needed = [...ofOthers, ...bundle.map(bundledRef)];
-  const [keys, names] = [new Set(needed.map(objectKey)), new Set(needed.map(keyInAnyNamespace))];
+): Promise<Required<Pick<LivePlan, 'deletions' | 'kept' | 'spared' | 'refusals'>>> {
+  const { isComplete, isRollback, removed, formerObjects, deployments } = request;
   const roles =
     formerObjects.length === 0 ? [] : deployments.flatMap(({ namespace }) => borderRoleObjects(namespace));
   const former = isComplete
-    ? [...formerObjects, ...record.objects]
+    ? [...formerObjects, ...(await cluster.record()).objects]
     : removed.flatMap(({ objects }) => objects);
-  const candidates = distinctObjects([...roles, ...former, ...replaced]).filter(
-    (one) => one.role !== 'copy' && !keys.has(objectKey(one)),
+  const ofRemoved: ListedObject[] = removed.map((one) => ({ ...deploymentRef(one), digest: '' }));
+  const refs = distinctObjects([...roles, ...former, ...replaced, ...ofRemoved]).filter(
+    ({ role }) => role !== 'copy',
   );
   const services = new Set(deployments.map(({ service }) => service));
-  const isUnneeded = async (one: ListedObject): Promise<ListedObject[]> => {
-    const live = await cluster.read(one);
-    if (live === undefined || statefulSetServicesUsing(live).some((service) => !services.has(service)))
-      return [];
-    // A cluster-scoped object is the same, whichever namespace it is listed under.
-    return live.metadata.namespace === undefined && names.has(keyInAnyNamespace(one)) ? [] : [one];
-  };
-  const unneeded = (await pMap(candidates, isUnneeded, CONCURRENT_REQUESTS)).flat();
+  const unlisted = (await readUnlisted(cluster, refs, bundle.map(bundledRef))).filter(({ live }) =>
+    statefulSetServicesUsing(live).every((service) => services.has(service)),
+  );
+  const written = bundle.map(({ content, namespace }) => ({
+    ...content,
+    metadata: { ...content.metadata, namespace },
+  }));
+  const judged = await withReasonsToStay(
+    cluster,
+    unlisted.filter(({ ref }) => !ref.keep),
+    { written, services: new Set([...services, ...removed.map(({ service }) => service)]) },
+  );
   return {
-    deletions: unneeded.filter(({ keep }) => !keep),
-    kept: unneeded.filter(({ keep }) => keep).map(objectLabel),
+    deletions: judged.flatMap(({ ref, reason }) => (reason || ofRemoved.includes(ref) ? [] : ref)),
+    kept: unlisted.flatMap(({ ref }) => (ref.keep ? objectLabel(ref) : [])),
+    spared: judged.flatMap(({ ref, reason }) => (reason ? { label: objectLabel(ref), reason } : [])),
+    refusals: isRollback
+      ? []
+      : refusalsOfPartialFile(
+          judged,
+          written.filter((one) => !hookOf(one)),
+        ),
   };
+}
+
+/**
+ * A file that lacks what its own pods need is most likely one file of a folder. That may be meant if the cluster keeps the
+ * object, unless the pods lose their Service too.
+ */
+function refusalsOfPartialFile(
+  judged: readonly Candidate<Ref>[],
+  written: readonly KubernetesObject[],
+): LivePlan['refusals'] {
+  const isServiceOf = (workload: KubernetesObject, one: KubernetesObject): boolean =>
+    one.kind === 'Service' && selects(one, workload);
+  const losesService = (workload: KubernetesObject): boolean =>
+    judged.some(({ live, reason }) => !reason && isServiceOf(workload, live)) &&
+    !written.some((one) => isServiceOf(workload, one));
+  return judged.flatMap(({ ref, live }) => {
+    const workload = written.find((one) => podsCannotStartWithout(live, one));
+    if (workload === undefined || (whyObjectIsClaimed(live) && !losesService(workload))) return [];
+    const reason = `the manifests no longer have it, but their ${workload.kind} "${workload.metadata.name}" needs it. A release deletes what its manifests lack: to release only a part, give all the manifests and "--only SERVICE". To manage this object elsewhere, annotate it helm.sh/resource-policy=keep with kubectl, and remove only it from the manifests`;
+    return { key: objectKey(ref), label: objectLabel(ref), reason };
+  });
 }
 
 /**
@@ -75,8 +198,6 @@ export async function deleteUnusedCopies(
   const unused = new Set(
     copies.filter(({ namespace, kind, name }) => !used.has(`${namespace} ${kind} ${name}`)),
   );
-  const ofOthers = new Set((await cluster.objectsOfOtherApplications()).map(objectKey));
-  const own = [...unused].filter((one) => !ofOthers.has(objectKey(one)));
-  await pMap(own, (one) => cluster.api.remove(one), CONCURRENT_REQUESTS);
+  for (const one of await deleteUnlessNeeded(cluster, [...unused])) unused.delete(one);
   return objects.filter((one) => !unused.has(one));
 }

@@ -18,7 +18,7 @@ import { IMAGE_PULL_GRACE_MS, MAX_RESTARTS } from '../service/instances.ts';
 import { listStatefulSets, patchStatefulSet } from '../service/stateful-sets.ts';
 import { whileReportingTraffic, type TrafficDetails } from '../service/traffic-readings.ts';
 import { retryCheckOnRoutingChanges } from '../service/watch-changes.ts';
-import { CONCURRENT_REQUESTS } from './cluster.ts';
+import { bundledRef, CONCURRENT_REQUESTS } from './cluster.ts';
 import { deploymentRef, replicaSetRef, type ReplicaSet } from './deployments.ts';
 import { asInstalled } from './objects.ts';
 import type { ReleasedDeployment, RunningRelease, TrialSizes } from './running-release.ts';
@@ -26,10 +26,16 @@ import { indicesInScope } from './scope.ts';
 import { listNewPods } from './traffic.ts';
 import { valueAt } from '../../domain/applications/references.ts';
 import { SERVING_READINESS_GATE } from '../../domain/discovery/values.ts';
+import { quotaRefusalOf, retryRefusedPods } from './quota.ts';
+import { replaceStuckPods } from './workloads.ts';
 
 const DELAY_MS = 500;
 /** How long a trial's pods must be unschedulable or over quota before `#makeRoom` acts. */
 const NO_ROOM_MS = 5_000;
+/** A canary waits longer, for the default grace period of pods that are stopping, because it then fails. */
+const NO_ROOM_FOR_CANARY_MS = 30_000;
+/** After this long, pods that are still not ready may be waiting for a Service whose change was deferred. */
+const SERVICE_NEEDED_MS = 30_000;
 /** Listing hundreds of pods at every check would slow down the API server that is starting them. */
 const LIST_PAUSE_MS_PER_POD = 10;
 
@@ -42,6 +48,8 @@ interface Progress extends TrafficDetails {
   /** The trials that are smaller than planned, for lack of room. */
   readonly shrunk: Record<string, number>;
   readonly lastExits: Record<string, string>;
+  /** The services whose deferred Services have been applied. */
+  switched?: readonly string[];
 }
 
 interface Waiting {
@@ -55,15 +63,17 @@ interface Waiting {
 export class ReleaseReadiness {
   readonly #running: RunningRelease;
   readonly #sizes: TrialSizes;
+  readonly #canaries: readonly string[];
   readonly #progress: Progress;
   /** By service, the size of each trial that the last check has found. */
   #trials: Record<string, number> = {};
   /** By service. */
   readonly #diagnoses = new Map<string, { readonly waiting: Waiting; readonly validUntil: number }>();
 
-  constructor(running: RunningRelease, sizes: TrialSizes) {
+  constructor(running: RunningRelease, sizes: TrialSizes, canaries: readonly string[]) {
     this.#running = running;
     this.#sizes = sizes;
+    this.#canaries = canaries;
     this.#progress = (lastHeartbeatDetails() as Progress | undefined) ?? {
       startingAt: { '': temporalNow() },
       noRoomSince: {},
@@ -92,6 +102,7 @@ export class ReleaseReadiness {
       .map((index) => asInstalled(this.#running.objectOf({ index })))
       .filter(({ object }) => hasReadinessCheck(object));
     const others = await unreadyObjects(cluster.access.kubernetes, objects, this.#progress.lastExits);
+    if (others.length > 0) await this.#unblock(indices);
     this.#trials = {};
     const awaited = deployments.filter(({ method }) => isUnfinished || method !== 'none');
     const waiting = (await pMap(awaited, (one) => this.#waitingOf(one), CONCURRENT_REQUESTS)).flat();
@@ -103,8 +114,31 @@ export class ReleaseReadiness {
     sendHeartbeat(this.#progress);
     for (const one of waiting) await this.#failIfUnrecoverable(one);
     const reasons = [...waiting.map(({ reason }) => reason), ...others];
-    if (reasons.length > 0) throw new NotYet(`waiting for ${reasons.slice(0, 5).join('; ')}`, DELAY_MS);
-    return this.#trials;
+    if (reasons.length === 0) return this.#trials;
+    if (activityAgeMs() > SERVICE_NEEDED_MS) await this.#applyServicesOfReadyTrials(waiting);
+    throw new NotYet(`waiting for ${reasons.slice(0, 5).join('; ')}`, DELAY_MS);
+  }
+
+  /** Helps the workloads that are not services past the cases in which Kubernetes would wait for long, or for ever. */
+  async #unblock(indices: readonly number[]): Promise<void> {
+    const { cluster } = this.#running;
+    for (const ref of indices.map((index) => bundledRef(this.#running.objectOf({ index })))) {
+      if (ref.apiVersion !== 'apps/v1') continue;
+      if (ref.kind === 'StatefulSet') await replaceStuckPods(cluster, ref, 'forward');
+      if (ref.kind === 'Deployment') await retryRefusedPods(cluster, { ...ref, service: '' });
+    }
+  }
+
+  /** Only for a trial that can serve all requests, and that needs no approval for them. */
+  async #applyServicesOfReadyTrials(waiting: readonly Waiting[]): Promise<void> {
+    for (const one of this.#running.deployments) {
+      const [{ service, count, maxUnavailable = 0 }, { switched = [] }] = [one, this.#progress];
+      if ([...switched, ...this.#canaries, ...waiting.map((other) => other.service)].includes(service))
+        continue;
+      if ((this.#trials[service] ?? -1) < count - maxUnavailable) continue;
+      await this.#running.applyServicesOf(one);
+      this.#progress.switched = [...switched, service];
+    }
   }
 
   async #waitingOf(deployment: ReleasedDeployment): Promise<Waiting[]> {
@@ -142,6 +176,7 @@ export class ReleaseReadiness {
     const next = await listNewPods(this.#running.cluster, deployment);
     const down = next.filter(({ isUp }) => !isUp);
     if (set && isTrial(set)) await this.#makeRoom(deployment, set, next);
+    await retryRefusedPods(this.#running.cluster, target);
     const refused = set?.status?.conditions?.find(({ type }) => type === 'ReplicaFailure')?.message;
     if (refused?.includes('violates PodSecurity'))
       throw new ZonewrightError('GateFailed', `${objectLabel(ref)} cannot start: ${refused}`);
@@ -156,17 +191,18 @@ export class ReleaseReadiness {
 
   async #trialProblem(
     { service, target, hash }: ReleasedDeployment,
-    { spec, status }: ReplicaSet,
+    { metadata, spec, status }: ReplicaSet,
   ): Promise<string | undefined> {
     const size = this.#progress.shrunk[service] ?? this.#sizes[service] ?? spec.replicas;
     if (size !== spec.replicas)
       await this.#running.cluster.api.patch(replicaSetRef(target, hash), { spec: { replicas: size } });
     this.#trials[service] = size;
-    const available = status?.availableReplicas ?? 0;
+    const isCurrent = size <= spec.replicas && status?.observedGeneration === metadata['generation'];
+    const available = (isCurrent && status?.availableReplicas) || 0;
     return available >= size ? undefined : `${available} of ${size} new pods are available`;
   }
 
-  /** Shrinks a trial to the pods that could be scheduled. If no pod could, old pods must be stopped first. */
+  /** Shrinks a trial to the pods that could be scheduled. If no pod could, old pods must be stopped first. A canary does neither. */
   async #makeRoom(
     deployment: ReleasedDeployment,
     trial: ReplicaSet,
@@ -174,18 +210,29 @@ export class ReleaseReadiness {
   ): Promise<void> {
     const [{ service, numbered }, { noRoomSince, shrunk }] = [deployment, this.#progress];
     const placed = pods.filter((pod) => !isUnschedulable(pod)).length;
-    const isOverQuota = trial.status?.conditions?.some(({ message }) => message?.includes('exceeded quota'));
-    if (!isOverQuota && (await this.#mayGetNewNode(pods.find(isUnschedulable)))) return;
-    noRoomSince[service] =
-      placed < pods.length || isOverQuota ? (noRoomSince[service] ?? temporalNow()) : undefined;
-    if (temporalNow() - (noRoomSince[service] ?? Infinity) < NO_ROOM_MS) return;
+    const [pending, overQuota] = [pods.find(isUnschedulable), quotaRefusalOf(trial)];
+    if (!overQuota && (await this.#mayGetNewNode(pending))) return;
+    const [isCanary, reason] = [
+      this.#canaries.includes(service),
+      pending ? whyPodIsNotReady(pending.status) : overQuota,
+    ];
+    noRoomSince[service] = reason ? (noRoomSince[service] ?? temporalNow()) : undefined;
+    if (temporalNow() - (noRoomSince[service] ?? Infinity) < (isCanary ? NO_ROOM_FOR_CANARY_MS : NO_ROOM_MS))
+      return;
     noRoomSince[service] = undefined;
     const { unavailable } = rollingUpdateLimits((await this.#running.versionOf(deployment)).wanted.content);
+    // Like Kubernetes, wait for room if no old pod may stop.
+    if (placed + unavailable === 0) return;
+    if (isCanary)
+      throw new ZonewrightError(
+        'GateFailed',
+        `The canary of ${service} has room for only ${placed} of its ${trial.spec.replicas} pods (${reason}). No old pod was stopped. Make room and retry, or release without a canary`,
+      );
     if (numbered.length > 0) {
       if (pods.filter(({ isUp }) => isUp).length === placed)
         await this.#stopNumberedInstance(deployment, placed + unavailable);
     } else if (placed > 0) shrunk[service] = placed;
-    else if (unavailable > 0) await this.#running.handOver(deployment);
+    else await this.#running.handOver(deployment);
   }
 
   /** True if a pool that can grow suits the pod, and the time for new nodes has not run out. */

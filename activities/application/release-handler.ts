@@ -1,6 +1,5 @@
 /** Opens the release of an application, and undoes all that it has changed. */
-import { applyRank, isJob } from '../../domain/applications/bundle.ts';
-import { valueAt } from '../../domain/applications/references.ts';
+import { isJob } from '../../domain/applications/bundle.ts';
 import { NotYet } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { objectKey } from '../../domain/services/spec/deployment.ts';
@@ -10,12 +9,13 @@ import type { ResourceHandler } from '../runtime/handler-types.ts';
 import { requireOutOfServices } from '../service/kubernetes-services.ts';
 import { ApplicationCluster, type ApplicationAccess, type ApplicationRecord } from './cluster.ts';
 import { replicaSetRef, type ReplicaSet } from './deployments.ts';
-import { deleteUnusedCopies } from './pruning.ts';
+import { deleteUnlessNeeded, deleteUnusedCopies } from './pruning.ts';
 import { Snapshots, type Snapshot } from './snapshots.ts';
 import { goBack, type Versioned, listNewPods } from './traffic.ts';
-import type { PodStatusView } from '../../domain/failures/pod.ts';
 import { lostNodes } from '../service/dead-machines.ts';
 import { isTrial } from '../../domain/applications/deployment.ts';
+import { retryRefusedPods } from './quota.ts';
+import { replaceStuckPods } from './workloads.ts';
 
 const DELAY_MS = 500;
 
@@ -63,7 +63,11 @@ async function undoRelease(
   const [saved, record] = [await snapshots.all(), await cluster.record()];
   for (const one of saved.filter(({ movesTraffic }) => !movesTraffic)) {
     await snapshots.restore(one);
-    if (one.ref.kind === 'StatefulSet' && one.before) await replaceStuckPods(cluster, one);
+    if (one.ref.kind === 'StatefulSet' && one.before && !(await replaceStuckPods(cluster, one.ref, 'back')))
+      throw new NotYet(
+        `waiting until Kubernetes has seen the earlier StatefulSet "${one.ref.name}"`,
+        DELAY_MS,
+      );
   }
   for (const version of versions) await removeVersion(cluster, version, saved);
   // A migration that is still running may need what the release has created. The next release deletes those objects.
@@ -73,8 +77,12 @@ async function undoRelease(
   const created = saved
     .filter((one) => one.before === undefined && !mustStay(one))
     .map(({ ref }) => ({ ...ref, namespace: ref.namespace ?? '' }));
-  for (const ref of created.toSorted((a, b) => applyRank(b) - applyRank(a))) await cluster.api.remove(ref);
-  const deleted = new Set(created.map(objectKey));
+  const spared = await deleteUnlessNeeded(
+    cluster,
+    created,
+    saved.map(({ ref }) => ref),
+  );
+  const deleted = new Set(created.filter((ref) => !spared.includes(ref)).map(objectKey));
   const objects = await deleteUnusedCopies(
     cluster,
     record.objects.filter((one) => !deleted.has(objectKey(one))),
@@ -110,6 +118,7 @@ async function removeVersion(
   }
   // A Deployment that was unhealthy before the release may never finish its rollback, so do not wait.
   if (snapshot === undefined || notReadyReason(snapshot.ref, snapshot.before) !== undefined) return;
+  await retryRefusedPods(cluster, version);
   const live = await cluster.read(snapshot.ref);
   const problem =
     set.spec.replicas > 0
@@ -121,29 +130,6 @@ async function removeVersion(
       `waiting until Deployment "${version.name}" has its earlier pods back: ${problem}`,
       DELAY_MS,
     );
-}
-
-/** A StatefulSet does not replace a pod that has never become ready, not even when its template is put back. */
-async function replaceStuckPods(cluster: ApplicationCluster, { ref }: Snapshot): Promise<void> {
-  const set = await cluster.read(ref);
-  if (set === undefined) return;
-  if (valueAt(set, 'status.observedGeneration') !== valueAt(set, 'metadata.generation'))
-    throw new NotYet(`waiting until Kubernetes has seen the earlier StatefulSet "${ref.name}"`, DELAY_MS);
-  const pods = { apiVersion: 'v1', kind: 'Pod', namespace: ref.namespace };
-  for (const { metadata, status } of await cluster.list<{ status?: PodStatusView }>(
-    pods,
-    'controller-revision-hash',
-  )) {
-    const isOwn = metadata.ownerReferences?.some(
-      ({ kind, name }) => kind === 'StatefulSet' && name === ref.name,
-    );
-    const isOutdated =
-      metadata.labels?.['controller-revision-hash'] !== valueAt(set, 'status.updateRevision');
-    const isReady = status?.conditions?.some(
-      (one) => one.type === 'ContainersReady' && one.status === 'True',
-    );
-    if (isOwn && isOutdated && !isReady) await cluster.api.remove({ ...pods, name: metadata.name });
-  }
 }
 
 async function hasRunningJob(cluster: ApplicationCluster, { objects }: ApplicationRecord): Promise<boolean> {

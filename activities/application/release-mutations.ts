@@ -3,28 +3,42 @@ import pMap from 'p-map';
 import type { Release } from '../../domain/applications/release.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { requireOutOfServices } from '../service/kubernetes-services.ts';
+import { isEndpoint, requireOutOfServices, serves } from '../service/kubernetes-services.ts';
 import { retryCheckOnRoutingChanges } from '../service/watch-changes.ts';
 import { ApplicationCluster, CONCURRENT_REQUESTS, type ApplicationAccess } from './cluster.ts';
-import { replicaSetRef, type ReplicaSet } from './deployments.ts';
+import { hasTemplate, replicaSetRef, type ReplicaSet } from './deployments.ts';
 import { runHookStep, type HookStep } from './hooks.ts';
 import { ReleaseReadiness } from './readiness.ts';
-import { RunningRelease, type ReleasedDeployment, type TrialSizes } from './running-release.ts';
+import {
+  countedVersionOf,
+  RunningRelease,
+  type ReleasedDeployment,
+  type TrialSizes,
+} from './running-release.ts';
 import { settleRelease } from './settle.ts';
 import { Snapshots } from './snapshots.ts';
 import {
   goBack,
   podsByVersion,
+  lacksCapacity,
+  shareTraffic,
   shiftRouters,
   withholdOldPods,
   type Shift,
   type Versioned,
 } from './traffic.ts';
-import { isTrial } from '../../domain/applications/deployment.ts';
+import { isTrial, type Deployment } from '../../domain/applications/deployment.ts';
+import { stopFailedTrial } from './failed-trial.ts';
+import { activityAgeMs } from '../runtime/clock.ts';
+
+/** An old pod that is not back in its Services after this long has lost its node. */
+const READMISSION_MS = 30_000;
 
 interface SizedRelease {
   readonly release: Release;
   readonly sizes: TrialSizes;
+  /** The services whose trial must reach its size beside all old pods. */
+  readonly canaries?: readonly string[];
 }
 
 interface TrafficRollback {
@@ -32,6 +46,7 @@ interface TrafficRollback {
   readonly operation: string;
   readonly sequence: number;
   readonly versions: readonly Versioned[];
+  readonly stopsTrials?: boolean;
 }
 
 export function applicationMutations(access: ApplicationAccess) {
@@ -54,11 +69,16 @@ export function applicationMutations(access: ApplicationAccess) {
     ),
 
     /** Scales the trials to `sizes`, and waits for them and for all other workloads. Returns the trials' actual sizes. */
-    'application.ready': asActivity('wait for the application', async ({ release, sizes }: SizedRelease) =>
-      new ReleaseReadiness(await RunningRelease.open(access, release), sizes).wait(),
+    'application.ready': asActivity(
+      'wait for the application',
+      async ({ release, sizes, canaries = [] }: SizedRelease) =>
+        new ReleaseReadiness(await RunningRelease.open(access, release), sizes, canaries).wait(),
     ),
 
-    /** Changes traffic splits. Returns, by service, the old instances that a split of 100% has left without requests. */
+    /**
+     * Changes traffic splits. Returns, by service, the old instances that a split of 100% has left without requests. It leaves
+     * out a service whose trial is too small for its share.
+     */
     'application.shift': asActivity(
       'move traffic',
       ({ release, shifts }: { readonly release: Release; readonly shifts: readonly Shift[] }) =>
@@ -73,17 +93,31 @@ export function applicationMutations(access: ApplicationAccess) {
               ] as const,
             CONCURRENT_REQUESTS,
           );
-          return Object.fromEntries(idle);
+          return Object.fromEntries(
+            idle.flatMap(([service, numbers]) => (numbers ? [[service, numbers]] : [])),
+          );
+        }),
+    ),
+
+    'application.shareTraffic': asActivity(
+      'give all pods an equal share of the traffic',
+      ({ release, service }: { readonly release: Release; readonly service: string }) =>
+        inRelease(release, async ({ cluster, deployments }): Promise<void> => {
+          for (const one of deployments)
+            if (one.service === service)
+              await shareTraffic(cluster, countedVersionOf(one), release.operation);
         }),
     ),
 
     'application.goBack': asActivity(
       'return traffic to the old pods',
-      ({ application, ...way }: TrafficRollback) => {
+      ({ application, stopsTrials, ...way }: TrafficRollback) => {
         const cluster = new ApplicationCluster(access, application);
-        return retryCheckOnRoutingChanges(access, () =>
-          goBack(cluster, new Snapshots(cluster, way.operation), way),
-        );
+        return retryCheckOnRoutingChanges(access, async () => {
+          await goBack(cluster, new Snapshots(cluster, way.operation), way);
+          if (stopsTrials)
+            await pMap(way.versions, (one) => stopFailedTrial(cluster, one), CONCURRENT_REQUESTS);
+        });
       },
     ),
 
@@ -93,8 +127,7 @@ export function applicationMutations(access: ApplicationAccess) {
       ({ release, complete }: { readonly release: Release; readonly complete: readonly string[] }) =>
         inRelease(release, async (running): Promise<void> => {
           const trials = running.deployments.filter(({ method }) => method === 'trial');
-          for (const one of trials)
-            if (complete.includes(one.service)) await requireCompleteTrial(running, one);
+          for (const one of trials) if (complete.includes(one.service)) await prepareOldPods(running, one);
           await pMap(trials, (one) => running.handOver(one), CONCURRENT_REQUESTS);
         }),
     ),
@@ -110,24 +143,32 @@ async function shift(
   running: RunningRelease,
   deployment: ReleasedDeployment,
   wanted: Shift,
-): Promise<number[]> {
-  const [{ cluster, release }, version] = [running, { ...deployment.target, hash: deployment.hash }];
-  await shiftRouters(cluster, version, wanted);
+): Promise<number[] | undefined> {
+  const [{ cluster, release }, version] = [running, countedVersionOf(deployment)];
+  if (!(await shiftRouters(cluster, version, wanted))) return undefined;
   if (wanted.split?.percent !== 100) return [];
   await running.applyServicesOf(deployment);
   return withholdOldPods(cluster, version, release.operation);
 }
 
-/** All old pods stop at the handover. By then they must get no requests, and the trial must match an autoscaler's count. */
-async function requireCompleteTrial(running: RunningRelease, deployment: ReleasedDeployment): Promise<void> {
-  const [{ cluster }, ref] = [running, replicaSetRef(deployment.target, deployment.hash)];
-  const set = await cluster.read<ReplicaSet>(ref);
+/**
+ * All old pods stop at the handover of a complete trial, so they must get no requests by then. If another writer has scaled
+ * the Deployment or edited its template, Kubernetes rolls it instead, and the old pods must serve meanwhile.
+ */
+async function prepareOldPods(running: RunningRelease, deployment: ReleasedDeployment): Promise<void> {
+  const [{ cluster, release }, version] = [running, countedVersionOf(deployment)];
+  const set = await cluster.read<ReplicaSet>(replicaSetRef(version, version.hash));
   if (set === undefined || !isTrial(set)) return;
-  const { replicas = 1 } = (await running.versionOf(deployment)).wanted.content.spec;
-  if (set.spec.replicas !== replicas) await cluster.api.patch(ref, { spec: { replicas } });
-  if ((set.status?.availableReplicas ?? 0) !== replicas)
-    throw new NotYet(`waiting for ${replicas} new pods of ${deployment.service}`, 250);
-  requireOutOfServices(
-    (await podsByVersion(cluster, deployment)).old.filter(({ isWithdrawn }) => isWithdrawn),
-  );
+  const { content, namespace, live } = (await running.versionOf(deployment)).wanted;
+  const { spec } = (await cluster.dryRun.applyAndRead(content, namespace)) as Deployment;
+  const isOutdated = spec.replicas !== set.spec.replicas || !hasTemplate(set, spec.template);
+  const mustRoll =
+    live && deployment.numbered.length === 0 && (isOutdated || (await lacksCapacity(cluster, version, 100)));
+  if (mustRoll) await shareTraffic(cluster, version, release.operation);
+  else if ((set.status?.availableReplicas ?? 0) < set.spec.replicas)
+    throw new NotYet(`waiting for ${set.spec.replicas} new pods of ${version.service}`, 250);
+  const { old } = await podsByVersion(cluster, version);
+  if (!mustRoll) return requireOutOfServices(old.filter(({ isWithdrawn }) => isWithdrawn));
+  if (old.some((pod) => serves(pod) && !isEndpoint(pod)) && activityAgeMs() < READMISSION_MS)
+    throw new NotYet(`waiting until the old pods of ${version.service} are back in their Services`, 250);
 }

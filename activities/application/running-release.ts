@@ -18,16 +18,36 @@ import {
 } from '../../domain/applications/release.ts';
 import { installObjects } from '../cloud/kubernetes/installer.ts';
 import { ApplicationCluster, bundledRef, CONCURRENT_REQUESTS, type ApplicationAccess } from './cluster.ts';
-import { listReplicaSets, templateHashOf, WantedDeployments, replicaSetRef } from './deployments.ts';
+import {
+  listReplicaSets,
+  templateHashOf,
+  WantedDeployments,
+  replicaSetRef,
+  type ReplicaSet,
+} from './deployments.ts';
 import { markedDeployment, markerOf, markService } from './markers.ts';
 import { applyObject, asInstalled } from './objects.ts';
 import { distinctObjects, listedObject } from './pruning.ts';
 import { indicesInScope } from './scope.ts';
 import { Snapshots } from './snapshots.ts';
-import { readmitPods } from './traffic.ts';
-import { createReplicaSet, handOver, resume, saveDeployment, type NewVersion } from './trial.ts';
+import { endStandby, readmitPods, type CountedVersion } from './traffic.ts';
+import {
+  applyDeployment,
+  createReplicaSet,
+  handOver,
+  resume,
+  saveDeployment,
+  type NewVersion,
+} from './trial.ts';
 import { isCrd } from '../../domain/zone/kubernetes/apis.ts';
 import { isTrial } from '../../domain/applications/deployment.ts';
+import {
+  portsWithAdditions,
+  routesTo,
+  steersTraffic,
+  takesEndpoints,
+} from '../../domain/applications/service-changes.ts';
+import { deleteSavedLogs } from './failed-trial.ts';
 
 /** The API server starts using a changed CustomResourceDefinition shortly after the write, and does not say when. */
 const NEW_SCHEMA_MS = 1_000;
@@ -35,6 +55,13 @@ const NEW_SCHEMA_MS = 1_000;
 export interface ReleasedDeployment extends DeploymentChange {
   readonly target: DeploymentTarget;
 }
+
+export const countedVersionOf = ({
+  target,
+  hash,
+  count,
+  formerCount,
+}: ReleasedDeployment): CountedVersion => ({ ...target, hash, count, formerCount });
 
 /** By service, how many pods its trial is to have. */
 export type TrialSizes = Readonly<Record<string, number>>;
@@ -63,16 +90,19 @@ export class RunningRelease {
     return new RunningRelease(cluster, release, await cluster.bundle(release));
   }
 
-  async versionOf({ target, hash, count }: ReleasedDeployment): Promise<NewVersion> {
+  async versionOf({ target, hash, count, formerCount }: ReleasedDeployment): Promise<NewVersion> {
     const { restart, startedAt } = this.release;
     this.#wanted ??= new WantedDeployments(this.cluster, this.bundle, restart ? startedAt : undefined);
+    // If the approved plan does not change the count, it stays with the writer that has scaled the Deployment since.
+    const counted = { ...target, ...(count === formerCount && { keepsCount: true as const }) };
     // `count` already includes the pods that the Deployment takes over from other workloads.
-    return { target, hash, wanted: await this.#wanted.of(target, count) };
+    return { target, hash, wanted: await this.#wanted.of(counted, count) };
   }
 
   /** Applies the objects and starts all Deployments. A Deployment with a trial stays as it is. */
   async start(sizes: TrialSizes): Promise<void> {
-    const changes = this.release.live.changes.filter((change) => !this.#waitsForTrial(change));
+    const deferred = this.#withRoutes(await this.#applyAddedPorts());
+    const changes = this.release.live.changes.filter((change) => !deferred.includes(change));
     const comesFirst = (change: ObjectChange): boolean => isAppliedBeforePods(this.objectOf(change).content);
     await this.#recordObjects(false);
     await this.#apply(changes.filter(comesFirst));
@@ -90,20 +120,44 @@ export class RunningRelease {
   /** Ends a trial. Kubernetes replaces the Deployment's remaining old pods. */
   async handOver(deployment: ReleasedDeployment): Promise<void> {
     await this.applyServicesOf(deployment);
+    await endStandby(this.cluster, deployment.service, this.release.operation);
     await handOver(this.cluster, this.snapshots, await this.versionOf(deployment));
   }
 
-  /** Applies the Services that select a trial's pods. Until this call, those Services send traffic to the old pods. */
+  /** Applies the Services that select a trial's pods, and their routes. Until this call, they keep the old pods. */
   applyServicesOf(deployment: ReleasedDeployment): Promise<void> {
-    return this.#apply(this.release.live.changes.filter((change) => this.#isServiceOf(deployment, change)));
+    const services = this.release.live.changes.filter((change) => this.#isServiceOf(deployment, change));
+    return this.#apply(this.#withRoutes(services));
   }
 
   objectOf({ index }: Pick<ObjectChange, 'index'>): BundledObject {
     return this.bundle[index] as BundledObject;
   }
 
-  #waitsForTrial(change: ObjectChange): boolean {
-    return this.deployments.some((one) => this.#isServiceOf(one, change));
+  /** Returns the Services whose change must wait for a trial. They get their new ports now, which other pods may need. */
+  async #applyAddedPorts(): Promise<ObjectChange[]> {
+    const deferred: ObjectChange[] = [];
+    for (const change of this.release.live.changes) {
+      if (!this.deployments.some((one) => this.#isServiceOf(one, change))) continue;
+      const [{ content }, ref] = [this.objectOf(change), bundledRef(this.objectOf(change))];
+      const live = await this.cluster.read(ref);
+      if (live === undefined || !takesEndpoints(live, content)) continue;
+      deferred.push(change);
+      const [ports, { resourceVersion }] = [portsWithAdditions(live, content), live.metadata];
+      if (ports === undefined) continue;
+      await this.snapshots.save({ ref, before: live, movesTraffic: true });
+      await this.cluster.api.patch(ref, { metadata: { resourceVersion }, spec: { ports } });
+    }
+    return deferred;
+  }
+
+  #withRoutes(services: readonly ObjectChange[]): ObjectChange[] {
+    const backends = services.map((change) => bundledRef(this.objectOf(change)));
+    const isRoute = (change: ObjectChange): boolean => {
+      const { content, namespace } = this.objectOf(change);
+      return backends.some((one) => one.namespace === namespace && routesTo(content, one.name));
+    };
+    return [...services, ...this.release.live.changes.filter(isRoute)];
   }
 
   #isServiceOf({ method, target }: ReleasedDeployment, change: ObjectChange): boolean {
@@ -154,8 +208,8 @@ export class RunningRelease {
     const isUndone = live
       ? change.action === 'update' && ref.kind !== 'PersistentVolumeClaim'
       : one.role !== 'copy' && !isNeverDeleted(one.content);
-    if (isUndone && !isJob(ref))
-      await this.snapshots.save({ ref, before: live, movesTraffic: this.#waitsForTrial(change) });
+    const movesTraffic = steersTraffic(one.content) || ref.kind === 'Deployment';
+    if (isUndone && !isJob(ref)) await this.snapshots.save({ ref, before: live, movesTraffic });
     await applyObject(this.cluster, one, live);
   }
 
@@ -172,11 +226,13 @@ export class RunningRelease {
     const version = await this.versionOf(deployment);
     if (!startsNewPods(deployment)) {
       await saveDeployment(snapshots, version);
-      return applyObject(cluster, version.wanted, version.wanted.live);
+      await applyDeployment(cluster, version.wanted);
+      return;
     }
     await createReplicaSet(cluster, snapshots, version, trialSize);
     await readmitPods(cluster, target, hash);
-    const set = await cluster.read(replicaSetRef(target, hash));
+    const set = await cluster.read<ReplicaSet>(replicaSetRef(target, hash));
+    if (method === 'trial' && set?.spec.replicas === 0) await deleteSavedLogs(cluster, set);
     if (method !== 'trial' || (set && !isTrial(set))) await this.handOver(deployment);
   }
 

@@ -1,6 +1,5 @@
 /** Ends a committed release. Afterwards the cluster holds only what the manifests describe. */
 import pMap from 'p-map';
-import { applyRank } from '../../domain/applications/bundle.ts';
 import type { DeploymentName } from '../../domain/applications/release.ts';
 import { WHOLE_DEPLOYMENT } from '../../domain/discovery/deployment-pods.ts';
 import { NotYet } from '../../domain/errors.ts';
@@ -12,10 +11,11 @@ import { changeTrafficSplit } from '../service/traffic.ts';
 import { bundledRef, CONCURRENT_REQUESTS, type ApplicationCluster } from './cluster.ts';
 import { deploymentRef, listReplicaSets, replicaSetRef, templateHashOf } from './deployments.ts';
 import { markerOf, markService } from './markers.ts';
-import { deleteUnusedCopies, distinctObjects } from './pruning.ts';
+import { deleteUnlessNeeded, deleteUnusedCopies, distinctObjects } from './pruning.ts';
 import type { ReleasedDeployment, RunningRelease } from './running-release.ts';
 import { listNewPods } from './traffic.ts';
 import { isTrial } from '../../domain/applications/deployment.ts';
+import { whyObjectIsClaimed } from '../../domain/applications/deletion.ts';
 
 const DELAY_MS = 500;
 
@@ -27,7 +27,7 @@ export async function settleRelease(running: RunningRelease): Promise<void> {
   await pMap(changed, (one) => settleDeployment(running, one), CONCURRENT_REQUESTS);
   for (const one of release.removed)
     await removeService(cluster, one, !wanted.has(objectKey(deploymentRef(one))));
-  for (const one of deletions.toSorted((a, b) => applyRank(b) - applyRank(a))) await cluster.api.remove(one);
+  await deleteUnlessNeeded(cluster, deletions);
   await snapshots.discard('all');
   const [record, deleted] = [await cluster.record(), new Set(deletions.map(objectKey))];
   const formerCopies = release.formerObjects.filter(({ role }) => role === 'copy');
@@ -73,7 +73,11 @@ async function removeService(
   name: DeploymentName,
   deletes: boolean,
 ): Promise<void> {
+  await changeTrafficSplit(cluster.access, name.service, () => undefined);
   if (deletes) {
+    // The pods of a Deployment that stays need its marker, without which they never pass their readiness gate.
+    const live = await cluster.read(deploymentRef(name));
+    if (live && whyObjectIsClaimed(live)) return;
     await cluster.api.remove(deploymentRef(name));
     for (const set of await listReplicaSets(cluster, name))
       await cluster.api.remove({ ...replicaSetRef(name, ''), name: set.metadata.name });
@@ -82,6 +86,5 @@ async function removeService(
     const left = pods.find(({ generation, node }) => generation === WHOLE_DEPLOYMENT && !lost.includes(node));
     if (left) throw new NotYet(`waiting until ${left.name} has terminated`, DELAY_MS);
   }
-  await changeTrafficSplit(cluster.access, name.service, () => undefined);
   await cluster.api.remove(markerOf(name.service));
 }

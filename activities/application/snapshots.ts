@@ -1,4 +1,4 @@
-/** Before a release changes an object, it saves the object in a Secret. An undo puts back exactly what was there. */
+/** Before a release changes an object, it saves the object in a Secret. An undo takes back only the release's own changes. */
 import { gunzipSync, gzipSync } from 'node:zlib';
 import pMap from 'p-map';
 import { objectDifferenceLines } from '../../domain/applications/difference.ts';
@@ -14,6 +14,14 @@ import {
   type ApplicationCluster,
   type LiveObject,
 } from './cluster.ts';
+import { unionOfFields, withFieldsUndone } from '../../domain/applications/field-ownership.ts';
+import { httpStatusOfKubernetesError, retryOnConflict } from '../cloud/kubernetes/errors.ts';
+import {
+  isInstaller,
+  managersOf,
+  ownershipOf,
+  type ManagedFields,
+} from '../cloud/kubernetes/field-managers.ts';
 
 const OPERATION_LABEL = 'zonewright.dev/release';
 const SECRETS = { apiVersion: 'v1', kind: 'Secret', namespace: RECORDS_NAMESPACE };
@@ -22,7 +30,7 @@ export interface Snapshot {
   readonly ref: ObjectRef;
   /** Absent if the release creates the object. */
   readonly before?: LiveObject | undefined;
-  /** Set if the object decides which version gets requests. Such an object is restored before the user is asked about a failure. */
+  /** Set if the object decides which version runs or gets requests. Such an object is restored before the user is asked about a failure. */
   readonly movesTraffic?: boolean;
   /** Set for a Deployment whose count an autoscaler controls. */
   readonly keepsReplicas?: boolean;
@@ -62,20 +70,33 @@ export class Snapshots {
     return texts.map((text) => JSON.parse(text.toString()) as Snapshot);
   }
 
-  /** Puts back an object that existed before. */
+  /** Puts back an object that existed before, unless another writer has deleted it. */
   async restore({ ref, before, keepsReplicas }: Snapshot): Promise<void> {
     if (before === undefined) return;
-    const [{ api }, live] = [this.#cluster, await this.#cluster.read(ref)];
-    const { managedFields, ...metadata } = before.metadata;
-    const replicas = keepsReplicas &&
-      live && { spec: { ...(before['spec'] as object), replicas: valueAt(live, 'spec.replicas') } };
-    const identity = { uid: live?.metadata.uid, resourceVersion: live?.metadata.resourceVersion };
-    const object: KubernetesObject = { ...before, ...replicas, metadata: { ...metadata, ...identity } };
+    const cluster = this.#cluster;
+    const update = (write: (live: LiveObject) => Promise<unknown>): Promise<unknown> =>
+      retryOnConflict(async () => {
+        const live = await cluster.read(ref);
+        return live && write(live);
+      });
+    const replaceWith = async (live: LiveObject, earlier: KubernetesObject): Promise<void> => {
+      const object = withLiveState(earlier, live, { keepsReplicas, before });
+      if (!isSame(live, object)) await cluster.api.replace(object, ref.namespace ?? '');
+    };
     try {
-      if (live === undefined) await api.create(object, ref.namespace ?? '');
-      else if (!isSame(live, object)) await api.replace(object, ref.namespace ?? '');
-      // Restore the field managers too. Otherwise a later server-side apply could never remove the restored fields.
-      await api.patch(ref, { metadata: { managedFields } });
+      await update((live) =>
+        replaceWith(live, withOthersChanges(before, live)).catch((error: unknown) => {
+          // Another writer's change can depend on the release's, such as the mount of a new volume.
+          if (httpStatusOfKubernetesError(error) !== 422) throw error;
+          return replaceWith(live, before);
+        }),
+      );
+      await update((live) => {
+        const { resourceVersion } = live.metadata;
+        return cluster.api.patch(ref, {
+          metadata: { resourceVersion, managedFields: managersAfterUndo(before, live) },
+        });
+      });
     } catch (error) {
       throw ref.kind === 'Secret' ? withoutContent(error) : error;
     }
@@ -95,6 +116,44 @@ export class Snapshots {
   get #selector(): string {
     return `${APPLICATION_LABEL}=${this.#cluster.application},${OPERATION_LABEL}=${this.#operation}`;
   }
+}
+
+const isOwn = ({ manager }: ManagedFields): boolean => manager.startsWith('zonewright');
+
+/** The release has taken over the fields of kubectl and Helm, so it is the release that has removed them. */
+const withOthersChanges = (before: LiveObject, live: LiveObject): KubernetesObject =>
+  withFieldsUndone(live, before, [
+    ownershipOf(live, isOwn),
+    ownershipOf(before, (one) => isOwn(one) || isInstaller(one)),
+  ]) as KubernetesObject;
+
+function withLiveState(
+  earlier: KubernetesObject,
+  live: LiveObject,
+  { keepsReplicas, before }: { readonly keepsReplicas: boolean | undefined; readonly before: LiveObject },
+): KubernetesObject {
+  const { labels, annotations, finalizers, ownerReferences } = earlier.metadata;
+  const spec = earlier['spec'] && {
+    ...mapAt(earlier, 'spec'),
+    ...(keepsReplicas && { replicas: valueAt(live, 'spec.replicas') }),
+    // A handover ends a user's pause.
+    ...(valueAt(before, 'spec.paused') === true && { paused: true }),
+  };
+  return {
+    ...earlier,
+    spec,
+    metadata: { ...live.metadata, labels, annotations, finalizers, ownerReferences },
+  };
+}
+
+/** Without their earlier managers, a later server-side apply could never remove the restored fields. */
+function managersAfterUndo(before: LiveObject, live: LiveObject): ManagedFields[] {
+  const entries = [...managersOf(before), ...managersOf(live).filter((one) => !isOwn(one))];
+  const byManager = Map.groupBy(entries, (one) => [one.manager, one.operation, one.subresource].join());
+  return [...byManager.values()].map((same) => ({
+    ...(same.at(-1) as ManagedFields),
+    fieldsV1: same.map(({ fieldsV1 = {} }) => fieldsV1).reduce(unionOfFields),
+  }));
 }
 
 const isSame = (live: KubernetesObject, object: KubernetesObject): boolean =>

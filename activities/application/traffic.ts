@@ -1,9 +1,9 @@
 /** Moves requests between a trial and the pods that it replaces: in the routers, and in Kubernetes Services. */
 import pMap from 'p-map';
-import type { DeploymentName } from '../../domain/applications/release.ts';
+import type { DeploymentChange, DeploymentName } from '../../domain/applications/release.ts';
 import { blockOfTemplate, TEMPLATE_HASH_LABEL } from '../../domain/discovery/deployment-pods.ts';
 import type { TrafficSplit } from '../../domain/discovery/traffic.ts';
-import { DEREGISTERED_ANNOTATION } from '../../domain/discovery/values.ts';
+import { DEREGISTERED_ANNOTATION, SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { valueAt } from '../../domain/applications/references.ts';
 import { readEffectiveRouting } from '../service/current-routing.ts';
@@ -18,15 +18,73 @@ import { requireReached } from '../service/reachability.ts';
 import { outdatedRouters, registeredAddressMatchesPodIp } from '../service/routing.ts';
 import { advanceSplit, changeTrafficSplit, requireApplied } from '../service/traffic.ts';
 import { CONCURRENT_REQUESTS, type ApplicationCluster } from './cluster.ts';
-import { replicaSetRef, type ReplicaSet } from './deployments.ts';
+import { deploymentRef, replicaSetRef, type ReplicaSet } from './deployments.ts';
 import type { Snapshots } from './snapshots.ts';
-import { isTrial } from '../../domain/applications/deployment.ts';
+import { isTrial, podsNeededFor, type Deployment } from '../../domain/applications/deployment.ts';
 
 const DELAY_MS = 250;
 
 export interface Versioned extends DeploymentName {
   /** The `pod-template-hash` of the new version. */
   readonly hash: string;
+}
+
+export type CountedVersion = Versioned & Pick<DeploymentChange, 'count' | 'formerCount'>;
+
+/**
+ * True if a trial has too few pods for its share of the traffic, because the Deployment has been scaled up or pods were lost.
+ *
+ * @param healthyPods default: the trial's available pods
+ */
+export async function lacksCapacity(
+  cluster: ApplicationCluster,
+  version: CountedVersion,
+  percent: number | undefined,
+  healthyPods?: number,
+): Promise<boolean> {
+  if (!percent) return false;
+  const [live, set] = await Promise.all([
+    cluster.read<Deployment>(deploymentRef(version)),
+    cluster.read<ReplicaSet>(replicaSetRef(version, version.hash)),
+  ]);
+  if (!live || !set || !isTrial(set)) return false;
+  const replicas = live.spec.replicas === version.formerCount ? version.count : live.spec.replicas;
+  // An equal share could be more than a canary's own, once its lost pods are back.
+  const pods = percent === 100 ? (healthyPods ?? set.status?.availableReplicas ?? 0) : set.spec.replicas;
+  return pods < podsNeededFor(percent, { ...live, spec: { ...live.spec, replicas } });
+}
+
+/** Gives every old and new pod an equal share of the traffic, in the routers and in Kubernetes Services. */
+export async function shareTraffic(
+  cluster: ApplicationCluster,
+  version: Versioned,
+  operation: string,
+): Promise<void> {
+  await changeTrafficSplit(cluster.access, version.service, (stored) =>
+    stored?.operation === operation && stored.percent ? { ...stored, percent: undefined } : stored,
+  );
+  await readmitOldPods(cluster, version, operation);
+}
+
+/** Lets new pods that Kubernetes starts in place of old ones get requests as soon as they are ready. */
+export async function endStandby(
+  { access }: ApplicationCluster,
+  service: string,
+  operation: string,
+): Promise<void> {
+  await changeTrafficSplit(access, service, (stored) =>
+    stored?.operation === operation && stored.percent === 0 ? { ...stored, percent: undefined } : stored,
+  );
+}
+
+async function readmitOldPods(
+  cluster: ApplicationCluster,
+  version: Versioned,
+  operation: string,
+): Promise<void> {
+  const { old } = await podsByVersion(cluster, version);
+  const withheld = old.filter(({ withdrawnBy }) => withdrawnBy === operation);
+  await setPodsDeregistered(cluster.clients, withheld, null);
 }
 
 export async function listNewPods(
@@ -91,12 +149,16 @@ export interface Shift {
   readonly count?: number | undefined;
 }
 
-/** @throws {NotYet} until every router has reached the new pods and applies the split */
+/**
+ * Returns false if the trial is too small for its share, and all pods get an equal share instead.
+ *
+ * @throws {NotYet} until every router has reached the new pods and applies the split
+ */
 export async function shiftRouters(
   cluster: ApplicationCluster,
-  version: Versioned,
+  version: CountedVersion,
   { service, split, count }: Shift,
-): Promise<void> {
+): Promise<boolean> {
   const [next, routing] = await Promise.all([
     listNewPods(cluster, version),
     readEffectiveRouting(cluster.access, service),
@@ -118,9 +180,24 @@ export async function shiftRouters(
     registered.map(({ number }) => number),
     wanted,
   );
-  if (split === undefined) return;
-  await advanceSplit(cluster.access, service, split);
+  if (split === undefined) return true;
+  const percent = (await lacksCapacity(cluster, version, split.percent)) ? undefined : split.percent;
+  const stored = await advanceSplit(cluster.access, service, { ...split, percent });
   await requireApplied(cluster.access, service, split);
+  return stored?.percent === split.percent;
+}
+
+export async function selectedByServices(
+  cluster: ApplicationCluster,
+  { namespace }: DeploymentName,
+  pods: readonly InstancePod[],
+): Promise<InstancePod[]> {
+  const selectors = (await cluster.list({ apiVersion: 'v1', kind: 'Service', namespace }))
+    .map((one) => Object.entries(valueAt(one, 'spec.selector') ?? {}))
+    .filter(({ length }) => length > 0);
+  return pods.filter(({ labels }) =>
+    selectors.some((selector) => selector.every(([key, value]) => labels[key] === value)),
+  );
 }
 
 /** Takes the old pods out of the Services that select them. Returns their numbers. */
@@ -129,19 +206,12 @@ export async function withholdOldPods(
   version: Versioned,
   operation: string,
 ): Promise<number[]> {
-  const [{ old }, services] = await Promise.all([
-    podsByVersion(cluster, version),
-    cluster.list({ apiVersion: 'v1', kind: 'Service', namespace: version.namespace }),
-  ]);
-  const selectors = services
-    .map((one) => Object.entries(valueAt(one, 'spec.selector') ?? {}))
-    .filter(({ length }) => length > 0);
-  const isSelected = ({ labels }: InstancePod): boolean =>
-    selectors.some((selector) => selector.every(([key, value]) => labels[key] === value));
+  const { old } = await podsByVersion(cluster, version);
+  const selected = new Set(await selectedByServices(cluster, version, old));
   // Pods that no Service selects stay registered, so that a rollback takes a single write. StatefulSet pods are always
   // deregistered, because `service.retire` requires that.
   const going = old.filter(
-    (pod) => !pod.isWithdrawn && (isSelected(pod) || !(TEMPLATE_HASH_LABEL in pod.labels)),
+    (pod) => !pod.isWithdrawn && (selected.has(pod) || !(TEMPLATE_HASH_LABEL in pod.labels)),
   );
   await setPodsDeregistered(cluster.clients, going, operation);
   return old.map(({ number }) => number);
@@ -182,12 +252,7 @@ export async function goBack(
             ? { operation, sequence, percent, first: blockOfTemplate(version.hash), before: stored.before }
             : stored,
         );
-        const { old } = await podsByVersion(cluster, version);
-        await setPodsDeregistered(
-          cluster.clients,
-          old.filter(({ withdrawnBy }) => withdrawnBy === operation),
-          null,
-        );
+        await readmitOldPods(cluster, version, operation);
         return percent === 0 ? [version] : [];
       },
       CONCURRENT_REQUESTS,
@@ -210,8 +275,16 @@ async function podsToWithhold(
   version: Versioned,
 ): Promise<InstancePod[] | undefined> {
   const { next, old } = await podsByVersion(cluster, version);
-  if (!old.some(serves)) return undefined;
-  if (!old.some(isEndpoint))
+  if (!old.some(serves) && !(await hasUnlabelledPods(cluster, version))) return undefined;
+  if (old.some(serves) && !old.some(isEndpoint))
     throw new NotYet(`waiting until an old pod of "${version.service}" is ready`, DELAY_MS);
   return next.filter(({ isWithdrawn }) => !isWithdrawn);
+}
+
+/** True if pods that kubectl or Helm has started are serving. They lack the service's label. */
+async function hasUnlabelledPods(cluster: ApplicationCluster, version: Versioned): Promise<boolean> {
+  const live = await cluster.read<Deployment>(deploymentRef(version));
+  return (
+    Boolean(valueAt(live, 'status.availableReplicas')) && !live?.spec.template.metadata.labels[SERVICE_LABEL]
+  );
 }

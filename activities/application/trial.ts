@@ -4,7 +4,7 @@ import type { DeploymentTarget } from '../../domain/applications/release.ts';
 import { TEMPLATE_HASH_LABEL } from '../../domain/discovery/deployment-pods.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { VERSION_ANNOTATION } from '../../domain/services/kubernetes/namespace-marker.ts';
-import type { ApplicationCluster, LiveObject } from './cluster.ts';
+import { bundledRef, type ApplicationCluster, type LiveObject } from './cluster.ts';
 import {
   deploymentRef,
   hasTemplate,
@@ -13,8 +13,9 @@ import {
   type ReplicaSet,
   type WantedDeployment,
 } from './deployments.ts';
-import { applyObject, takeOverFields, formerInstaller } from './objects.ts';
+import { takeOverFields, formerInstaller } from './objects.ts';
 import type { Snapshots } from './snapshots.ts';
+import { retryOnConflict } from '../cloud/kubernetes/errors.ts';
 
 const DELAY_MS = 100;
 const REVISION_ANNOTATION = 'deployment.kubernetes.io/revision';
@@ -39,6 +40,23 @@ export const saveDeployment = (
     movesTraffic: true,
     keepsReplicas: wanted.isAutoscaled,
   });
+
+/** An apply that is not meant to change the count must not undo a scaling that has happened since the Deployment was read. */
+export async function applyDeployment(
+  cluster: ApplicationCluster,
+  wanted: WantedDeployment,
+): Promise<LiveObject & Deployment> {
+  const { content, live, namespace } = wanted;
+  await takeOverFields(cluster, wanted, live);
+  return retryOnConflict(async () => {
+    const keepsCount = content.spec.replicas === live?.spec.replicas;
+    const latest = keepsCount ? await cluster.read<Deployment>(bundledRef(wanted)) : undefined;
+    const metadata = { ...content.metadata, resourceVersion: latest?.metadata.resourceVersion };
+    const spec = { ...content.spec, replicas: (latest ?? content).spec.replicas };
+    return (await cluster.api.applyAndRead({ ...content, metadata, spec }, namespace)) as LiveObject &
+      Deployment;
+  });
+}
 
 /** Does nothing if the ReplicaSet exists. */
 export async function createReplicaSet(
@@ -92,7 +110,7 @@ export async function handOver(
   version: NewVersion,
 ): Promise<void> {
   const { target, hash, wanted } = version;
-  const [ref, setRef] = [deploymentRef(target), replicaSetRef(target, hash)];
+  const setRef = replicaSetRef(target, hash);
   const set = await cluster.read<ReplicaSet>(setRef);
   const mustAdopt = set !== undefined && isTrial(set);
   await saveDeployment(snapshots, version);
@@ -100,8 +118,7 @@ export async function handOver(
     ...wanted.content,
     spec: { ...wanted.content.spec, paused: mustAdopt || wanted.live?.spec.paused === true || undefined },
   };
-  await applyObject(cluster, { ...wanted, content }, wanted.live);
-  const live = (await cluster.read<Deployment>(ref)) as LiveObject & Deployment;
+  const live = await applyDeployment(cluster, { ...wanted, content });
   if (mustAdopt) await adopt(cluster, version, live, set);
   if (!live.spec.paused || wanted.content.spec.paused) return;
   const adopted = await cluster.read<ReplicaSet>(setRef);
@@ -111,7 +128,12 @@ export async function handOver(
     adopted.metadata.annotations?.[REVISION_ANNOTATION] === undefined
   )
     throw new NotYet(`waiting until Deployment "${target.name}" has adopted its new pods`, DELAY_MS);
-  await applyObject(cluster, wanted, undefined);
+  const { replicas } = live.spec;
+  await applyDeployment(cluster, {
+    ...wanted,
+    live,
+    content: { ...wanted.content, spec: { ...wanted.content.spec, replicas } },
+  });
   await resume(cluster, target);
 }
 

@@ -98,7 +98,7 @@ export async function listSelectedPods(
   selection: PodSelection,
 ): Promise<readonly InstancePod[]> {
   const { items } = await listPods(connection, await pathOf(connection, selection));
-  return sorted(items.map(podOf));
+  return sorted(items.map(instancePodOf));
 }
 
 /** Returns the resource version from which a watch on pods delivers only later changes. */
@@ -125,7 +125,7 @@ export class InstancePodWatch {
     if (this.#pods !== undefined) return sorted([...this.#pods.values()]);
     const path = await pathOf(this.#connection, this.#selection);
     const { items, metadata } = await listPods(this.#connection, path);
-    const pods = items.map(podOf);
+    const pods = items.map(instancePodOf);
     this.#pods = new Map(pods.map((pod) => [pod.uid, pod]));
     void this.#follow(this.#pods, `${path}&watch=1&resourceVersion=${metadata.resourceVersion}`);
     return sorted(pods);
@@ -148,7 +148,7 @@ export class InstancePodWatch {
         for (const line of lines) {
           const { type, object } = JSON.parse(line) as { type: string; object: V1Pod };
           if (type === 'ERROR') return;
-          const pod = podOf(object);
+          const pod = instancePodOf(object);
           if (type === 'DELETED') pods.delete(pod.uid);
           else pods.set(pod.uid, pod);
         }
@@ -217,7 +217,7 @@ async function send(
 
 const sorted = (pods: readonly InstancePod[]): InstancePod[] => pods.toSorted((a, b) => a.number - b.number);
 
-function podOf({ metadata, spec, status }: V1Pod): InstancePod {
+export function instancePodOf({ metadata, spec, status }: V1Pod): InstancePod {
   const labels = metadata?.labels ?? {};
   const templateHash = INSTANCE_NUMBER_LABEL in labels ? undefined : labels[TEMPLATE_HASH_LABEL];
   // An init container that keeps failing may be waiting for something, so its restarts do not count.

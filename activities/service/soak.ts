@@ -2,14 +2,11 @@
 import { ApplicationFailure, Context } from '@temporalio/activity';
 import { SERVING_READINESS_GATE } from '../../domain/discovery/values.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { lastExitText } from '../../domain/failures/pod.ts';
-import { errorRateProblem } from '../../domain/services/health/error-rates.ts';
+import { errorRateProblem, sumRequestCounts } from '../../domain/services/health/error-rates.ts';
 import { instanceFailureText } from '../../domain/services/health/instance-changes.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
 import { formatTime } from '../../domain/text/time.ts';
-import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
-import { whyPodIsDown, statusWithLastOutput } from '../cloud/kubernetes/pods.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
@@ -22,12 +19,11 @@ import { readServiceRouting, type ServiceRouting } from './routing.ts';
 import { connectKubernetesClients, type KubernetesClients } from './stateful-sets.ts';
 import { measureTraffic, type TrafficDetails } from './traffic-readings.ts';
 import { retryCheckOnPodChanges } from './watch-changes.ts';
+import { conditionOf, idOf, isEvicted, judgePod, type SeenPods } from './pod-health.ts';
 
 /** The base delay between checks. Each instance adds a millisecond, because a check reads every registration. */
 const DELAY_MS = 250;
 const PROBE_EVERY_MS = 1_000;
-/** For this long after a node is ready again, failures of its pods are attributed to the node. */
-const NODE_SETTLES_MS = 30_000;
 /** Fewer consecutive failed health checks are ignored, even if the service's `health.failures` is lower. */
 const MIN_FAILED_PROBES = 3;
 /** Longer than a router needs to check an instance again and report it, as after a short fault of the network. */
@@ -45,8 +41,15 @@ export interface ReleaseWatch extends ServiceInstanceRange {
   readonly seconds?: number;
 }
 
-/** What is remembered about a pod that was seen healthy. */
-type PodObservation = readonly [restarts: number, readySince: string];
+/** Borders return it since 0.6.0. */
+export interface WatchResult {
+  /** How many requests to the new version the error guard has judged. */
+  readonly requests?: number;
+  /** Set if the watch has ended early, because the new pods are too few for their share of the traffic. */
+  readonly lacksCapacity?: true;
+}
+
+type CapacityCheck = (percent: number | undefined, healthyPods: number) => Promise<boolean>;
 
 /** Passed from one attempt to the next in the heartbeat details. */
 interface Progress extends TrafficDetails {
@@ -54,8 +57,7 @@ interface Progress extends TrafficDetails {
   since: number;
   /** Why the period of health was restarted. */
   disturbance?: string;
-  /** By `idOf`. Null while a pod recovers from a fault of its node. */
-  readonly seen: Record<string, PodObservation | null>;
+  readonly seen: SeenPods;
   probedAt: number;
   /** By `idOf`: the health checks that have failed in a row. */
   failing: Record<string, { readonly times: number; readonly because: string }>;
@@ -64,34 +66,33 @@ interface Progress extends TrafficDetails {
 }
 
 export const soakQueries = (access: ServicesAccess) => ({
-  /** Fails at the first fault of the release. After any other fault, the period of health starts again. */
-  'service.watch': asActivity('watch instances', (watch: ReleaseWatch): Promise<void> => {
-    const soak = new Soak(access, watch);
-    // Generation 0 has no pods, so the watch receives no events while hundreds of pods start.
-    const { service, count, generation, templateHash } = watch;
-    const selection = count === 0 ? { service, generation: 0 } : { service, generation, templateHash };
-    return retryCheckOnPodChanges(access, selection, (pods) => soak.check(pods)).catch((error: unknown) => {
-      if (!(error instanceof NotYet)) throw error;
-      // Other waits pause for longer as they age, but a bad release must be noticed as quickly after an hour.
-      throw ApplicationFailure.create({
-        type: error.type,
-        message: error.message,
-        nextRetryDelay: 1,
-        category: 'BENIGN',
-      });
-    });
-  }),
+  'service.watch': asActivity('watch instances', (watch: ReleaseWatch): Promise<WatchResult | void> =>
+    watchRelease(access, watch),
+  ),
 });
 
-const idOf = ({ uid }: InstancePod): string => uid.slice(0, 8);
-const conditionOf = ({ status }: InstancePod, type: string) =>
-  status.conditions?.find((one) => one.type === type);
-const observationOf = (pod: InstancePod): PodObservation => [
-  pod.status.containerStatuses?.reduce((sum, one) => sum + one.restartCount, 0) ?? 0,
-  String(conditionOf(pod, 'ContainersReady')?.lastTransitionTime),
-];
-const isEvicted = (pod: InstancePod): boolean =>
-  pod.isLeaving || pod.status.reason !== undefined || conditionOf(pod, 'DisruptionTarget')?.status === 'True';
+/** Fails at the first fault of the release. After any other fault, the period of health starts again. */
+export function watchRelease(
+  access: ServicesAccess,
+  watch: ReleaseWatch,
+  lacksCapacity?: CapacityCheck,
+): Promise<WatchResult> {
+  const soak = new Soak(access, watch);
+  // Generation 0 has no pods, so the watch receives no events while hundreds of pods start.
+  const { service, count, generation, templateHash } = watch;
+  const selection = count === 0 ? { service, generation: 0 } : { service, generation, templateHash };
+  return retryCheckOnPodChanges(access, selection, (pods) => soak.check(pods, lacksCapacity)).catch(
+    retryAtOnce,
+  );
+}
+
+/** Other waits pause for longer as they age, but a bad release must be noticed as quickly after an hour. */
+export function retryAtOnce(error: unknown): never {
+  if (!(error instanceof NotYet)) throw error;
+  const { type, message } = error;
+  throw ApplicationFailure.create({ type, message, nextRetryDelay: 1, category: 'BENIGN' });
+}
+
 /** An HTTP response shows that the instance is reachable, so the network is not the cause of the failed health check. */
 const isHttpResponse = (because: string): boolean => because.includes(' returned HTTP ');
 
@@ -110,7 +111,7 @@ class Soak {
   }
 
   /** @throws {NotYet} until the period has passed */
-  async check(all: readonly InstancePod[]): Promise<void> {
+  async check(all: readonly InstancePod[], lacksCapacity?: CapacityCheck): Promise<WatchResult> {
     const [watch, progress] = [this.#watch, this.#progress];
     const { service, first, count, seconds = Infinity } = watch;
     const isWatched = ({ number }: InstancePod): boolean =>
@@ -121,10 +122,12 @@ class Soak {
     const routing = await readServiceRouting(this.#access.discovery, service);
     progress.traffic = measureTraffic(routing, progress.traffic);
     this.#requireFewErrors(routing, false);
-    await this.#probe(pods.filter(({ isUp }) => isUp));
+    const up = pods.filter(({ isUp }) => isUp);
+    if (await lacksCapacity?.(routing.traffic?.percent, up.length)) return { lacksCapacity: true };
+    await this.#probe(up);
     const unreached = failedChecks(
       routing,
-      pods.filter(({ isUp }) => isUp).map(({ number }) => number),
+      up.map(({ number }) => number),
     );
     this.#requireNoneLost(pods, unreached);
     const disturbance = this.#disturbance(pods, routing, unreached);
@@ -143,39 +146,13 @@ class Soak {
   }
 
   async #judge(pod: InstancePod, isFirstCheck: boolean): Promise<void> {
-    const { seen } = this.#progress;
-    const [last, now] = [seen[idOf(pod)], observationOf(pod)];
     // A pod gets its readiness gate when it first serves, so a pod without the gate is a replacement that is starting.
-    const hasServed =
-      last === undefined ? conditionOf(pod, SERVING_READINESS_GATE) !== undefined : last !== null;
-    if (pod.isUp ? last && last.join() !== now.join() : hasServed) {
-      if (!(await this.#hasNodeFailed(pod))) throw this.#failure(pod, await this.#whatHappened(pod, last));
-      seen[idOf(pod)] = null;
-      this.#startAgain(`node ${pod.node} was lost`);
-    } else if (pod.isUp && !last) {
-      seen[idOf(pod)] = now;
-      if (!isFirstCheck && !this.#watch.templateHash)
-        this.#startAgain(`${this.#watch.service}@${pod.number} was replaced`);
-    }
-  }
-
-  async #whatHappened(pod: InstancePod, last: PodObservation | null | undefined): Promise<string> {
-    if (!pod.isUp) return whyPodIsDown(this.#cluster.core, pod);
-    if (last?.[0] === observationOf(pod)[0]) return 'it failed its health check for a while';
-    return lastExitText(await statusWithLastOutput(this.#cluster.core, pod)) ?? 'it restarted';
-  }
-
-  /** Whether the pod's node is gone, is not ready, has just come back or has rebooted. */
-  async #hasNodeFailed({ node, status }: InstancePod): Promise<boolean> {
-    const ends = status.containerStatuses?.map(
-      ({ state, lastState }) => state?.terminated ?? lastState?.terminated,
-    );
-    // After a reboot, the container runtime does not know how its containers ended.
-    if (ends?.some((one) => one?.reason?.endsWith('Unknown'))) return true;
-    const found = await undefinedIf404(this.#cluster.core.readNode({ name: node }));
-    const ready = found?.status?.conditions?.find(({ type }) => type === 'Ready');
-    const recently = Math.max(Context.current().info.scheduledTimestampMs, temporalNow() - NODE_SETTLES_MS);
-    return ready?.status !== 'True' || Number(ready.lastTransitionTime) > recently;
+    const hasServed = conditionOf(pod, SERVING_READINESS_GATE) !== undefined;
+    const verdict = await judgePod(this.#cluster.core, this.#progress.seen, pod, hasServed);
+    if (typeof verdict === 'object') throw this.#failure(pod, verdict.failure);
+    if (verdict === 'node lost') this.#startAgain(`node ${pod.node} was lost`);
+    if (verdict === 'new' && !isFirstCheck && !this.#watch.templateHash)
+      this.#startAgain(`${this.#watch.service}@${pod.number} was replaced`);
   }
 
   /** Checks the instances directly, because Kubernetes needs most of a minute to notice a dead node. */
@@ -235,9 +212,9 @@ class Soak {
     return silent && `the HAProxy router of ${silent[0]} reported no request counts`;
   }
 
-  #requireFewErrors({ routers, service }: ServiceRouting, isAtEnd: boolean): void {
+  #requireFewErrors({ routers, service }: ServiceRouting, isAtEnd: boolean): WatchResult {
     const { errors, zone } = this.#watch;
-    if (errors === undefined) return;
+    if (errors === undefined) return {};
     const counts = [...routers.values()].flatMap((report) => report?.counts?.[errors.countAs] ?? []);
     const problem = errorRateProblem(counts, errors.threshold, isAtEnd);
     if (problem !== undefined)
@@ -245,6 +222,7 @@ class Soak {
         'GateFailed',
         `${service}: ${problem}. Logs: "zonewright service logs ${zone} ${service}"`,
       );
+    return { requests: sumRequestCounts(counts.map(({ next }) => next)).requests };
   }
 
   #startAgain(disturbance: string): void {

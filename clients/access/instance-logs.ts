@@ -11,6 +11,7 @@ import { tailLength, type LogLine, type LogFilter } from '../../domain/logs/logs
 import { readStreamLines } from './lines.ts';
 import type { ZoneCredentials } from './credentials.ts';
 import { deploymentPodNumber, TEMPLATE_HASH_LABEL } from '../../domain/discovery/deployment-pods.ts';
+import { SAVED_LOGS_LABEL, type SavedLog } from '../../domain/applications/saved-logs.ts';
 
 export interface InstanceLogOptions extends LogFilter {
   /** Read only the logs of the service instance with this number, e.g. 7 for `web@7`. */
@@ -66,7 +67,10 @@ export async function streamInstanceLogs(
     const again = () => options.follow && run.isRunning && reading.delete(run.id);
     reading.set(run.id, lines.catch(fail(run.name)).finally(again));
   };
-  for (const run of await listContainerRuns(request, service, options)) begin(run, true);
+  const first = await listContainerRuns(request, service, options);
+  const saved = await savedLines(request, service, options).catch(fail(`the saved logs of ${service}`));
+  for (const line of saved ?? []) if (!first.some(({ name }) => name === line.from)) sink.line(line);
+  for (const run of first) begin(run, true);
   while (options.follow && !signal.aborted) {
     await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
     const runs = await listContainerRuns(request, service, options).catch(fail(service));
@@ -76,6 +80,28 @@ export async function streamInstanceLogs(
 }
 
 type ApiRequest = (path: string) => Promise<IncomingMessage>;
+
+/** The logs of a failed trial, whose pods have been stopped. */
+async function savedLines(
+  request: ApiRequest,
+  service: string,
+  options: InstanceLogOptions,
+): Promise<LogLine[]> {
+  const { namespace, instance, previous = false, since = Infinity, grep } = options;
+  if (namespace === undefined) return [];
+  const selector = encodeURIComponent(`${SAVED_LOGS_LABEL}=${service}`);
+  const response = await request(`/api/v1/namespaces/${namespace}/configmaps?labelSelector=${selector}`);
+  const { items } = JSON.parse(await text(response)) as { items: { data: { logs: string } }[] };
+  const last = (grep === undefined ? tailLength(options) : undefined) ?? Infinity;
+  return items
+    .flatMap(({ data }) => JSON.parse(data.logs) as SavedLog[])
+    .filter((log) => log.previous === previous && (instance ?? log.instance) === log.instance)
+    .flatMap(({ lines, container, instance: number }) => {
+      const from = `${service}@${number}${container ? `/${container}` : ''}`;
+      return lines.slice(Math.max(0, lines.length - last)).map((line) => ({ from, ...parseLine(line) }));
+    })
+    .filter(({ at }) => Date.now() - Date.parse(at) <= since);
+}
 
 /** One run of a container. A restart gives it a new id. */
 interface ContainerRun {
@@ -152,10 +178,12 @@ async function read(
   path: string,
   onLine: (line: Pick<LogLine, 'at' | 'text'>) => void,
 ): Promise<void> {
-  for await (const line of readStreamLines(await request(path))) {
-    const end = line.indexOf(' ');
-    onLine({ at: line.slice(0, end), text: line.slice(end + 1) });
-  }
+  for await (const line of readStreamLines(await request(path))) onLine(parseLine(line));
+}
+
+function parseLine(line: string): Pick<LogLine, 'at' | 'text'> {
+  const end = line.indexOf(' ');
+  return { at: line.slice(0, end), text: line.slice(end + 1) };
 }
 
 /** @throws {ClientError} with the API server's message if the request fails */

@@ -71,6 +71,9 @@ export const isNeverDeleted = (object: KubernetesObject): boolean =>
   !isBuiltIn(object) ||
   /^(Namespace|PersistentVolume(Claim)?|StatefulSet)$/.test(object.kind) ||
   isFilledAtRunTime(object) ||
+  isMarkedToKeep(object);
+
+export const isMarkedToKeep = (object: KubernetesObject): boolean =>
   mapAt(object, 'metadata.annotations')['helm.sh/resource-policy'] === 'keep';
 
 export const isJob = ({ apiVersion, kind }: Pick<KubernetesObject, 'apiVersion' | 'kind'>): boolean =>

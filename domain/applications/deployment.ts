@@ -122,6 +122,12 @@ export function rollingUpdateLimits({ spec: { replicas = 1, strategy } }: Deploy
   return { surge, unavailable: surge + unavailable === 0 ? 1 : unavailable };
 }
 
+/** How many pods must serve this share of a Deployment's traffic: that share of its replicas, less `maxUnavailable`. */
+export const podsNeededFor = (percent: number, deployment: Deployment): number =>
+  Math.ceil(
+    (percent * ((deployment.spec.replicas ?? 1) - rollingUpdateLimits(deployment).unavailable)) / 100,
+  );
+
 /** True if the new pods cannot run on a node that has an old pod. */
 export function excludesPodsOf(wanted: Deployment, live: Deployment): boolean {
   const path = 'affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution';

@@ -49,6 +49,32 @@ export function referencesOf(workload: KubernetesObject): Set<string> {
   return used;
 }
 
+/** Pods read no versioned copy through the further references. */
+const NEEDED_KINDS: Readonly<Record<string, string>> = {
+  ...REFERRED_KINDS,
+  'imagePullSecrets.name': 'Secret',
+  'nodePublishSecretRef.name': 'Secret',
+  'tls.secretName': 'Secret',
+  '.serviceAccount': 'ServiceAccount',
+  '.priorityClassName': 'PriorityClass',
+  '.serviceName': 'Service',
+};
+
+function needsIn(value: unknown, parent: string): string[] {
+  if (Array.isArray(value)) return value.flatMap((item) => needsIn(item, parent));
+  if (!isRecord(value) || value['optional'] === true) return [];
+  return Object.entries(value).flatMap(([key, item]) => {
+    const kind = NEEDED_KINDS[`${parent}.${key}`];
+    return kind && typeof item === 'string' && item !== '' ? `${kind} ${item}` : needsIn(item, key);
+  });
+}
+
+/** What a workload, a ServiceAccount or an Ingress cannot work without, each as its kind and name. */
+export function needsOf(object: KubernetesObject): Set<string> {
+  const [{ imagePullSecrets }, { serviceName, tls }] = [object, mapAt(object, 'spec')];
+  return new Set(needsIn([podSpecIn(object), { imagePullSecrets, serviceName, tls }], ''));
+}
+
 /** Keeps the objects that the pods of `workload` use. All are in its namespace. */
 export function usedBy<T extends Placed>(workload: KubernetesObject, objects: readonly T[]): T[] {
   const used = referencesOf(workload);

@@ -7,6 +7,7 @@ import type { PodTemplate } from '../services/spec/deployment.ts';
 import type { CountOrPercentage } from '../services/spec/strategy.ts';
 import type { Generation } from '../services/state/record.ts';
 import type { RegistryMap } from '../registry-map.ts';
+import type { ObjectRef } from '../zone/kubernetes/initial-resources.ts';
 
 /** In a service's description, says that the border releases applications. */
 export const RELEASES_APPLICATIONS = 'applications';
@@ -103,6 +104,11 @@ export interface HookPhase {
   readonly stages: number;
 }
 
+export interface ChangedWorkload extends ObjectRef {
+  readonly label: string;
+}
+
+/** Borders report the optional fields since 0.6.0. */
 export interface LivePlan {
   /** What the API server or the zone's rules refuse, by `objectKey`. */
   readonly refusals: readonly { readonly key: string; readonly label: string; readonly reason: string }[];
@@ -112,6 +118,12 @@ export interface LivePlan {
   readonly deletions: readonly ListedObject[];
   /** The objects that have left the manifests, but stay because they may hold data. */
   readonly kept: readonly string[];
+  /** The objects that have left the manifests, but stay for a reason that the cluster gives. */
+  readonly spared?: readonly { readonly label: string; readonly reason: string }[];
+  /** The workloads that get new pods, apart from the rolled services. */
+  readonly workloads?: readonly ChangedWorkload[];
+  /** The objects that the release creates and an undo leaves, because they may hold data. */
+  readonly permanent?: readonly string[];
   /** True if an earlier release was kept or terminated. */
   readonly isUnfinished: boolean;
   readonly notes: readonly string[];

@@ -4,6 +4,7 @@ import { rollOptionsSchema } from '../services/spec/roll-options.ts';
 import { serviceSchema } from '../services/spec/service.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
+import type { CheckResult } from '../services/health/check-results.ts';
 
 /** How long a failed rolling update waits for the user's answer. It is short, as old and new instances both run. */
 const QUESTION_MS = 15 * 60_000;
@@ -89,7 +90,7 @@ export const servicesOperations = {
         'With `rollback`: the revision number (default: the previous revision).',
       ),
       withChecks: short.flag(
-        'With `rollback`: run the canary, the soak, the metric gate and the error check, as for a release.',
+        'With `rollback`: run the canary, the soak, the metric gate and the error guard, as for a release.',
       ),
       ...short.rolloutSettings,
       queue: short.flag('If the service is already rolling, start after that roll ends.'),
@@ -129,6 +130,10 @@ export interface ApplyServicesResult {
   readonly removed: readonly string[];
   /** Running services that the file does not name and that were not removed. */
   readonly left: readonly string[];
+  /** The result of each check that the plan lists, up to 100. Absent if there are none. */
+  readonly checks?: readonly CheckResult[];
+  /** How many further results there were. */
+  readonly omittedChecks?: number;
 }
 
 export interface RollResult {
@@ -139,6 +144,8 @@ export interface RollResult {
   readonly stopped: string;
   /** Routers whose connections were still open at the drain timeout. Usually empty. */
   readonly cut: readonly string[];
+  /** The result of each check that the plan lists. */
+  readonly checks?: readonly CheckResult[];
 }
 
 export interface ServicesResults {

@@ -13,6 +13,8 @@ import { runQueryWorkflow } from '../zones/inspect.ts';
 import { trySign } from '../../connections/proofs.ts';
 import { startSubject } from '../../domain/approvals/proof.ts';
 import { requestForBorder } from '../../domain/plans/application/batches.ts';
+import { releaseChecksOf } from '../../domain/plans/application/checks.ts';
+import type { PlannedCheck } from '../../domain/services/health/check-results.ts';
 
 export interface ComparedRelease {
   readonly plan: ReleasePlan;
@@ -23,6 +25,7 @@ export interface ComparedRelease {
 export interface ComparedReleases {
   readonly releases: readonly ComparedRelease[];
   readonly lines: readonly string[];
+  readonly checks: readonly PlannedCheck[];
   /** The hash to approve. */
   readonly hash: string;
   readonly hasChanges: boolean;
@@ -65,6 +68,9 @@ export async function compareWithZone(
   return {
     releases,
     lines,
+    checks: releases
+      .flatMap(({ plan, live }) => (live ? releaseChecksOf(plan, live) : []))
+      .flatMap(({ listed }) => listed),
     hash: hashWithLivePlans(
       hash,
       releases.flatMap(({ live }) => live ?? []),

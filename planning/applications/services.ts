@@ -138,7 +138,7 @@ async function complete(
         strategy: { ...strategy, ...(given['strategy'] as object) },
       };
       const own = from.application && {
-        ...(typeof value === 'number' && { replicas: value }),
+        ...(typeof value === 'number' && { replicas: value, overridesReplicas: true }),
         ...(isInServicesFile && { isInServicesFile }),
       };
       written[service] = { num_instances: replicas, ...given, ...merged, from: { ...from, ...own } };

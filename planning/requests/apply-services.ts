@@ -29,11 +29,12 @@ import { deletionsOf } from '../../domain/plans/service/queued-apply.ts';
 import { servicesNamed, type ZoneState } from '../../domain/services/state/zone-state.ts';
 import { computePlan } from '../compute-plan.ts';
 import { serviceUrls } from '../../domain/services/state/urls.ts';
-import { routingDefinitionWithFqdns } from '../../domain/plans/service/roll.ts';
+import { rollChecksOf, routingDefinitionWithFqdns } from '../../domain/plans/service/roll.ts';
 import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 import { findDroppedServices, unprunedServicesNotes } from '../compat/stateful-set-manifests/pruning.ts';
 import { withDeployments } from '../compat/deployment-fields.ts';
 import { concurrentApplyId, queuedId } from '../../domain/operations/service-ids.ts';
+import { checkResultLines } from '../../domain/services/health/check-results.ts';
 
 interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
@@ -200,7 +201,14 @@ async function requestApply(
       ...(plan.rolls.length > 0 ? olderBorderNotes(zoneState) : []),
     ].join('\n'),
     destroys: deletionsOf(prune ? gone : [], lives),
-    document: { plan: withDeployments(withDeprecatedApplyFields(plan), compared, ground), hash },
+    document: {
+      plan: withDeployments(withDeprecatedApplyFields(plan), compared, ground),
+      checks: [
+        ...plan.rolls.flatMap((one) => rollChecksOf(one, zoneState.hasOlderBorder).listed),
+        ...compared.checks,
+      ],
+      hash,
+    },
     hash,
     already: hasChangesToApply(plan) || compared.hasChanges ? undefined : noChangeResult,
     input: {
@@ -253,8 +261,12 @@ const appliedText = ({
   unchanged,
   removed,
   left,
+  checks,
+  omittedChecks,
 }: OperationResult<'ApplyServices'>): string =>
   [
+    ...checkResultLines(checks),
+    ...(omittedChecks ? [`${omittedChecks} further checks ended as their plan lists them`] : []),
     ...rolled.map((instances) => `${instances} serving`),
     ...stopped.map((instances) => `${instances} stopped`),
     ...adjusted.map((service) => `${service} now matches the file`),

@@ -18,6 +18,7 @@ import { listManifestsToFindZone } from '../zones/zone-manifests.ts';
 import { findMachineReleaseVersions } from '../zones/releases.ts';
 import { readZoneState, requireService } from '../zones/zone-state.ts';
 import { serviceNameFor } from '../applications/services.ts';
+import { withRecordedSettings } from '../applications/recorded-settings.ts';
 
 export interface FileInZone {
   readonly zoneState: ZoneState;
@@ -61,13 +62,15 @@ export async function readFileInZone(
     );
     return {
       zoneState,
-      services,
+      services: holdsManifests ? withRecordedSettings(services, zoneState, documentName(file)) : services,
       bundles: older,
       concerns: holdsManifests ? Object.keys(services) : undefined,
     };
   }
   const services = withApplications(
-    holdsManifests ? withServiceNames(written, zoneState) : written,
+    holdsManifests
+      ? withRecordedSettings(withServiceNames(written, zoneState), zoneState, documentName(file))
+      : written,
     zoneState,
     application,
   );

@@ -32,6 +32,8 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import type { PendingBundles } from '../applications/bundles.ts';
 import { computePlan } from '../compute-plan.ts';
 import { deploymentFields, type DeploymentFields } from '../compat/deployment-fields.ts';
+import { checkResultLines, type PlannedCheck } from '../../domain/services/health/check-results.ts';
+import { rollChecksOf } from '../../domain/plans/service/roll.ts';
 
 type Request = OperationRequest<'RollingServiceUpdate'>;
 
@@ -64,7 +66,7 @@ export async function prepareServiceChange(
     { ...input, running: running[service] },
     { ground: async () => zoneState },
   );
-  const { lines, hash, plan, applications } =
+  const { lines, hash, plan, checks, applications } =
     'releases' in planned
       ? await describeRelease(sources, zoneState, planned, { service, bundles, isQueued })
       : await describeNumberedChange(sources, zoneState, planned);
@@ -73,10 +75,10 @@ export async function prepareServiceChange(
     id: `roll-${zone}-${service}`,
     question: `Change ${service} of ${domain}?`,
     plan: [lines[0], ...notes.map((line) => `note: ${rewordForDisplay(line)}`), ...lines.slice(1)].join('\n'),
-    document: { plan, notes, hash },
+    document: { plan, notes, checks, hash },
     hash,
     input: { ...input, ...(applications && { applications }) },
-    done: rolledText,
+    done: (result) => [...checkResultLines(result.checks), rolledText(result)].join('\n'),
   };
   if (!isQueued) return request;
   const [base, next] = [recorded[service]?.spec, afterOpenRoll && (await versioned(afterOpenRoll))];
@@ -96,6 +98,7 @@ interface PlannedChange {
   readonly lines: readonly string[];
   readonly hash: string;
   readonly plan: ReturnType<typeof withDeprecatedServiceChangeFields> | DeploymentFields;
+  readonly checks: readonly PlannedCheck[];
   readonly applications?: string[] | undefined;
 }
 
@@ -107,12 +110,13 @@ async function describeNumberedChange(
   const [{ zone, recorded }, { service }] = [ground, plan];
   assertNamesAndPortsFree(zone, { [service]: plan.definition }, routingClaimsByService(recorded));
   const lines = [
-    serviceChangeText(plan, committedSpecOf(ground, service)),
+    serviceChangeText(plan, committedSpecOf(ground, service), ground.hasOlderBorder),
     ...(await checkManifestsInZone(sources, zone, [plan])),
     ...('next' in plan ? olderBorderNotes(ground) : []),
   ];
   const applications = 'next' in plan && plan.replaces ? [plan.replaces.application] : undefined;
-  return { lines, hash: plan.hash, plan: withDeprecatedServiceChangeFields(plan), applications };
+  const checks = 'next' in plan ? rollChecksOf(plan, ground.hasOlderBorder).listed : [];
+  return { lines, checks, hash: plan.hash, plan: withDeprecatedServiceChangeFields(plan), applications };
 }
 
 /** @throws {ZonewrightError} `Conflict` if the Deployment already matches its spec */
@@ -128,7 +132,7 @@ async function describeRelease(
   );
   assertNamesAndPortsFree(zone, Object.fromEntries(claims), routingClaimsByService(recorded));
   const compared = await compareWithZone(sources, planned, bundles);
-  const { lines, hash, hasChanges, applications } = compared;
+  const { lines, hash, hasChanges, checks, applications } = compared;
   const version = recorded[service]?.version;
   if (!hasChanges && !isQueued)
     throw new ZonewrightError(
@@ -141,6 +145,7 @@ async function describeRelease(
   return {
     lines: [lines.join('\n')],
     hash,
+    checks,
     applications,
     plan: deploymentFields(compared, zoneState).find((one) => one.service === service) as DeploymentFields,
   };

@@ -43,6 +43,8 @@ const CONTROLLERS = [
   'garbage-collector',
   'horizontal-pod-autoscaler',
   'namespace',
+  'resourcequota',
+  'daemonset',
 ];
 /** The same API rate limits as on directors. */
 const RATE = ['--kube-api-qps=300', '--kube-api-burst=600'];

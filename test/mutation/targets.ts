@@ -112,7 +112,13 @@ export const TARGETS: readonly Target[] = [
   {
     file: 'domain/applications/bundle.ts',
     tests: ['domain/obsolete-objects'],
-    only: ['hasFixedData', 'isFilledAtRunTime', 'isBuiltIn', 'isNeverDeleted'],
+    only: ['hasFixedData', 'isFilledAtRunTime', 'isBuiltIn', 'isNeverDeleted', 'isMarkedToKeep'],
+  },
+  { file: 'domain/applications/deletion.ts', tests: ['domain/application-deletion'] },
+  {
+    file: 'domain/applications/references.ts',
+    tests: ['domain/application-deletion'],
+    only: ['needsIn', 'needsOf'],
   },
   { file: 'domain/zone/kubernetes/resource-changes.ts', tests: ['domain/obsolete-objects'] },
   { file: 'activities/application/pruning.ts', tests: ['activities/application-pruning'] },

@@ -77,7 +77,8 @@ async function release(name, disturb) {
   try {
     await assertRuns(app, outcome === 'committed' ? '2' : '1');
   } finally {
-    assert.equal((await load.stop()).failed, 0);
+    const { sent, failed } = await load.stop();
+    assert.deepEqual([sent > 0, failed], [true, 0]);
   }
   return outcome;
 }

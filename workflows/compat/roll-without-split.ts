@@ -4,14 +4,14 @@ import type { ServiceDescription } from '../../domain/services/state/description
 import { formatTime } from '../../domain/text/time.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { SurgeStep } from '../../domain/plans/service/rollout-settings.ts';
-import type { RollPlan } from '../../domain/plans/service/roll.ts';
+import { rollChecksOf, type RollPlan } from '../../domain/plans/service/roll.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesRecorder } from '../service/record.ts';
 import { stepsForNewServiceGeneration, addInstancesStep } from '../service/steps.ts';
 import { waitUntilInstancesRegistered, serviceWaitOptions } from '../service/waits.ts';
-import { askAboutCanary, canaryDeclined } from '../service/canary.ts';
+import { askAboutCanary, canaryDeclined, numberedCanaryText } from '../service/canary.ts';
 import {
   drainAndStopServiceInstances,
   registeredCount,
@@ -37,7 +37,7 @@ export async function rollWithoutSplit(
     await checkMetricGate(operation, plan);
     return routers;
   });
-  return commitRoll(operation, plan, recorder, { standby: [], cut });
+  return commitRoll(operation, plan, recorder, { standby: [], cut }, rollChecksOf(plan, true).listed);
 }
 
 /** Starts all new instances, then stops the old ones. If there is no room for both, alternates starting and stopping. */
@@ -137,7 +137,8 @@ async function tryCanary(operation: Operation, plan: RollPlan, count: number): P
     const history = patched(STRICT_SOAK) ? new InstanceHistory(plan, first) : undefined;
     const look = () => operation.askOnFailure(`watch ${text}`, async () => history?.look());
     if (history) await look();
-    if (!(await askAboutCanary(operation, plan, { count }))) throw canaryDeclined(plan, count);
+    const question = numberedCanaryText(plan, { count });
+    if (!(await askAboutCanary(operation, question, canary.pauseSeconds))) throw canaryDeclined(question);
     if (history) await look();
     await checkMetricGate(operation, plan);
   });

@@ -30,9 +30,9 @@ import { waitUntilServiceInstancesStopped } from './instances.ts';
 import { syncRecordWithRunningServices, assertNoAutoscalers } from './plan-change.ts';
 import { waitUntilInstancesDrained, waitUntilRoutesUnfrozen, type ServiceWaitParams } from './waits.ts';
 import { deliverAndValidateManifests } from '../compat/stateful-set-manifests.ts';
-import { compareWithCluster, releaseApplication, type ServiceResult } from './application/release.ts';
+import { compareWithCluster, type ServiceResult } from './application/release.ts';
 import { hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
-import { rollService } from './rolling-service-update.ts';
+import { releaseApplication, rollService } from './rolling-service-update.ts';
 import type { ApplyServicesResult, RollResult } from '../../domain/operations/services.ts';
 import { deletionsOf, queuedApplyHash } from '../../domain/plans/service/queued-apply.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
@@ -40,8 +40,13 @@ import { createDeclinedFailure } from '../runtime/questions.ts';
 type Input = InputOf<'ApplyServices'>;
 type List = 'rolls' | 'adjustments' | 'releases' | 'gone';
 
+type ReportedChecks = Pick<ApplyServicesResult, 'checks' | 'omittedChecks'>;
+
+/** Keeps the result small, however many services an apply changes. */
+const MAX_REPORTED_CHECKS = 100;
+
 /** Progress through the plan, carried across continue-as-new. Each service in the plan is changed independently. */
-interface Checkpoint {
+interface Checkpoint extends ReportedChecks {
   readonly outline: ApplyOutline;
   /** Number of finished items. */
   readonly done: number;
@@ -92,7 +97,7 @@ async function changeServices(
     if (list === 'releases') checkpoint = await releaseItem(operation, input, checkpoint, at);
     else {
       const rolled = await applyItem(operation, input, outline, list, at);
-      checkpoint = { ...checkpoint, done: checkpoint.done + 1, rolled: [...checkpoint.rolled, ...rolled] };
+      checkpoint = afterItem(checkpoint, rolled, rolled[0]?.checks);
     }
     if (checkpoint.done < items.length) await continueAsNewIfHistoryIsLong(operation, checkpoint);
   }
@@ -105,7 +110,28 @@ async function changeServices(
     stopped: checkpoint.rolled.flatMap(({ stopped }) => (stopped === '' ? [] : [stopped])),
     removed: input.prune ? [...gone, ...(released?.removed ?? [])] : [],
     left: input.prune ? [] : [...gone, ...left],
+    ...reportedChecks(checkpoint),
   };
+}
+
+const afterItem = (
+  checkpoint: Checkpoint,
+  rolled: readonly RollResult[],
+  checks: RollResult['checks'],
+): Checkpoint => ({
+  ...checkpoint,
+  ...reportedChecks(checkpoint, checks),
+  done: checkpoint.done + 1,
+  rolled: [...checkpoint.rolled, ...rolled.map(({ instances, stopped }) => ({ instances, stopped }))],
+});
+
+function reportedChecks(
+  { checks = [], omittedChecks = 0 }: ReportedChecks,
+  more: RollResult['checks'] = [],
+): ReportedChecks {
+  const all = [...checks, ...more];
+  const omitted = omittedChecks + all.splice(MAX_REPORTED_CHECKS).length;
+  return { ...(all.length > 0 && { checks: all }), ...(omitted > 0 && { omittedChecks: omitted }) };
 }
 
 /** Saves services given inline to the zone store, where the planner reads them. This needs no approval: no zone changes. */
@@ -191,16 +217,19 @@ async function releaseItem(
   at: number,
 ): Promise<Checkpoint> {
   const plan = await readPlanItem(operation, 'ApplyServices', 'releases', at);
-  const results = await releaseApplication(operation, plan, checkpoint.lives?.[at] as LivePlan, bucket);
+  const { services, checks } = await releaseApplication(
+    operation,
+    plan,
+    checkpoint.lives?.[at] as LivePlan,
+    bucket,
+  );
   const of = (kind: ServiceResult['kind']): RollResult[] =>
-    results.filter((one) => one.kind === kind).map(({ result }) => result);
+    services.filter((one) => one.kind === kind).map(({ result }) => result);
   const namesOf = (some: readonly { readonly service: string }[]): string[] =>
     some.map(({ service }) => service);
   const { adjusted = [], unchanged = [], removed = [] } = checkpoint.released ?? {};
   return {
-    ...checkpoint,
-    done: checkpoint.done + 1,
-    rolled: [...checkpoint.rolled, ...of('rolled')],
+    ...afterItem(checkpoint, of('rolled'), checks),
     released: {
       adjusted: [...adjusted, ...namesOf(of('adjusted'))],
       unchanged: [...unchanged, ...namesOf(of('unchanged'))],

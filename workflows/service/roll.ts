@@ -20,6 +20,7 @@ import {
 import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
 import { deleteReplacedDeployment } from './application/replaced-deployment.ts';
 import type { RollResult } from '../../domain/operations/services.ts';
+import type { CheckResult } from '../../domain/services/health/check-results.ts';
 
 /** Sets the roll's deadlines and the guard of its rollback. Returns the plan, with the count that an autoscaler has set. */
 export async function prepareRoll(
@@ -71,6 +72,7 @@ export async function commitRoll(
   plan: RollPlan,
   recorder: ServicesRecorder,
   { standby, cut }: { readonly standby: readonly Generation[]; readonly cut: readonly string[] },
+  checks: readonly CheckResult[],
 ): Promise<RollResult> {
   const { zone, service, next, old, budget, moves } = plan;
   await operation.passCommitPoint(
@@ -105,6 +107,7 @@ export async function commitRoll(
     service,
     version: next.version,
     cut,
+    checks,
     instances: formatServiceInstanceRange(service, next),
     stopped: old.map((one) => formatServiceInstanceRange(service, one)).join(', '),
   };

@@ -1,17 +1,15 @@
 /**
  * RollingServiceUpdate: brings one service to a new spec without dropping requests.
  *
- * A roll (`rollService`) replaces the instances:
+ * `rollOut` has the steps for both kinds of workload: a service's StatefulSets (`rollService`), and the Deployments of an
+ * application from Kubernetes manifests (`releaseApplication`).
  *
- * 1. Set the disruption budget and the placement. Undo: restore the previous ones.
- * 2. Create the new generation and update the service definition. Undo: restore the definition, then drain and
- *    delete the generation.
- * 3. Start the new instances in batches, and pause at each step of the canary.
- * 4. Move all traffic to them. The old instances keep running. After any failure, the traffic moves back first.
- * 5. Wait for the soak time and the metric gate, and until the old instances have no connections.
- * 6. Commit point: stop and delete the old generations, and record the revision.
- *
- * A service from manifests is a Deployment, and is released with its application: see `application/release.ts`.
+ * 1. Start the new pods in batches, and pause at each step of the canary. Undo: drain and delete them, and put back the
+ *    service definition and every changed object.
+ * 2. Move the traffic to them. The old pods keep running. After any failure, the traffic moves back first.
+ * 3. Wait for the soak time and the metric gate, and until the old pods have no connections.
+ * 4. A Deployment adopts its new pods, and replaces the remaining old ones. Undo: restore its pod template.
+ * 5. Commit point, if every check of the plan has a result: delete what is old, and record the revision.
  *
  * If no instance has to be replaced, `updateServiceInPlace` scales the running generation instead. `steps.ts` links each step
  * that has an undo to its resource handler.
@@ -20,21 +18,23 @@ import type { ServiceDescription } from '../../domain/services/state/description
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { isRoll, queuedChangeHash } from '../../domain/plans/service/change.ts';
 import { runOperation, type Proposal } from '../runtime/run-operation.ts';
-import { inParallel } from '../runtime/parallel.ts';
 import { updateServiceInPlace } from './adjust.ts';
 import type { ServicesRecorder } from './record.ts';
 import { commitRoll, prepareRoll, withRollPolicy } from './roll.ts';
 import type { RollResult } from '../../domain/operations/services.ts';
 import { deliverAndValidateManifests, involvesManifests } from '../compat/stateful-set-manifests.ts';
-import { releaseApplication, type ServiceResult } from './application/release.ts';
+import { withRelease, type ReleaseResult, type ServiceResult } from './application/release.ts';
 import { hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
-import type { ServiceReleasePlan } from '../../domain/plans/application/plan.ts';
+import type { ReleasePlan, ServiceReleasePlan } from '../../domain/plans/application/plan.ts';
 import type { Operation } from '../runtime/operation.ts';
 import type { RollPlan } from '../../domain/plans/service/roll.ts';
 import { rollWithoutSplit } from '../compat/roll-without-split.ts';
-import { GuardedRoll } from './guarded-roll.ts';
+import { StatefulSetRoll } from './stateful-set-roll.ts';
 import { splitsTraffic } from './soak.ts';
 import { planChange, readService, resultIfUpToDate, type ServiceChange } from './plan-change.ts';
+import type { CheckResult } from '../../domain/services/health/check-results.ts';
+import type { RolloutChecks } from './checks.ts';
+import type { Workload } from './workload.ts';
 
 type Input = InputOf<'RollingServiceUpdate'>;
 
@@ -71,6 +71,23 @@ async function changeService(
     : updateServiceInPlace(operation, plan, found, recorder);
 }
 
+/** The new pods and their requests are watched during every step. */
+function rollOut(workload: Workload & { readonly checks: RolloutChecks }): Promise<CheckResult[]> {
+  const { checks } = workload;
+  return workload.run(async () => {
+    await workload.startPods((canary) => checks.tryCanary(canary));
+    await workload.shiftTraffic();
+    await checks.soak();
+    await checks.together(async () => {
+      await checks.metricGates();
+      await workload.drainOldPods();
+      await checks.waitIfPaused();
+    });
+    await workload.handOver?.();
+    return checks.requireResults();
+  });
+}
+
 /** Replaces the instances of a service. Traffic moves only to registered instances, and no instance stops while a router can reach it. */
 export async function rollService(
   operation: Operation,
@@ -80,27 +97,17 @@ export async function rollService(
 ): Promise<RollResult> {
   const { plan, found } = await prepareRoll(operation, planned, described);
   if (!splitsTraffic(found)) return rollWithoutSplit(operation, plan, found, recorder);
-  const roll = new GuardedRoll(operation, plan, found);
-  await withRollPolicy(operation, plan, () =>
-    roll.returningTrafficOnFailure(async () => {
-      // Usually one stage starts all new instances. Without room for both versions, starts and stops alternate.
-      for (const [index, stage] of roll.stages.entries()) {
-        const number = plan.moves && index + 1;
-        const finished =
-          'start' in stage
-            ? roll.startNewInstances(stage.start, number)
-            : roll.stopOldInstances(stage.stop, number);
-        await (index === 0 ? inParallel(finished, recorder.beginRoll(plan)) : finished);
-      }
-      await roll.moveAllTraffic();
-      await roll.soak();
-      await roll.checkMetricGate();
-      await roll.drainOldInstances();
-      await roll.waitIfPaused();
-    }),
-  );
-  return commitRoll(operation, plan, recorder, roll);
+  const roll = new StatefulSetRoll(operation, plan, found, recorder);
+  const checks = await withRollPolicy(operation, plan, () => rollOut(roll));
+  return commitRoll(operation, plan, recorder, roll, checks);
 }
+
+export const releaseApplication = (
+  operation: Operation,
+  plan: ReleasePlan,
+  live: LivePlan,
+  bucket: string,
+): Promise<ReleaseResult> => withRelease(operation, plan, live, bucket, rollOut);
 
 async function releaseService(
   operation: Operation,
@@ -108,8 +115,9 @@ async function releaseService(
   { releases }: ServiceReleasePlan,
   lives: readonly LivePlan[],
 ): Promise<RollResult> {
-  const results: ServiceResult[] = [];
+  const results: ReleaseResult[] = [];
   for (const [at, plan] of releases.entries())
-    results.push(...(await releaseApplication(operation, plan, lives[at] as LivePlan, bucket)));
-  return (results.find(({ result }) => result.service === service) as ServiceResult).result;
+    results.push(await releaseApplication(operation, plan, lives[at] as LivePlan, bucket));
+  const own = results.flatMap(({ services }) => services).find(({ result }) => result.service === service);
+  return { ...(own as ServiceResult).result, checks: results.flatMap(({ checks }) => checks) };
 }

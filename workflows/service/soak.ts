@@ -6,7 +6,7 @@ import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import type { Operation } from '../runtime/operation.ts';
+import type { Operation, OperationWaitOptions } from '../runtime/operation.ts';
 import { serviceWaitOptions, type ServiceWaitParams } from './waits.ts';
 import { InstanceHistory, pollUntilHealthyFor, STRICT_SOAK } from '../shared/instance-history.ts';
 
@@ -14,17 +14,25 @@ import { InstanceHistory, pollUntilHealthyFor, STRICT_SOAK } from '../shared/ins
 export const splitsTraffic = ({ known = [] }: ServiceDescription): boolean =>
   known.includes(SPLITS_TRAFFIC) && patched(STRICT_SOAK);
 
+/** Allows twice the soak time, because a disturbance just before the end restarts the soak. */
+export const soakWaitOptions = (
+  target: ServiceWaitParams,
+  pods: string,
+  seconds: number,
+): OperationWaitOptions => ({
+  ...serviceWaitOptions(target, `${pods} to stay healthy for ${seconds} s`, 2 * seconds * 1_000),
+  cancelsAtOnce: true,
+});
+
 /** Has the border watch instances until they have been healthy for `seconds` without a break. Throws instead of asking. */
-export function soakOnBorder(
+export async function soakOnBorder(
   operation: Operation,
   target: ServiceWaitParams,
   watch: ReleaseWatch,
   seconds: number,
 ): Promise<void> {
-  const what = `${formatServiceInstanceRange(watch.service, watch)} to stay healthy for ${seconds} s`;
-  // Twice the soak time, because a disturbance just before the end restarts the soak.
-  const options = serviceWaitOptions(target, what, 2 * seconds * 1_000);
-  return operation.waitOrThrow['service.watch']({ ...watch, seconds }, { ...options, cancelsAtOnce: true });
+  const options = soakWaitOptions(target, formatServiceInstanceRange(watch.service, watch), seconds);
+  await operation.waitOrThrow['service.watch']({ ...watch, seconds }, options);
 }
 
 /** The soak in a zone whose border cannot watch a release itself. */

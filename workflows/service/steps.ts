@@ -19,6 +19,7 @@ import type { RollPlan } from '../../domain/plans/service/roll.ts';
 import type { InPlaceServiceChange } from '../../domain/plans/service/change.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { isEqualJson } from '../../domain/hash.ts';
+import type { TrafficSplit } from '../../domain/discovery/traffic.ts';
 
 /** Appends the stage number to a step id, so that a roll in several stages has a separate step for each. */
 const inMove = (step: string, move: number | undefined) => (move === undefined ? step : `${step}-${move}`);
@@ -189,4 +190,16 @@ export const addInstancesStep = (
 export const serviceDefinitionUpdateStep = (adjustment: InPlaceServiceChange): PlannedStep => ({
   ...definitionStep(`${adjustment.zone}-${adjustment.service}`, adjustment),
   summary: `updating the service definition of ${adjustment.service}`,
+});
+
+/** Builds the step that makes the routers tell a service's new instances from its old ones. */
+export const trafficSplitStep = (
+  { zone, service }: ServiceInZone,
+  { first, percent, countAs }: Pick<TrafficSplit, 'first' | 'percent' | 'countAs'>,
+): PlannedStep => ({
+  step: `services/${service}/traffic`,
+  kind: 'service-traffic',
+  name: `${zone}-${service}`,
+  summary: `preparing the routers for the roll of ${service}`,
+  plan: { service, first, ...(percent !== undefined && { percent }), ...(countAs && { countAs }) },
 });

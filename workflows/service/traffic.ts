@@ -1,17 +1,14 @@
 /** Moves a service's traffic to the new instances of a roll, and back. */
-import { TemporalFailure } from '@temporalio/workflow';
 import type { ReleaseWatch } from '../../activities/service/soak.ts';
 import type { TrafficSplit } from '../../domain/discovery/traffic.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
-import { DEFAULT_ERROR_THRESHOLD } from '../../domain/services/health/error-rates.ts';
-import type { RollPlan } from '../../domain/plans/service/roll.ts';
+import { rollChecksOf, type RollPlan } from '../../domain/plans/service/roll.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { serviceWaitOptions, waitUntilInstancesRegistered } from './waits.ts';
-
-/** If a router does not confirm the traffic's return to the old instances in this time, the user is asked all the same. */
-const GO_BACK_MS = 60_000;
+import { trafficSplitStep } from './steps.ts';
+import { errorGuardOf, returnTraffic } from './workload.ts';
 
 export class RollTraffic {
   readonly #operation: Operation;
@@ -40,29 +37,14 @@ export class RollTraffic {
 
   /** The request counts that guard the roll, if any. */
   get guard(): Pick<ReleaseWatch, 'errors'> {
-    const { service, old, definition, spec, options } = this.#plan;
-    const threshold = spec.strategy?.error_threshold ?? DEFAULT_ERROR_THRESHOLD;
-    if (options.rollback || threshold === 'off' || definition.scheme === 'tcp' || old.length === 0) return {};
-    return { errors: { threshold, countAs: `${this.#operation.id} ${service} ${this.#attempt}` } };
+    return errorGuardOf(this.#operation, rollChecksOf(this.#plan), this.#attempt);
   }
 
   /** Creates the split together with `steps`. A new service needs none. */
   async prepare(steps: readonly PlannedStep[]): Promise<void> {
-    const { zone, service, old, next } = this.#plan;
-    const [percent, { errors }] = [this.#percent, this.guard];
-    const split: PlannedStep = {
-      step: `services/${service}/traffic`,
-      kind: 'service-traffic',
-      name: `${zone}-${service}`,
-      summary: `preparing the routers for the roll of ${service}`,
-      plan: {
-        service,
-        first: next.first,
-        ...(percent === undefined ? {} : { percent }),
-        ...(errors && { countAs: errors.countAs }),
-      },
-      undoneLast: true,
-    };
+    const { old, next } = this.#plan;
+    const share = { first: next.first, percent: this.#percent, countAs: this.guard.errors?.countAs };
+    const split: PlannedStep = { ...trafficSplitStep(this.#plan, share), undoneLast: true };
     await applyPlan(this.#operation, old.length === 0 ? steps : [...steps, split]);
     if (old.length > 0) this.#state = 'forward';
   }
@@ -106,21 +88,17 @@ export class RollTraffic {
   async goBack(): Promise<void> {
     if (this.#state !== 'forward') return;
     this.#state = 'back';
-    const [operation, { zone, service, options }] = [this.#operation, this.#plan];
-    const giveUpMs = Math.min(GO_BACK_MS, options.giveUpSeconds * 1_000);
+    const [operation, { service }] = [this.#operation, this.#plan];
     const split = this.#nextSplit(this.areOldComplete ? 0 : undefined);
     const step = `return traffic to the old instances of ${service}${this.areOldComplete ? '' : ' that still run'}`;
-    try {
-      await operation.asStep(step, async () => {
-        await operation.undoStepsNow(this.#deregistrations, giveUpMs);
-        await operation.mutateNonCancellable['service.shift']({ service, split, ...this.#withheld() }, step, {
-          zone,
-          giveUpMs,
-        });
-      });
-    } catch (error) {
-      if (!(error instanceof TemporalFailure)) throw error;
-    }
+    await returnTraffic(operation, this.#plan, step, async (limits) => {
+      await operation.undoStepsNow(this.#deregistrations, limits.giveUpMs);
+      await operation.mutateNonCancellable['service.shift'](
+        { service, split, ...this.#withheld() },
+        step,
+        limits,
+      );
+    });
   }
 
   /** Before a retry, gives the first `count` new instances their share again, and counts their requests afresh. */

@@ -24,6 +24,17 @@ export async function undefinedIf404<T>(call: Promise<T>): Promise<T | undefined
   }
 }
 
+/** Repeats a read and its conditional write at once, because a controller may write the object's status all the time. */
+export async function retryOnConflict<T>(readAndWrite: () => Promise<T>): Promise<T> {
+  for (let attemptsLeft = 10; ; attemptsLeft--) {
+    try {
+      return await readAndWrite();
+    } catch (error) {
+      if (httpStatusOfKubernetesError(error) !== 409 || attemptsLeft === 0) throw error;
+    }
+  }
+}
+
 /** Converts an API server error to a `ZonewrightError`. Returns `undefined` for any other error. */
 export function fromKubernetesError(action: string, error: unknown): ZonewrightError | undefined {
   if (!isApiException(error)) return undefined;

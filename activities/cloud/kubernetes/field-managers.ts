@@ -1,9 +1,12 @@
-/** Hands the fields that kubectl or Helm has applied to another field manager, as `kubectl apply --server-side` does. */
-import { isRecord } from '../../../domain/applications/references.ts';
-
-interface FieldSet {
-  readonly [field: string]: FieldSet;
-}
+/** Reads which field manager owns what, and hands fields to another manager, as `kubectl apply --server-side` does. */
+import {
+  unionOfFields,
+  withFieldsApplied,
+  type FieldSet,
+  type Ownership,
+} from '../../../domain/applications/field-ownership.ts';
+import { mapAt } from '../../../domain/applications/references.ts';
+import type { KubernetesObject } from '../../../domain/zone/kubernetes/initial-resources.ts';
 
 export interface ManagedFields {
   readonly manager: string;
@@ -14,13 +17,14 @@ export interface ManagedFields {
 }
 
 /** The managers that apply whole manifests. `kubectl edit`, `scale` and `label` have other names, and keep their fields. */
-const isInstaller = ({ manager, operation }: ManagedFields): boolean =>
+export const isInstaller = ({ manager, operation }: ManagedFields): boolean =>
   ['kubectl-client-side-apply', 'helm'].includes(manager) || (manager === 'kubectl' && operation === 'Apply');
 
 /**
- * Server-side apply removes a field that has left the manifest only if no other manager has it.
+ * Server-side apply removes a field that has left the manifest only if no other manager has it. A manager's own
+ * patches count as another manager.
  *
- * @returns the object's new `managedFields`, or `undefined` if no installer has fields in it
+ * @returns the object's new `managedFields`, or `undefined` if there is nothing to take over
  */
 export function withFieldsTakenOver(
   entries: readonly ManagedFields[],
@@ -28,12 +32,12 @@ export function withFieldsTakenOver(
 ): ManagedFields[] | undefined {
   const ofObject = entries.filter(({ subresource }) => !subresource);
   const own = ofObject.find((one) => one.manager === manager && one.operation === 'Apply');
-  const installers = ofObject.filter(isInstaller);
+  const installers = ofObject.filter((one) => isInstaller(one) || (one.manager === manager && one !== own));
   const first = own ?? installers[0];
   // Fields can have other names in another version of the API.
   const taken = installers.filter(({ apiVersion }) => apiVersion === first?.apiVersion);
   if (first === undefined || taken.length === 0) return undefined;
-  const fieldsV1 = [first, ...taken].map((one) => one.fieldsV1 ?? {}).reduce(union);
+  const fieldsV1 = [first, ...taken].map((one) => one.fieldsV1 ?? {}).reduce(unionOfFields);
   return [
     ...entries.filter((one) => one !== own && !taken.includes(one)),
     { ...first, manager, operation: 'Apply', fieldsV1 },
@@ -46,38 +50,32 @@ export function installerOf(entries: readonly ManagedFields[]): 'kubectl' | 'Hel
   return installer && (installer.manager === 'helm' ? 'Helm' : 'kubectl');
 }
 
-/** Removes the fields that only kubectl, Helm or `manager` own. A list that they partly own is removed entirely. */
-export function withoutInstalledFields(
-  object: object,
-  entries: readonly ManagedFields[],
+export const managersOf = ({ metadata }: KubernetesObject): readonly ManagedFields[] =>
+  (metadata['managedFields'] ?? []) as readonly ManagedFields[];
+
+export function ownershipOf(object: KubernetesObject, isOwn: (entry: ManagedFields) => boolean): Ownership {
+  const fieldsOf = (own: boolean): FieldSet =>
+    managersOf(object)
+      .flatMap((one) => (isOwn(one) === own ? (one.fieldsV1 ?? []) : []))
+      .reduce(unionOfFields, {});
+  return { own: fieldsOf(true), others: fieldsOf(false) };
+}
+
+/** The object that an apply would leave, after `manager` has taken over the fields of kubectl and Helm. */
+export function appliedLocally(
+  live: KubernetesObject,
+  wanted: KubernetesObject,
   manager: string,
-): object {
-  const installed = entries.filter(
+): KubernetesObject {
+  const owners = ownershipOf(
+    live,
     (one) => !one.subresource && (isInstaller(one) || one.manager === manager),
   );
-  const fieldsOf = (some: readonly ManagedFields[]): FieldSet =>
-    some.map((one) => one.fieldsV1 ?? {}).reduce(union, {});
-  return without(object, fieldsOf(installed), fieldsOf(entries.filter((one) => !installed.includes(one))));
-}
-
-function without(object: object, owned: FieldSet, ofOthers: FieldSet | undefined): object {
-  const entries = Object.entries(object).flatMap(([key, value]: [string, unknown]) => {
-    const [within, shared] = [owned[`f:${key}`], ofOthers?.[`f:${key}`]];
-    if (within === undefined) return [[key, value]];
-    if (!isRecord(value) || !Object.keys(within).some((field) => field.startsWith('f:')))
-      return shared ? [[key, value]] : [];
-    const rest = without(value, within, shared);
-    return Object.keys(rest).length === 0 ? [] : [[key, rest]];
-  });
-  return Object.fromEntries(entries) as object;
-}
-
-/** An empty set stands for the field itself, which is written as "." beside the fields within it. */
-function union(one: FieldSet, other: FieldSet): FieldSet {
-  const [isOneEmpty, isOtherEmpty] = [one, other].map((set) => Object.keys(set).length === 0);
-  if (isOneEmpty !== isOtherEmpty) return { '.': {}, ...one, ...other };
-  const both = Object.entries(other).map(
-    ([key, set]) => [key, one[key] ? union(one[key], set) : set] as const,
-  );
-  return { ...one, ...Object.fromEntries(both) };
+  const object = withFieldsApplied(structuredClone(live), wanted, owners) as KubernetesObject;
+  // No manager owns the defaults of a rolling update, but the API server refuses them beside another type of strategy.
+  for (const path of ['spec.strategy', 'spec.updateStrategy']) {
+    const { type = 'RollingUpdate', rollingUpdate } = mapAt(wanted, path);
+    if (type !== 'RollingUpdate' && !rollingUpdate) delete mapAt(object, path)['rollingUpdate'];
+  }
+  return object;
 }

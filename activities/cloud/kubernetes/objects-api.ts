@@ -10,9 +10,10 @@ import {
   type KubernetesObject,
   type ObjectRef,
 } from '../../../domain/zone/kubernetes/initial-resources.ts';
-import { httpStatusOfKubernetesError, undefinedIf404 } from './errors.ts';
+import { httpStatusOfKubernetesError, retryOnConflict, undefinedIf404 } from './errors.ts';
 import { apiServerConnectionPool, type KubernetesAccess } from './client.ts';
 import { assertMayMutate } from '../mutation-guard.ts';
+import { appliedLocally } from './field-managers.ts';
 
 const DELAY_MS = 2_000;
 const APPLY_PATCH = 'application/apply-patch+yaml';
@@ -21,6 +22,10 @@ const APPLY_PATCH = 'application/apply-patch+yaml';
 const isUntyped = (error: unknown): boolean =>
   httpStatusOfKubernetesError(error) === 500 &&
   (error as Error).message.includes('failed to create typed patch object');
+
+/** True if a workload changes to a strategy without rolling updates, whose defaults server-side apply cannot remove. */
+const keepsRollingUpdate = (error: unknown): boolean =>
+  httpStatusOfKubernetesError(error) === 422 && /trategy\.rollingUpdate: /.test((error as Error).message);
 
 export class UnknownKind extends NotYet {}
 
@@ -89,10 +94,12 @@ export function createKubernetesObjectClient(
     const scope = resource.namespaced ? `/namespaces/${encodeURIComponent(namespace)}` : '';
     return `${prefix}${scope}/${resource.name}/${encodeURIComponent(name)}`;
   };
+  const post = (path: string, object: KubernetesObject): Promise<unknown> =>
+    send('POST', `${path.slice(0, path.lastIndexOf('/'))}?${strict}`, object);
   /** @returns false if the object exists already */
   const create = async (path: string, object: KubernetesObject): Promise<boolean> => {
     try {
-      await send('POST', `${path.slice(0, path.lastIndexOf('/'))}?${strict}`, object);
+      await post(path, object);
       return true;
     } catch (error) {
       if (httpStatusOfKubernetesError(error) === 409 && (error as Error).message.includes('AlreadyExists'))
@@ -105,11 +112,15 @@ export function createKubernetesObjectClient(
     try {
       return await send('PATCH', `${path}?fieldManager=${manager}&force=true`, object, APPLY_PATCH);
     } catch (error) {
-      if (!isUntyped(error)) throw error;
-      // Fall back to create or merge patch. Like plain `kubectl apply`, they accept some objects that server-side apply
+      if (!isUntyped(error) && !keepsRollingUpdate(error)) throw error;
+      // Fall back to create or replace. Like plain `kubectl apply`, they accept some objects that server-side apply
       // rejects (such as one that sets a variable twice), and return a non-retryable error for the really invalid ones.
-      if (await create(path, object)) return object;
-      return send('PATCH', `${path}?${strict}`, object, 'application/merge-patch+json');
+      return retryOnConflict(async () => {
+        const live = (await undefinedIf404(send('GET', path))) as KubernetesObject | undefined;
+        return live
+          ? send('PUT', `${path}?${strict}`, appliedLocally(live, object, manager))
+          : post(path, object);
+      });
     }
   };
   const writing =

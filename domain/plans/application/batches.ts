@@ -2,7 +2,7 @@
 import type { DeploymentChange, ReleaseRequest } from '../../applications/release.ts';
 import { resolveInstanceCount, type CountOrPercentage } from '../../services/spec/strategy.ts';
 import { cumulativeRollBatchSizes, MAX_BATCHES } from '../service/rollout-settings.ts';
-import { canaryStepsOf } from './canary.ts';
+import { deploymentChecksOf } from './checks.ts';
 import type { ReleasedService, ReleasePlan } from './plan.ts';
 
 type Options = Pick<ReleasePlan, 'options'>;
@@ -30,6 +30,6 @@ export function batchSizesOf(plan: Options, one: ReleasedService, change: Deploy
   const [from, to] = method === 'trial' ? [0, trialSize] : [formerCount, count];
   if (batch === undefined || method === 'kubernetes' || method === 'none' || to <= from) return [];
   const size = Math.max(resolveInstanceCount(batch, count), Math.ceil((to - from) / MAX_BATCHES));
-  const canary = canaryStepsOf(plan, one, change)[0]?.count;
+  const canary = deploymentChecksOf(plan, one, change).canary[0]?.count;
   return cumulativeRollBatchSizes(one.service, to - from, size, canary).map((started) => from + started);
 }

@@ -3,12 +3,12 @@ import { isEqualJson } from '../../hash.ts';
 import { SERVICES_NAMESPACE } from '../../services/kubernetes/objects.ts';
 import { serviceContainersOf } from '../../services/kubernetes/shape.ts';
 import { routingText } from '../service/roll.ts';
-import { soakSecondsOf } from '../service/rollout-settings.ts';
+import { checkLines } from '../service/checks.ts';
 import { formatMetricGateThreshold } from '../../services/spec/strategy.ts';
 import { formatServiceInstanceRange } from '../../services/state/instances.ts';
 import { printable } from '../../text/printable.ts';
 import type { ObjectRef } from '../../zone/kubernetes/initial-resources.ts';
-import { canaryStepsOf } from './canary.ts';
+import { deploymentChecksOf, otherWorkloadChecks, runsHooksAfterChecks } from './checks.ts';
 import type { ReleasedService, ReleasePlan } from './plan.ts';
 import {
   startsNewPods,
@@ -17,6 +17,7 @@ import {
   type LivePlan,
 } from '../../applications/release.ts';
 import { batchOf, batchSizesOf } from './batches.ts';
+import { zoneMigrationCommandLine } from '../../zone/state/border-needs.ts';
 
 export const objectLabel = ({ kind, name, namespace = SERVICES_NAMESPACE }: ObjectRef): string =>
   printable(`${kind} ${namespace === SERVICES_NAMESPACE ? '' : `${namespace}/`}${name}`);
@@ -43,19 +44,41 @@ export function formatReleasePlan(plan: ReleasePlan, live: LivePlan | undefined)
       .filter(({ action }) => action !== 'create')
       .flatMap(({ action, label, lines }) => [line(action, label), ...lines.map(detail)]),
     ...hookLines(live?.hooks.after),
+    ...(live ? hookOrderLines(plan, live) : []),
     ...list('delete', live?.deletions.filter(({ role }) => role !== 'copy').map(objectLabel) ?? []),
     ...list('leave', live?.kept ?? [], ', which may hold data'),
+    ...(live?.spared ?? []).map(({ label, reason }) => line('leave', `${label}, because ${reason}`)),
     ...plan.services.flatMap((one) => serviceLines(plan, one, changes.get(one.service))),
-    ...removed.map(
-      (one) =>
-        `${one.service}: deregister, drain and delete ${objectLabel({ ...one, apiVersion: 'apps/v1', kind: 'Deployment' })}`,
-    ),
+    ...(live ? otherWorkloadChecks(plan, live) : []).flatMap((one) => [
+      `${one.service}: Kubernetes starts its pods`,
+      ...checkLines(one),
+    ]),
+    ...removed.map((one) => {
+      const label = objectLabel({ ...one, apiVersion: 'apps/v1', kind: 'Deployment' });
+      const stays = live?.spared?.some((other) => other.label === label);
+      return `${one.service}: ${stays ? 'deregister and drain' : 'deregister, drain and delete'} ${label}`;
+    }),
+    ...(live && !live.workloads ? [olderBorderNote(plan)] : []),
     ...(live?.notes ?? []).map((note) => `note: ${note}`),
   ];
 }
 
 const hookLines = (phase: HookPhase | undefined): string[] =>
   list('hooks', phase?.labels ?? [], ` (${phase?.event}); a rollback does not undo them`);
+
+function hookOrderLines(plan: ReleasePlan, live: LivePlan): string[] {
+  const { event, labels } = live.hooks.after;
+  if (event !== 'post-upgrade' || labels.length === 0) return [];
+  if (runsHooksAfterChecks(plan, live))
+    return [detail('they run after all checks; if one fails, the old version returns and finds its changes')];
+  return [
+    detail('they run before the checks, so a failed check brings the old version back to their changes'),
+    detail('"strategy.post_upgrade_hooks: after-checks" in a services file runs them last'),
+  ];
+}
+
+const olderBorderNote = ({ zone }: ReleasePlan): string =>
+  `note: the border of ${zone} has an older image. It can delete objects that pods need, undo what other writers have changed, overload a trial when the replicas grow, and replace old pods if a canary has no room. Run "${zoneMigrationCommandLine(zone)}"`;
 
 function serviceLines(
   plan: ReleasePlan,
@@ -85,28 +108,23 @@ function serviceLines(
 
 function rolloutLines(plan: ReleasePlan, one: ReleasedService, change: DeploymentChange): string[] {
   if (!startsNewPods(change)) return [line('rollout', 'no pod is replaced')];
-  const { gate, canary, on_failure: onFailure } = one.spec.strategy ?? {};
-  const { options } = plan;
-  const steps = canaryStepsOf(plan, one, change).map(({ percent, count }) =>
+  const checks = deploymentChecksOf(plan, one, change);
+  const { gate, pauseSeconds, soakSeconds } = checks;
+  const steps = checks.canary.map(({ percent, count }) =>
     percent === undefined ? podsText(count) : `${percent}% on ${podsText(count)}`,
   );
-  const pause =
-    canary?.pause_seconds === undefined ? 'until a user approves' : `for ${canary.pause_seconds} s`;
+  const pause = pauseSeconds === undefined ? 'until a user approves' : `for ${pauseSeconds} s`;
   return [
-    line('rollout', methodText(change)),
+    line('rollout', methodText(change, steps.length > 0)),
     ...list(
       'stop',
       change.numbered.map((range) => formatServiceInstanceRange(one.service, range)),
     ),
     ...(steps.length > 0 ? [line('canary', `${steps.join(', then ')}, ${pause}`)] : []),
-    ...(gate && !options.skipGate && !options.rollback
-      ? [line('gate', `${gate.query} ${formatMetricGateThreshold(gate)}`)]
-      : []),
-    ...(options.rollback
-      ? [line('rollback', 'no canary, metric gate or error check; --with-checks runs them')]
-      : []),
-    ...(onFailure === 'roll-back' ? [line('failure', 'rolls back without asking')] : []),
-    line('soak', `${soakSecondsOf(one.spec.strategy, options)} s`),
+    ...(gate ? [line('gate', `${gate.query} ${formatMetricGateThreshold(gate)}`)] : []),
+    ...(one.spec.strategy?.on_failure === 'roll-back' ? [line('failure', 'rolls back without asking')] : []),
+    line('soak', `${soakSeconds} s`),
+    ...checkLines(checks),
   ];
 }
 
@@ -118,11 +136,14 @@ function batchLines(plan: ReleasePlan, one: ReleasedService, change: DeploymentC
   return isIgnored ? [line('batches', "none: the Deployment's strategy sets the pace")] : [];
 }
 
-function methodText({ method, reason, count, trialSize }: DeploymentChange): string {
+function methodText({ method, reason, count, trialSize }: DeploymentChange, hasCanary: boolean): string {
   if (method === 'install') return `${podsText(count)}`;
   if (method === 'kubernetes')
     return `by Kubernetes, without a trial, because ${reason}; a failure puts the earlier template back`;
   const rest =
     trialSize < count ? `adopts the trial and replaces the other ${count - trialSize}` : 'adopts the trial';
-  return `a trial of ${podsText(trialSize)} runs first, and the Deployment then ${rest}. If no new pod fits, Kubernetes makes room within maxUnavailable`;
+  const ifFull = hasCanary
+    ? "If the canary's pods do not fit, the release fails"
+    : 'If no new pod fits, Kubernetes makes room within maxUnavailable';
+  return `a trial of ${podsText(trialSize)} runs first, and the Deployment then ${rest}. ${ifFull}`;
 }

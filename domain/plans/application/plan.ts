@@ -99,6 +99,9 @@ function withRecordedMarks(
   recorded: ServiceSpec | undefined,
 ): ServiceSpec {
   const spec = withCurrentApplication(wanted, recorded);
+  // Records of 0.5.0 lack this mark, which is no reason for a release.
+  if (recorded && isEqualJson({ ...spec, from: { ...spec.from, overridesReplicas: undefined } }, recorded))
+    return recorded;
   const staysSuperseded =
     !isApply && recorded?.from?.isSuperseded && recorded.from.bundle === spec.from?.bundle;
   return staysSuperseded && spec.from ? { ...spec, from: { ...spec.from, isSuperseded: true } } : spec;

@@ -305,7 +305,11 @@ function runsWithChangedValues(old: readonly Generation[], specified: ServiceSpe
 }
 
 /** Formats a service's planned change for approval. It lists the differences from the committed version. */
-export function serviceChangeText(change: ServiceChange, specified: ServiceSpec | undefined): string {
+export function serviceChangeText(
+  change: ServiceChange,
+  specified: ServiceSpec | undefined,
+  hasOlderBorder = false,
+): string {
   const differences = displayedSpecDifferences(specified, change.spec).map((line) => `  ${line}`);
   if (isRoll(change)) {
     const isLegacy =
@@ -320,7 +324,7 @@ export function serviceChangeText(change: ServiceChange, specified: ServiceSpec 
         ? formatContainerArgsAndEnv(withDockerOptionsAsAttributes(change.spec))
         : [];
     return [
-      formatRollPlan(change),
+      formatRollPlan(change, hasOlderBorder),
       ...values.map((line) => `  ${line}`),
       ...differences,
       ...(isLegacy ? [`  ${LEGACY_WARNING}`] : []),

@@ -46,6 +46,7 @@ import type { RollOptions } from '../../services/spec/roll-options.ts';
 import { scalingGroupOf, whyServiceNeedsNamedNodes } from '../../services/spec/scaling-groups.ts';
 import type { WorkerPool } from '../../zone/spec/machine-fields.ts';
 import { poolScales } from '../../zone/spec/pool-size.ts';
+import { checkLines, planChecks, type ServiceChecks } from './checks.ts';
 
 export interface RollRequest extends FormerlyIgnoredChoice, ZoneRules {
   readonly zone: string;
@@ -237,8 +238,18 @@ export function routingText(service: string, definition: ServiceDefinition): str
   return `${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all worker nodes`}`;
 }
 
+export const rollChecksOf = (plan: RollPlan, hasOlderBorder = false): ServiceChecks =>
+  planChecks({
+    ...plan,
+    options: { ...plan.options, soakSeconds: plan.soakSeconds },
+    count: plan.next.count,
+    room: plan.next.count,
+    isFirst: plan.old.length === 0,
+    ...(hasOlderBorder && { obstacles: { 'error guard': 'the border has an older image' } }),
+  });
+
 /** Formats a roll's plan for approval. */
-export function formatRollPlan(plan: RollPlan): string {
+export function formatRollPlan(plan: RollPlan, hasOlderBorder = false): string {
   const { service, spec, shape, old, next, placement, placedAt } = plan;
   const { budget, definition, drainSeconds, soakSeconds } = plan;
   const from = old.map((one) => `${formatServiceInstanceRange(service, one)} (${one.version})`).join(', ');
@@ -258,10 +269,8 @@ export function formatRollPlan(plan: RollPlan): string {
       (one) => `  keys       ${formatServiceCredential(one)}, generated on each node`,
     ),
     ...formatSecretsForPlan(spec).map((line) => `  ${line}`),
-    ...(plan.options.rollback
-      ? ['  rollback   no canary, metric gate or error check; --with-checks runs them']
-      : []),
     ...rolloutSettingsText(plan).map((line) => `  ${line}`),
+    ...checkLines(rollChecksOf(plan, hasOlderBorder)),
     ...(plan.replaces
       ? [`  delete     Deployment ${plan.replaces.name}; the other objects of its application stay`]
       : []),

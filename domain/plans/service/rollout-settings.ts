@@ -18,6 +18,8 @@ export interface CanaryStep {
   readonly count: number;
   /** Absent if every instance gets an equal share. */
   readonly percent?: number;
+  /** Set if the step replaces larger steps, for whose instances there is no room. */
+  readonly isLowered?: true;
 }
 
 /** How a rolling update proceeds. Optional features that were not requested are absent. */
@@ -85,7 +87,10 @@ export function rolloutSettingsOf({
   const checks = rolloutChecksOf({ strategy, options, count, old });
   const { canary } = checks;
   const room = surgeLimitsOf(strategy, count);
-  assertRoomForCanary(service, strategy, canary?.steps?.at(-1), count + room.surge - totalInstances(old));
+  if (canary?.steps) {
+    const { tooLarge } = canaryStepsWithin(canary, count, count + room.surge - totalInstances(old));
+    assertRoomForCanary(service, strategy, tooLarge.at(-1));
+  }
   const isTight = old.length > 0 && (strategy.surge !== undefined || room.missing > 0);
   return {
     batches: cumulativeRollBatchSizes(service, count, options.batch ?? strategy.batch, canary?.count),
@@ -162,14 +167,33 @@ export const canaryOf = ({ canary }: ServiceStrategy, count: number): RolloutSet
     }),
   };
 
-/** A traffic split is safe only while each version has enough instances for its share. */
+/**
+ * A traffic split is safe only while each version has enough instances for its share. The steps that need more than `room`
+ * new instances are therefore replaced by the largest step that fits.
+ */
+export function canaryStepsWithin(
+  canary: NonNullable<RolloutSettings['canary']>,
+  count: number,
+  room: number,
+): Record<'steps' | 'tooLarge', readonly CanaryStep[]> {
+  const wanted: readonly CanaryStep[] = canary.steps ?? [{ count: canary.count }];
+  const { steps = [], tooLarge = [] } = Object.groupBy(wanted, (one) =>
+    one.count > room ? 'tooLarge' : 'steps',
+  );
+  for (const { percent: share } of tooLarge) {
+    const percent = share && Math.min(share, Math.max(1, Math.floor((100 * room) / count)));
+    if (percent === undefined) steps.push({ count: room });
+    else if (percent > (steps.at(-1)?.percent ?? 0)) steps.push({ count: room, percent, isLowered: true });
+  }
+  return { steps, tooLarge };
+}
+
 function assertRoomForCanary(
   service: string,
   { surge }: ServiceStrategy,
   last: CanaryStep | undefined,
-  room: number,
 ): void {
-  if (surge === undefined || last === undefined || last.count <= room) return;
+  if (surge === undefined || last === undefined) return;
   const expected = `room for ${last.count} new instances beside all old ones, which a canary with ${last.percent}% of the traffic needs`;
   throw new InvalidInput(`the roll of "${service}"`, [{ path: 'strategy.surge', value: surge, expected }]);
 }

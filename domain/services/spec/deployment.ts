@@ -68,6 +68,8 @@ export const serviceDeploymentSchema = serviceObjectsSchema.extend({
   replicas: z.int().min(0).optional(),
   /** Set if a services file names the manifests. The application is then pruned with that file. */
   isInServicesFile: z.literal(true).optional(),
+  /** Set if `replicas` comes from `num_instances` in the services file. */
+  overridesReplicas: z.literal(true).optional(),
   /** Set if a later bundle has the application's other objects. */
   isSuperseded: z.literal(true).optional(),
   /** Set if the bundle was written by 0.4.0, and so has no Deployment. */

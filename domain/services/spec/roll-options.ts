@@ -9,7 +9,7 @@ export const rollOptionsSchema = z.strictObject({
   soakSeconds: z.number().int().min(0).max(DAY_SECONDS).optional(),
   /** Leaves out the service's metric gate, for a zone that has no traffic yet. */
   skipGate: z.literal(true).optional(),
-  /** Returns to a version that has served before: no canary, metric gate or error check, and no soak unless given. */
+  /** Returns to a version that has served before: no canary, metric gate or error guard, and no soak unless given. */
   rollback: z.literal(true).optional(),
   /** Users are notified if the roll waits for one step for longer than this many seconds. */
   progressSeconds: z.number().int().min(1).default(120),

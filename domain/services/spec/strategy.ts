@@ -125,11 +125,11 @@ export const strategySchema = z.strictObject({
     .optional()
     .meta({
       description:
-        'How many service instances may run beyond num_instances during a roll: a number, or a percentage that is rounded up. Default: 100%.',
+        "How many service instances may run beyond num_instances during a roll: a number, or a percentage that is rounded up. Default: 100%, or a Deployment's own maxSurge.",
     }),
   max_unavailable: instanceCountOrZeroSchema.optional().meta({
     description:
-      'How many of num_instances may be unavailable during a roll: a number, or a percentage that is rounded down. Default: 0.',
+      "How many of num_instances may be unavailable during a roll: a number, or a percentage that is rounded down. Default: 0, or a Deployment's own maxUnavailable.",
   }),
   canary: z
     .strictObject({
@@ -176,6 +176,10 @@ export const strategySchema = z.strictObject({
   keep_old_instances: z.boolean().optional().meta({
     description:
       'Keep the old instances running without traffic until the roll is committed. With false they stop before the soak, and a rollback has to start them again. Default: true.',
+  }),
+  post_upgrade_hooks: z.enum(['before-checks', 'after-checks']).optional().meta({
+    description:
+      'When the post-upgrade Helm hooks of the manifests in "from" run: as soon as the objects are applied, or after the new version has passed its checks and replaced the old one. Default: before-checks.',
   }),
   on_failure: z.enum(['ask', 'roll-back']).optional().meta({
     description:

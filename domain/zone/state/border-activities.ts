@@ -87,6 +87,7 @@ const CHANGES: readonly Change[] = [
       'demand.watch',
     ],
   },
+  { release: '0.6.0', added: names('application.shareTraffic application.watchWorkload') },
 ];
 
 /** Whether the version `release` is older than `than`. Parts compare numerically, so `0.2.0` is older than `0.10.1`. */

@@ -58,9 +58,11 @@ const APPLYING_MANIFESTS = [
   'application.plan',
   'application.ready',
   'application.settle',
+  'application.shareTraffic',
   'application.shift',
   'application.start',
   'application.watch',
+  'application.watchWorkload',
 ];
 
 /**

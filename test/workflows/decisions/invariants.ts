@@ -10,7 +10,7 @@ export const without = (some: readonly string[], others: readonly string[]): str
 
 /** Kinds that no manifest lists: temporary resources, those of services and those shared between zones. */
 const UNLISTED =
-  /^(delegation-set|environment-names|service|disruption|node-cordon|node-labels|node-withdrawal|node-out|instance-halt|snapshot|etcd-backup)/;
+  /^(delegation-set|environment-names|service|application|disruption|node-cordon|node-labels|node-withdrawal|node-out|instance-halt|snapshot|etcd-backup)/;
 
 /**
  * The manifest must list every existing resource, however the operation ended; an unlisted one would never be

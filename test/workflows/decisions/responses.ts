@@ -15,6 +15,7 @@ import { manifestOf, zoneStore } from './zone-store.ts';
 import { etcdUsage } from '../../domain/etcd-usage-fixture.ts';
 import { nextOpening, parseWindow } from '../../../domain/maintenance-window.ts';
 import { assumptionsOfUpdate } from '../../../domain/plans/zone/update-assumptions.ts';
+import { applicationResponses } from './application-responses.ts';
 
 const nothing = (): undefined => undefined;
 const NO_PODS = {
@@ -34,6 +35,7 @@ export const defaultResponses: Responses = {
   ...planResponses,
   ...recoveryResponses,
   ...serviceResponses,
+  ...applicationResponses,
   'records.complete': () => [],
 
   'account.identity': () => ({ accountId: '123456789012', arn: 'arn:aws:iam::123456789012:role/worker' }),

@@ -379,7 +379,7 @@ decisionTable(
       ...rolled,
     },
     {
-      when: 'a rollback would fail the canary, the metric gate and the error check',
+      when: 'a rollback would fail the canary, the metric gate and the error guard',
       input: {
         restart: true,
         spec: { ...WEB_AND_DB.web, strategy: { ...cautious, soak_seconds: 600 } },

@@ -4,6 +4,7 @@ import { borderVersionDependentAttributes } from '../../../domain/plans/service/
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
 import { SPLITS_TRAFFIC } from '../../../domain/discovery/traffic.ts';
+import { RELEASES_APPLICATIONS } from '../../../domain/applications/release.ts';
 
 /** Describes a service with all requested instances registered and healthy. */
 function describeService(world: World, service: string): ServiceDescription {
@@ -16,7 +17,7 @@ function describeService(world: World, service: string): ServiceDescription {
   return {
     generations,
     autoscalers: [],
-    known: [...borderVersionDependentAttributes(), SPLITS_TRAFFIC],
+    known: [...borderVersionDependentAttributes(), SPLITS_TRAFFIC, RELEASES_APPLICATIONS],
     ...(definition ? { definition: definition.definition } : {}),
   };
 }

@@ -154,7 +154,7 @@ async function assertInvariants(run, disturbance, setting, undisturbed) {
   if (type === 'done') assert.deepEqual(steps, stepsWithoutBackupsOfChildren(undisturbed));
   // The delegation set is shared by all zones, and an upgrade points DNS back with a promotion of its own.
   const stays = ['dns/delegation-set', ...(setting.type === 'UpgradeZone' ? ['environment/names'] : [])];
-  if (!/everything was undone|nothing was created/.test(message)) return;
+  if (!/everything was undone|nothing was created|objects were put back/.test(message)) return;
   assert.doesNotMatch(message, /not undone|were kept|undone.*undone/);
   assert.deepEqual(
     { message, steps: without(steps, stays), services: versionsOf(world) },

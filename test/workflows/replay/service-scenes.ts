@@ -72,4 +72,12 @@ async function releaseApplication(lab) {
   const batched = await app.start(version('3'), { more, options: { ...options, batch: 1 } });
   await batched.result();
   console.log(await recordHistory('ApplyServices-application-in-batches', batched));
+  const strategy = { canary: { traffic_percent: [50], pause_seconds: 2 } };
+  const database = { ...deployment('db'), kind: 'StatefulSet' };
+  const tried = await app.start([...version('4'), database], {
+    more: published('store', { strategy }),
+    options,
+  });
+  await tried.result();
+  console.log(await recordHistory('ApplyServices-application-canary', tried));
 }

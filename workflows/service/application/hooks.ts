@@ -1,11 +1,31 @@
 import type { ReleasePlan } from '../../../domain/plans/application/plan.ts';
-import type { HookPhase, Release } from '../../../domain/applications/release.ts';
+import type { HookPhase, LivePlan, Release } from '../../../domain/applications/release.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import { releaseWaitOptions } from './waits.ts';
 
-/** Adds to any failure or abort message that a rollback does not undo migrations. */
-export function warnOfMigrations(operation: Operation, { application }: Release): void {
-  operation.leftInPlace = `A rollback does not undo what the hooks and Jobs of ${application} have done, such as a migration, and stops none that is still running`;
+/** Adds a sentence to any failure or abort message. */
+function warn(operation: Operation, sentence: string): void {
+  operation.leftInPlace = [...new Set([...(operation.leftInPlace?.split('\n') ?? []), sentence])].join('\n');
+}
+
+const warnOfMigrations = (operation: Operation, { application }: Release): void =>
+  warn(
+    operation,
+    `A rollback does not undo what the hooks and Jobs of ${application} have done, such as a migration, and stops none that is still running`,
+  );
+
+/** Names what an undo leaves of the objects that the release applies. */
+export function warnOfWhatStays(
+  operation: Operation,
+  release: Release,
+  { changes, permanent = [] }: LivePlan,
+): void {
+  if (changes.some(({ label }) => label.startsWith('Job '))) warnOfMigrations(operation, release);
+  if (permanent.length > 0)
+    warn(
+      operation,
+      `A rollback leaves the new objects that may hold data, and what they need: ${permanent.join(', ')}`,
+    );
 }
 
 /** Runs the hooks of one event, and waits for each. Throws instead of asking. */

@@ -4,7 +4,7 @@
  * 1. Have the border compare the manifests with the cluster. The user's approval covers the result.
  * 2. Open the release. Undo: put back every object that it has changed, and delete its trials.
  * 3. Run the hooks that come first, such as a migration. No undo.
- * 4. Start, try and hand over the new versions of all Deployments (`Rollout`).
+ * 4. Start, try and hand over the new versions of all Deployments (`rollOut` in `rolling-service-update.ts`).
  * 5. Commit point: delete what the manifests no longer have, and record the revision of each service.
  */
 import { ApplicationFailure } from '@temporalio/workflow';
@@ -29,14 +29,20 @@ import { applyPlan } from '../../runtime/steps.ts';
 import type { RollResult } from '../../../domain/operations/services.ts';
 import { serviceWaitOptions, stepDeadlineMs, waitUntilPodsDrained } from '../waits.ts';
 import { ReleaseRecorder, podsOf } from './record.ts';
-import { Rollout } from './rollout.ts';
+import { DeploymentRollout } from './rollout.ts';
 import { releaseWaitOptions } from './waits.ts';
 import { requestForBorder } from '../../../domain/plans/application/batches.ts';
+import type { CheckResult } from '../../../domain/services/health/check-results.ts';
 
 export interface ServiceResult {
   /** `rolled` if its pods were replaced or started. */
   readonly kind: 'rolled' | 'adjusted' | 'unchanged';
   readonly result: RollResult;
+}
+
+export interface ReleaseResult {
+  readonly services: readonly ServiceResult[];
+  readonly checks: readonly CheckResult[];
 }
 
 /** Changes nothing in the cluster, and so needs no approval. */
@@ -82,14 +88,17 @@ export async function compareWithCluster(operation: Operation, plan: ReleasePlan
   );
 }
 
-export async function releaseApplication(
+/** Opens the release, has `rollOut` replace and check the pods, and commits. */
+export async function withRelease(
   operation: Operation,
   plan: ReleasePlan,
   live: LivePlan,
   bucket: string,
-): Promise<ServiceResult[]> {
+  rollOut: (rollout: DeploymentRollout) => Promise<CheckResult[]>,
+): Promise<ReleaseResult> {
   const { zone, request, services, options } = plan;
-  if (!changesCluster(live) && !changesRecord(plan)) return resultOf(plan, live, {});
+  if (!changesCluster(live) && !changesRecord(plan))
+    return { services: resultOf(plan, live, {}), checks: [] };
   const release: Release = {
     ...request,
     live,
@@ -116,13 +125,13 @@ export async function releaseApplication(
       wait,
     );
   }
-  const rollout = new Rollout(operation, plan, live, release);
+  const rollout = new DeploymentRollout(operation, plan, live, release);
   const rollsBack = services.some(({ spec }) => spec.strategy?.on_failure === 'roll-back');
-  await operation.withFailurePolicy(rollsBack ? 'roll-back' : undefined, async () => {
-    await applyPlan(operation, rollout.guard.splitSteps());
+  const checks = await operation.withFailurePolicy(rollsBack ? 'roll-back' : undefined, async () => {
+    await applyPlan(operation, rollout.traffic.splitSteps());
     await applyPlan(operation, [releaseStep(plan, live)]);
     await recorder.begin();
-    if (services.length > 0) await rollout.run();
+    return services.length > 0 ? rollOut(rollout) : [];
   });
   await operation.passCommitPoint(`${request.application} is released`, async () => {
     for (const { service } of request.removed)
@@ -141,7 +150,7 @@ export async function releaseApplication(
     );
     await recorder.finish();
   });
-  return resultOf(plan, live, rollout.cut);
+  return { services: resultOf(plan, live, rollout.traffic.cut), checks };
 }
 
 /** A trial waits for half of `--give-up`, which leaves the other half for releasing without new nodes. */
@@ -226,7 +235,11 @@ async function stopNumberedInstances(
   }
 }
 
-function resultOf({ services }: ReleasePlan, live: LivePlan, cut: Rollout['cut']): ServiceResult[] {
+function resultOf(
+  { services }: ReleasePlan,
+  live: LivePlan,
+  cut: DeploymentRollout['traffic']['cut'],
+): ServiceResult[] {
   const changesObjects = live.changes.length + live.deletions.length > 0 || live.isUnfinished;
   return services.map(({ service, version, isRecorded }, at) => {
     const change = live.deployments[at] as LivePlan['deployments'][number];

@@ -1,173 +1,283 @@
 /** Takes all Deployments of a release to their new version together, and all back if one of them fails. */
-import { TemporalFailure } from '@temporalio/workflow';
+import { ApplicationFailure, isCancellation, TemporalFailure } from '@temporalio/workflow';
 import type { TrialSizes } from '../../../activities/application/running-release.ts';
-import { canaryStepsOf } from '../../../domain/plans/application/canary.ts';
-import type { ReleasedService, ReleasePlan } from '../../../domain/plans/application/plan.ts';
-import {
-  startsNewPods,
-  type DeploymentChange,
-  type LivePlan,
-  type Release,
-} from '../../../domain/applications/release.ts';
+import type { LivePlan, Release } from '../../../domain/applications/release.ts';
+import { blockOfTemplate, WHOLE_DEPLOYMENT } from '../../../domain/discovery/deployment-pods.ts';
 import { isEqualJson } from '../../../domain/hash.ts';
 import type { PlannedStep } from '../../../domain/plan.ts';
-import { soakSecondsOf, type CanaryStep } from '../../../domain/plans/service/rollout-settings.ts';
+import {
+  otherWorkloadChecks,
+  rolledDeployments,
+  runsHooksAfterChecks,
+  type RolledDeployment,
+} from '../../../domain/plans/application/checks.ts';
+import type { ReleasedService, ReleasePlan } from '../../../domain/plans/application/plan.ts';
+import type { ServiceChecks } from '../../../domain/plans/service/checks.ts';
+import type { CanaryStep } from '../../../domain/plans/service/rollout-settings.ts';
+import { servicePodSettingsOf } from '../../../domain/services/kubernetes/shape.ts';
 import { hashPlanAndRunForQuestionId } from '../../runtime/approval.ts';
-import type { Operation, OperationWaitOptions } from '../../runtime/operation.ts';
-import { createDeclinedFailure } from '../../runtime/questions.ts';
+import type { Operation } from '../../runtime/operation.ts';
 import { applyPlan } from '../../runtime/steps.ts';
-import { waitForMetricGate } from '../metric-gate.ts';
+import { canaryName } from '../canary.ts';
+import { requiresEveryCheck, RolloutChecks } from '../checks.ts';
 import { definitionStep } from '../steps.ts';
-import { serviceWaitOptions, waitUntilPodsDrained } from '../waits.ts';
-import { ReleaseGuard, type Rolled } from './guard.ts';
-import { runHooks, warnOfMigrations } from './hooks.ts';
-import { releaseWaitOptions } from './waits.ts';
+import { errorGuardOf, type Canary, type Watch, type Workload } from '../workload.ts';
 import { ReleaseBatches } from './batches.ts';
+import { runHooks, warnOfWhatStays } from './hooks.ts';
+import { deploymentNameOf, ReleaseTraffic } from './traffic.ts';
+import { releaseWaitOptions } from './waits.ts';
 
-export class Rollout {
-  /** By service, the routers whose connections were still open at the drain timeout. */
-  readonly cut: Record<string, readonly string[]> = {};
-  readonly guard: ReleaseGuard;
+export class DeploymentRollout implements Workload {
+  readonly name: string;
+  readonly planned: readonly ServiceChecks[];
+  readonly retries = 'the release';
+  readonly checks: RolloutChecks;
+  readonly traffic: ReleaseTraffic;
   readonly #operation: Operation;
   readonly #plan: ReleasePlan;
   readonly #live: LivePlan;
   readonly #release: Release;
-  readonly #rolled: readonly Rolled[];
-  readonly #name: string;
+  readonly #rolled: readonly RolledDeployment[];
+  readonly #others: readonly ServiceChecks[];
   readonly #batches: ReleaseBatches;
+  readonly #isStrict = requiresEveryCheck();
+  #trials: TrialSizes = {};
+  /** A retry cannot repeat the canary of a trial that its Deployment has adopted. */
+  #hasHandedOver = false;
 
   constructor(operation: Operation, plan: ReleasePlan, live: LivePlan, release: Release) {
     this.#operation = operation;
     this.#plan = plan;
     this.#live = live;
     this.#release = release;
-    this.#name = release.application;
-    this.#rolled = plan.services
-      .map((one, at) => ({ ...one, change: live.deployments[at] as DeploymentChange }))
-      .filter(({ change }) => startsNewPods(change) || change.numbered.length > 0)
-      .map((one) => ({ ...one, canary: canaryStepsOf(plan, one, one.change) }));
+    this.#rolled = rolledDeployments(plan, live);
+    this.#others = this.#isStrict ? otherWorkloadChecks(plan, live) : [];
     this.#batches = new ReleaseBatches(plan, release);
-    this.guard = new ReleaseGuard(operation, plan, release, this.#rolled);
+    this.name = release.application;
+    this.planned = [...this.#rolled.map(({ checks }) => checks), ...this.#others];
+    this.checks = new RolloutChecks(operation, plan, this);
+    this.traffic = new ReleaseTraffic(operation, plan, release, this.#rolled);
   }
 
-  /** Does everything up to the commit. After a failure, the traffic is back with the old versions before the user is asked. */
-  async run(): Promise<void> {
+  async run<T>(steps: () => Promise<T>): Promise<T> {
     const [operation, { before }] = [this.#operation, this.#live.hooks];
-    await operation.askOnFailure(`${before.event} hooks of ${this.#name}`, () =>
+    await operation.askOnFailure(`${before.event} hooks of ${this.name}`, () =>
       runHooks(operation, this.#plan, this.#release, before),
     );
     await applyPlan(operation, this.#definitionSteps());
-    const attempt = async (retries: number): Promise<void> => {
-      this.guard.attempt = retries;
-      if (this.#live.changes.some(({ label }) => label.startsWith('Job ')))
-        warnOfMigrations(operation, this.#release);
+    warnOfWhatStays(operation, this.#release, this.#live);
+    const attempt = async (retries: number): Promise<T> => {
+      this.traffic.attempt = retries;
       try {
-        await this.#tryAndHandOver();
+        const result = await steps();
+        if (runsHooksAfterChecks(this.#plan, this.#live)) await this.#watching(() => this.#runPostHooks());
+        return result;
       } catch (error) {
         // Move the traffic back even if the watch already has: a mutation that was being cancelled may have moved it forward
-        // again.
-        if (error instanceof TemporalFailure) await this.guard.goBack();
+        // again. An undo that follows at once deletes the trials.
+        if (error instanceof TemporalFailure)
+          await this.traffic.goBack(operation.onFailure !== 'roll-back' && !isCancellation(error));
         throw error;
       }
     };
-    await operation.askOnFailure(`release ${this.#name}`, attempt, 'Declined');
+    return operation.askOnFailure(`release ${this.name}`, attempt, 'Declined');
   }
 
-  async #tryAndHandOver(): Promise<void> {
-    const [operation, all] = [this.#operation, this.#rolled];
-    const first = sizesOf(all, ({ canary, change }) => canary[0]?.count ?? change.trialSize);
-    let trials = await operation.asStep(`start ${this.#name}`, () => this.#start(first));
-    for (let step = 0; all.some(({ service, canary }) => service in trials && step < canary.length); step++)
-      trials = await this.#tryCanary(step, trials);
-    const planned = sizesOf(all, ({ change }) => change.trialSize);
-    if (!isEqualJson(first, planned))
-      trials = await this.guard.watching(trials, () => this.#growTrials(trials, planned));
-    const complete = all.filter(
-      ({ service, change }) => change.numbered.length > 0 || (trials[service] ?? -1) >= change.count,
+  async startPods(tryCanary: (canary: Canary) => Promise<void>): Promise<void> {
+    const first = sizesOf(this.#rolled, (one) => this.#stepsOf(one)[0]?.count ?? one.change.trialSize);
+    await this.#operation.asStep(`start ${this.name}`, () => this.#start(first));
+    for (let step = 0; this.#canariesAt(step).length > 0; step++) await tryCanary(this.#canaryAt(step));
+    const planned = sizesOf(this.#rolled, ({ change }) => change.trialSize);
+    if (!isEqualJson(first, planned)) await this.#watching(() => this.#growTrials(planned));
+  }
+
+  async shiftTraffic(): Promise<void> {
+    const isComplete = ({ service, change }: RolledDeployment): boolean =>
+      change.numbered.length > 0 || (this.#trials[service] ?? -1) >= change.count;
+    await this.#operation.asStep(`announce ${this.name}`, () =>
+      this.#shift(this.#rolled, (one) => (isComplete(one) ? 100 : undefined)),
     );
-    const idle = await operation.asStep(`announce ${this.#name}`, () =>
-      this.guard.watching(trials, () =>
-        this.guard.shift(all, trials, (one) => (complete.includes(one) ? 100 : undefined)),
-      ),
-    );
-    const shiftedAt = Date.now();
     await this.#untilDefinitionsAreLoaded();
-    await operation.asStep(`watch ${this.#name}`, () =>
-      this.guard.soak(all, trials, (one) => (soaksAfterHandOver(one, trials) ? 0 : this.#soakSeconds(one))),
-    );
-    await this.guard.watching(trials, async () => {
-      await this.#checkMetricGates(all);
-      await Promise.all(complete.map((one) => this.#drain(one, idle[one.service] ?? [], shiftedAt)));
-      await operation.waitIfPaused();
+  }
+
+  drainOldPods(): Promise<void> {
+    return this.traffic.drain();
+  }
+
+  async handOver(): Promise<void> {
+    const tried = this.#rolled.filter(({ service }) => service in this.#trials);
+    if (tried.length === 0) return;
+    this.#hasHandedOver = true;
+    await this.#operation.asStep(`hand over ${this.name}`, async () => {
+      await this.#watching(async () => {
+        await this.#operation.waitOrThrow['application.handOver'](
+          { release: this.#release, complete: [...this.traffic.standby.keys()] },
+          releaseWaitOptions(this.#plan, `the Deployments of ${this.name} to adopt their new pods`),
+        );
+        await this.#untilReady({});
+      });
+      const rest = tried.filter((one) => !this.traffic.standby.has(one.service) || this.#soaksLater(one));
+      await this.checks.watchFor(
+        ({ checks, soaksLater }) => (soaksLater ? checks.soakSeconds : 0),
+        rest.map(({ checks }) => checks),
+      );
     });
-    if (Object.keys(trials).length > 0)
-      await operation.asStep(`hand over ${this.#name}`, () => this.#handOver(trials, complete));
+  }
+
+  goBack(): Promise<void> {
+    return this.traffic.goBack(false);
+  }
+
+  shareTraffic(service: string): Promise<void> {
+    this.checks.noteSharedTraffic(service);
+    return this.traffic.shareEqually(service);
+  }
+
+  watches(): Watch[] {
+    const others = this.#others.flatMap((checks, at): Watch[] => {
+      const workload = this.#live.workloads?.[at];
+      if (workload === undefined || checks.soakSeconds === 0) return [];
+      const input = { application: this.name, workload };
+      return [
+        { activity: 'application.watchWorkload', input, checks, pods: `the pods of ${workload.label}` },
+      ];
+    });
+    return [...this.#rolled.map((one) => this.#watchOf(one)), ...others];
+  }
+
+  /** With a `count` of 0, only the requests are watched. */
+  #watchOf(one: RolledDeployment, count = this.#trials[one.service] ?? one.change.count): Watch {
+    const { service, spec, change, checks } = one;
+    const { hash, formerCount } = change;
+    const input = {
+      zone: this.#plan.zone,
+      service,
+      templateHash: hash,
+      generation: WHOLE_DEPLOYMENT,
+      first: blockOfTemplate(hash),
+      count,
+      health: servicePodSettingsOf(spec).health,
+      deployment: { ...deploymentNameOf(one), hash, formerCount, count: change.count },
+      ...errorGuardOf(this.#operation, checks, this.traffic.attempt),
+    };
+    const soaksLater = this.#soaksLater(one);
+    return { activity: 'application.watch', input, checks, soaksLater, pods: `the new pods of ${service}` };
+  }
+
+  #soaksLater({ service, spec }: RolledDeployment): boolean {
+    return service in this.#trials && spec.strategy?.keep_old_instances === false;
+  }
+
+  #watching(body: () => Promise<void>, watches?: () => Watch[]): Promise<void> {
+    return this.checks.watching(`release ${this.name}`, body, watches);
   }
 
   /** Applies the objects, and waits until all workloads are ready and the trials have the `wanted` sizes. */
-  async #start(wanted: TrialSizes): Promise<TrialSizes> {
+  async #start(wanted: TrialSizes): Promise<void> {
     const sizes = this.#batches.nextTrialSizes({}, wanted);
     const apply = (release: Release): Promise<void> =>
       this.#operation.waitOrThrow['application.start'](
         { release, sizes },
-        this.#wait(`the objects of ${this.#name} to be applied`),
+        releaseWaitOptions(this.#plan, `the objects of ${this.name} to be applied`),
       );
+    this.#trials = {};
     await apply(this.#batches.firstRelease());
     // Like Helm, run these hooks before the pods are ready, because some pods need the hooks in order to become ready.
-    await runHooks(this.#operation, this.#plan, this.#release, this.#live.hooks.after);
-    return this.guard.watchingRequests(async () => {
-      let trials = await this.#growTrials({}, wanted);
+    if (!runsHooksAfterChecks(this.#plan, this.#live)) await this.#runPostHooks();
+    const untilReady = async (): Promise<void> => {
+      await this.#growTrials(wanted, 0);
       for (const release of this.#batches.laterReleases()) {
         await apply(release);
-        trials = await this.#untilReady(trials);
+        this.#trials = await this.#untilReady(this.#trials);
       }
-      return trials;
-    });
+    };
+    // Without a trial, or without room for it, each new pod gets requests as soon as it is ready.
+    const exposed = this.#rolled
+      .filter(({ change }) => this.#isStrict || change.method === 'kubernetes')
+      .flatMap((one) => (one.checks.errorThreshold === undefined ? [] : this.#watchOf(one, 0)));
+    await (exposed.length === 0 ? untilReady() : this.#watching(untilReady, () => exposed));
   }
 
-  /** Scales the trials up batch by batch. A trial that finds no room for a whole batch stops growing. */
-  async #growTrials(current: TrialSizes, wanted: TrialSizes): Promise<TrialSizes> {
-    const sizes = this.#batches.nextTrialSizes(current, wanted);
-    const trials = await this.#untilReady(sizes);
+  #runPostHooks(): Promise<void> {
+    return runHooks(this.#operation, this.#plan, this.#release, this.#live.hooks.after);
+  }
+
+  /**
+   * Scales the trials up batch by batch. A trial that finds no room for a whole batch stops growing.
+   *
+   * @param step the step of the canaries that needs these pods
+   */
+  async #growTrials(wanted: TrialSizes, step?: number): Promise<void> {
+    const sizes = this.#batches.nextTrialSizes(this.#trials, wanted);
+    const canaries = this.#rolled
+      .filter((one) => this.#isStrict && step !== undefined && step < this.#stepsOf(one).length)
+      .map(({ service }) => service);
+    const trials = await this.#untilReady(sizes, canaries);
+    this.#trials = trials;
+    // A border with an older image shrinks a canary's trial instead of failing.
+    for (const service of canaries)
+      if ((trials[service] ?? (this.#hasHandedOver ? Infinity : 0)) < (sizes[service] ?? 0))
+        throw ApplicationFailure.nonRetryable(
+          `The canary of ${service} has no room for ${sizes[service]} new pods beside the old ones`,
+          'GateFailed',
+        );
     const growing = Object.entries(wanted).filter(
       ([service, size]) => trials[service] === sizes[service] && sizes[service] !== size,
     );
-    return growing.length === 0
-      ? trials
-      : this.#growTrials(trials, { ...trials, ...Object.fromEntries(growing) });
+    if (growing.length > 0) await this.#growTrials({ ...trials, ...Object.fromEntries(growing) }, step);
   }
 
-  async #handOver(trials: TrialSizes, complete: readonly Rolled[]): Promise<void> {
-    await this.guard.watching(trials, async () => {
-      await this.#operation.waitOrThrow['application.handOver'](
-        { release: this.#release, complete: complete.map(({ service }) => service) },
-        this.#wait(`the Deployments of ${this.#name} to adopt their new pods`),
-      );
-      await this.#untilReady({});
-    });
-    const rest = this.#rolled.filter(
-      (one) => one.service in trials && (!complete.includes(one) || soaksAfterHandOver(one, trials)),
+  #untilReady(sizes: TrialSizes, canaries: readonly string[] = []): Promise<TrialSizes> {
+    return this.#operation.waitOrThrow['application.ready'](
+      { release: this.#release, sizes, canaries },
+      releaseWaitOptions(this.#plan, `the pods of ${this.name} to be ready`),
     );
-    await this.guard.soak(rest, {}, (one) => (soaksAfterHandOver(one, trials) ? this.#soakSeconds(one) : 0));
   }
 
-  #soakSeconds({ spec }: Rolled): number {
-    return soakSecondsOf(spec.strategy, this.#plan.options);
+  #shift(
+    some: readonly RolledDeployment[],
+    percentOf: (one: RolledDeployment) => number | undefined,
+  ): Promise<void> {
+    return this.#watching(async () => {
+      for (const service of await this.traffic.shift(some, this.#trials, percentOf))
+        this.checks.noteSharedTraffic(service);
+    });
+  }
+
+  #stepsOf({ checks }: RolledDeployment): readonly CanaryStep[] {
+    return checks.canary.filter(({ isLowered }) => this.#isStrict || !isLowered);
+  }
+
+  #canariesAt(step: number): RolledDeployment[] {
+    return this.#rolled.filter((one) => one.service in this.#trials && step < this.#stepsOf(one).length);
+  }
+
+  #canaryAt(step: number): Canary {
+    const some = this.#canariesAt(step);
+    const stepOf = (one: RolledDeployment): CanaryStep => this.#stepsOf(one)[step] as CanaryStep;
+    const name = some.map((one) => canaryName(one.service, stepOf(one))).join(', ');
+    const run = hashPlanAndRunForQuestionId(`${this.#live.digest} ${this.traffic.attempt}`);
+    return {
+      services: some.map(({ checks }) => checks),
+      id: `${run}-${some.map(stepOf)[0]?.percent ?? step}`,
+      name,
+      situation: `The new version of ${name} is serving next to the old one`,
+      prepare: async () => {
+        const sizes = { ...this.#trials, ...sizesOf(some, (one) => stepOf(one).count) };
+        if (step > 0) await this.#watching(() => this.#growTrials(sizes, step));
+        await this.#shift(some, (one) => stepOf(one).percent);
+      },
+    };
   }
 
   /** Skips the rolled services, whose traffic shift has already waited for the routers to load their definitions. */
   async #untilDefinitionsAreLoaded(): Promise<void> {
-    const { zone, options } = this.#plan;
-    for (const { service } of this.#redefined().filter(
-      (one) => !this.#rolled.some((other) => other.service === one.service),
-    ))
-      await this.#operation.waitOrThrow['service.reached'](
-        { service },
-        serviceWaitOptions(
-          { zone, service, options },
-          `every HAProxy router to load the definition of ${service}`,
-        ),
-      );
+    for (const { service } of this.#redefined())
+      if (!this.#rolled.some((one) => one.service === service))
+        await this.#operation.waitOrThrow['service.reached'](
+          { service },
+          releaseWaitOptions(this.#plan, `every HAProxy router to load the definition of ${service}`),
+        );
   }
 
   #redefined(): ReleasedService[] {
@@ -180,81 +290,9 @@ export class Rollout {
       summary: `writing the service definition of ${one.service}`,
     }));
   }
-
-  #untilReady(sizes: TrialSizes): Promise<TrialSizes> {
-    return this.#operation.waitOrThrow['application.ready'](
-      { release: this.#release, sizes },
-      this.#wait(`the pods of ${this.#name} to be ready`),
-    );
-  }
-
-  /** Runs this step of every canary that has it. A single answer continues or ends all the canaries. */
-  async #tryCanary(step: number, before: TrialSizes): Promise<TrialSizes> {
-    const some = this.#rolled.filter(({ service, canary }) => service in before && step < canary.length);
-    const stepOf = ({ canary }: Rolled): CanaryStep => canary[step] as CanaryStep;
-    const text = some
-      .map(
-        (one) =>
-          `${one.service}${stepOf(one).percent === undefined ? '' : ` with ${stepOf(one).percent}% of the traffic`}`,
-      )
-      .join(', ');
-    return this.#operation.asStep(`try ${text}`, async () => {
-      const sizes = { ...before, ...sizesOf(some, (one) => stepOf(one).count) };
-      const trials =
-        step === 0 ? before : await this.guard.watching(before, () => this.#growTrials(before, sizes));
-      await this.guard.watching(trials, () => this.guard.shift(some, trials, (one) => stepOf(one).percent));
-      const pauses = some.map(({ spec }) => spec.strategy?.canary?.pause_seconds ?? Infinity);
-      const seconds = Math.max(...pauses);
-      const isTimed = Number.isFinite(seconds);
-      const question = {
-        id: `canary-${hashPlanAndRunForQuestionId(`${this.#live.digest} ${this.guard.attempt}`)}-${stepOf(some[0] as Rolled).percent ?? step}`,
-        text: `The new version of ${text} is serving next to the old one. Continue the roll?`,
-        choices: ['continue', 'roll-back'],
-        default: isTimed ? 'continue' : 'roll-back',
-      };
-      const answer = await this.guard.watching(trials, () =>
-        this.#operation.ask(question, isTimed ? seconds * 1_000 : undefined),
-      );
-      if (answer !== 'continue')
-        throw createDeclinedFailure(`The roll was not continued after the canary of ${text}`);
-      await this.guard.soak(some, trials, () => 0);
-      await this.guard.watching(trials, () => this.#checkMetricGates(some));
-      return trials;
-    });
-  }
-
-  async #checkMetricGates(some: readonly Rolled[]): Promise<void> {
-    const { zone, options } = this.#plan;
-    if (options.skipGate || options.rollback) return;
-    for (const { service, spec } of some)
-      if (spec.strategy?.gate)
-        await waitForMetricGate(this.#operation, { zone, service, options }, spec.strategy.gate);
-  }
-
-  async #drain({ service, spec }: Rolled, numbers: readonly number[], shiftedAt: number): Promise<void> {
-    const [{ zone, options }, seconds] = [
-      this.#plan,
-      Math.max(0, spec.drain_seconds - Math.floor((Date.now() - shiftedAt) / 1_000)),
-    ];
-    this.cut[service] = await waitUntilPodsDrained(
-      this.#operation,
-      { zone, service, options },
-      numbers,
-      seconds,
-      this.#operation.waitOrThrow,
-    );
-  }
-
-  #wait(what: string, extraMs = 0): OperationWaitOptions {
-    return releaseWaitOptions(this.#plan, what, extraMs);
-  }
 }
 
-/** True for a trial whose old pods must not stand by during the soak. */
-const soaksAfterHandOver = ({ service, spec }: Rolled, trials: TrialSizes): boolean =>
-  service in trials && spec.strategy?.keep_old_instances === false;
-
-const sizesOf = (some: readonly Rolled[], sizeOf: (one: Rolled) => number): TrialSizes =>
+const sizesOf = (some: readonly RolledDeployment[], sizeOf: (one: RolledDeployment) => number): TrialSizes =>
   Object.fromEntries(
     some.filter(({ change }) => change.method === 'trial').map((one) => [one.service, sizeOf(one)]),
   );

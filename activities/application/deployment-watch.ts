@@ -1,0 +1,58 @@
+/** Watches the new version of a Deployment that other writers may scale or edit meanwhile. */
+import { isTrial, type Deployment } from '../../domain/applications/deployment.ts';
+import { ZonewrightError } from '../../domain/errors.ts';
+import { objectLabel } from '../../domain/plans/application/plan-text.ts';
+import { containersOf } from '../../domain/services/spec/deployment.ts';
+import { watchRelease, type ReleaseWatch, type WatchResult } from '../service/soak.ts';
+import { ApplicationCluster, type ApplicationAccess } from './cluster.ts';
+import {
+  deploymentRef,
+  hasTemplate,
+  listReplicaSets,
+  replicaSetRef,
+  templateHashOf,
+  type ReplicaSet,
+} from './deployments.ts';
+import { lacksCapacity, type CountedVersion } from './traffic.ts';
+
+export interface DeploymentWatch extends ReleaseWatch {
+  /** Workflows send it since 0.6.0. */
+  readonly deployment?: CountedVersion;
+}
+
+export async function watchDeployment(
+  access: ApplicationAccess,
+  watch: DeploymentWatch,
+): Promise<WatchResult> {
+  const { deployment, count } = watch;
+  if (deployment === undefined || count === 0) return watchRelease(access, watch);
+  const cluster = new ApplicationCluster(access, '');
+  return watchRelease(access, { ...watch, ...(await currentPods(cluster, deployment)) }, (percent, healthy) =>
+    lacksCapacity(cluster, deployment, percent, healthy),
+  );
+}
+
+/** After `kubectl rollout restart` or `set env`, the new version runs in another ReplicaSet. */
+async function currentPods(
+  cluster: ApplicationCluster,
+  version: CountedVersion,
+): Promise<Partial<ReleaseWatch>> {
+  const [ref, set] = [
+    deploymentRef(version),
+    await cluster.read<ReplicaSet>(replicaSetRef(version, version.hash)),
+  ];
+  const live = set && isTrial(set) ? undefined : await cluster.read<Deployment>(ref);
+  if (live === undefined) return {};
+  if (live.spec.replicas === 0) return { count: 0 };
+  if (set && hasTemplate(set, live.spec.template)) return {};
+  const images = containersOf(live.spec.template.spec).map(({ image }) => image);
+  if (set && containersOf(set.spec.template.spec).some(({ image }) => !images.includes(image)))
+    throw new ZonewrightError(
+      'GateFailed',
+      `Another writer has changed the images of ${objectLabel(ref)} to ${images.join(', ')} during the release`,
+    );
+  const current = (await listReplicaSets(cluster, version)).find((one) =>
+    hasTemplate(one, live.spec.template),
+  );
+  return current ? { templateHash: templateHashOf(current) } : {};
+}

@@ -1,0 +1,49 @@
+/** Splits the change of a Kubernetes Service into what old pods can serve, and what must wait for the new pods. */
+import { isEqualJson } from '../hash.ts';
+import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
+import { valueAt } from './references.ts';
+
+interface Port {
+  readonly name?: string | undefined;
+  readonly port: number;
+  readonly protocol?: string;
+  readonly targetPort?: number | string;
+  readonly nodePort?: number | undefined;
+}
+
+const portsOf = (service: KubernetesObject): readonly Port[] =>
+  (valueAt(service, 'spec.ports') ?? []) as readonly Port[];
+const idOf = ({ port, protocol = 'TCP' }: Port): string => `${protocol.toLowerCase()}-${port}`;
+const routeOf = (one: Port): string => `${idOf(one)} ${one.targetPort ?? one.port}`;
+
+/** True if the change selects other pods, or closes or redirects a port. */
+export const takesEndpoints = (live: KubernetesObject, wanted: KubernetesObject): boolean =>
+  !isEqualJson(valueAt(live, 'spec.selector'), valueAt(wanted, 'spec.selector')) ||
+  portsOf(live).some((one) => !portsOf(wanted).map(routeOf).includes(routeOf(one)));
+
+/** The live ports and the added ones, or `undefined` if none is added. Several ports need distinct names. */
+export function portsWithAdditions(live: KubernetesObject, wanted: KubernetesObject): Port[] | undefined {
+  const old = portsOf(live).map((one) => ({ ...one, name: one.name ?? idOf(one) }));
+  const added = portsOf(wanted)
+    .filter((one) => !old.map(idOf).includes(idOf(one)))
+    .map((one) => ({
+      ...one,
+      name: one.name === undefined || old.some(({ name }) => name === one.name) ? idOf(one) : one.name,
+      nodePort: old.some(({ nodePort }) => nodePort === one.nodePort) ? undefined : one.nodePort,
+    }));
+  return added.length === 0 ? undefined : [...old, ...added];
+}
+
+/** The kinds that decide where requests go. A failed release puts them back together, before it asks the user. */
+export const steersTraffic = ({ apiVersion, kind }: KubernetesObject): boolean =>
+  (apiVersion === 'v1' && kind === 'Service') || /^(gateway\.)?networking\.k8s\.io\//.test(apiVersion);
+
+/** True for an Ingress or a Gateway API route that sends requests to the Service. */
+export function routesTo(route: KubernetesObject, service: string): boolean {
+  const names = (value: unknown, parent: string): boolean =>
+    Array.isArray(value)
+      ? value.some((item) => names(item, parent))
+      : (/^(service|backendRefs)$/.test(parent) && valueAt(value, 'name') === service) ||
+        (value instanceof Object && Object.entries(value).some(([key, item]) => names(item, key)));
+  return steersTraffic(route) && names(route['spec'], '');
+}

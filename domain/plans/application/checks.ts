@@ -1,0 +1,51 @@
+/** The checks of an application's release. */
+import { startsNewPods, type DeploymentChange, type LivePlan } from '../../applications/release.ts';
+import { planChecks, soakOnly, type ServiceChecks } from '../service/checks.ts';
+import { soakSecondsOf } from '../service/rollout-settings.ts';
+import type { ReleasedService, ReleasePlan } from './plan.ts';
+
+export const deploymentChecksOf = (
+  { options }: Pick<ReleasePlan, 'options'>,
+  one: ReleasedService,
+  { method, reason = 'its pods are running already', count, trialSize }: DeploymentChange,
+): ServiceChecks =>
+  planChecks({
+    ...one,
+    options,
+    count,
+    room: trialSize,
+    isFirst: method === 'install',
+    obstacles: { canary: method === 'trial' ? undefined : `there is no trial, because ${reason}` },
+  });
+
+/** A Deployment whose pods are replaced or started. */
+export interface RolledDeployment extends ReleasedService {
+  readonly change: DeploymentChange;
+  readonly checks: ServiceChecks;
+}
+
+export const rolledDeployments = (plan: ReleasePlan, live: LivePlan): RolledDeployment[] =>
+  plan.services.flatMap((one, at) => {
+    const change = live.deployments[at] as DeploymentChange;
+    const isRolled = startsNewPods(change) || change.numbered.length > 0;
+    return isRolled ? { ...one, change, checks: deploymentChecksOf(plan, one, change) } : [];
+  });
+
+/** The application's other changed workloads get the longest soak of its services. */
+export function otherWorkloadChecks({ services, options }: ReleasePlan, live: LivePlan): ServiceChecks[] {
+  const seconds = Math.max(0, ...services.map(({ spec }) => soakSecondsOf(spec.strategy, options)));
+  if (live.workloads) return live.workloads.map(({ label }) => soakOnly(label, seconds));
+  return live.changes
+    .filter(({ label }) => /^(Deployment|StatefulSet|DaemonSet) /.test(label))
+    .map(({ label }) => soakOnly(label, seconds, 'the border has an older image'));
+}
+
+export const releaseChecksOf = (plan: ReleasePlan, live: LivePlan): ServiceChecks[] => [
+  ...rolledDeployments(plan, live).map(({ checks }) => checks),
+  ...otherWorkloadChecks(plan, live),
+];
+
+/** The hooks belong to the whole application, so the setting of any one service counts. */
+export const runsHooksAfterChecks = ({ services }: ReleasePlan, { hooks }: LivePlan): boolean =>
+  hooks.after.event === 'post-upgrade' &&
+  services.some(({ spec }) => spec.strategy?.post_upgrade_hooks === 'after-checks');

@@ -1,0 +1,32 @@
+/** The checks of a roll, as they appear in the JSON of its plan and its result. */
+
+export type CheckName = 'canary' | 'error guard' | 'soak' | 'metric gate';
+
+export interface PlannedCheck {
+  /** A service, or another workload of its application, such as `StatefulSet shop/db`. */
+  readonly service: string;
+  readonly check: CheckName;
+  /** Why the check does not run. */
+  readonly skipped?: string;
+}
+
+/** A check that is not `skipped` has passed. */
+export interface CheckResult extends PlannedCheck {
+  /** How many requests to the new version the error guard has judged. Borders report it since 0.6.0. */
+  readonly requests?: number;
+  /** How the check differed from its plan. */
+  readonly note?: string;
+}
+
+/** One line for each service. */
+export const checkResultLines = (results: readonly CheckResult[] = []): string[] =>
+  [...Map.groupBy(results, ({ service }) => service)].map(
+    ([service, checks]) => `checks of ${service}: ${checks.map(resultText).join('; ')}`,
+  );
+
+function resultText({ check, skipped, requests, note }: CheckResult): string {
+  if (skipped) return `${check} skipped (${skipped})`;
+  if (requests === 0) return `${check} had no requests to judge`;
+  const judged = requests === undefined ? '' : ` on ${requests} request${requests === 1 ? '' : 's'}`;
+  return `${check} passed${judged}${note ? ` (${note})` : ''}`;
+}

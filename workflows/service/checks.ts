@@ -1,0 +1,248 @@
+/** The canary, the error guard, the soak and the metric gate, for every kind of workload. */
+import {
+  ActivityCancellationType,
+  ApplicationFailure,
+  CancellationScope,
+  patched,
+  sleep,
+  TemporalFailure,
+} from '@temporalio/workflow';
+import type { WatchResult } from '../../activities/service/soak.ts';
+import { MAX_DURATION_MS } from '../../domain/durations.ts';
+import type { ServiceChecks } from '../../domain/plans/service/checks.ts';
+import type { CheckName, CheckResult } from '../../domain/services/health/check-results.ts';
+import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import type { Operation } from '../runtime/operation.ts';
+import { pollingOptions } from '../runtime/retries.ts';
+import { askAboutCanary, canaryDeclined } from './canary.ts';
+import { metricGateText, waitForMetricGate } from './metric-gate.ts';
+import { soakWaitOptions } from './soak.ts';
+import type { ServiceWaitParams } from './waits.ts';
+import type { Canary, Watch, Workload } from './workload.ts';
+
+/** Patch. Older runs can commit without a listed check, and time an application's canary by the clock alone. */
+export const requiresEveryCheck = (): boolean => patched('commit-requires-every-check');
+
+/** Most steps end sooner than this, and then need no watch of their own. */
+const QUICK_MS = 1_000;
+
+const SHARED_NOTE =
+  'the new pods were too few for their share of the traffic, so all pods got an equal share';
+
+export class RolloutChecks {
+  readonly #operation: Operation;
+  readonly #target: ServiceWaitParams;
+  readonly #workload: Workload;
+  readonly #isStrict = requiresEveryCheck();
+  /** By `keyOf`. */
+  readonly #passed = new Map<string, Pick<CheckResult, 'requests' | 'note'>>();
+  /** The services whose share of the traffic has been lowered since their last canary or soak. */
+  readonly #shared = new Set<string>();
+  #isWatchingTogether = false;
+
+  constructor(
+    operation: Operation,
+    { zone, options }: Omit<ServiceWaitParams, 'service'>,
+    workload: Workload,
+  ) {
+    this.#operation = operation;
+    this.#target = { zone, options, service: '' };
+    this.#workload = workload;
+  }
+
+  tryCanary(canary: Canary): Promise<void> {
+    const step = `try ${canary.name}`;
+    const isByClock = !this.#isStrict && this.#workload.retries === 'the release';
+    return this.#operation.asStep(step, async () => {
+      await canary.prepare();
+      if (!(await this.#attempt(step, () => this.#pause(canary, isByClock)))) throw canaryDeclined(canary);
+      if (isByClock) await this.watchFor(() => 0, canary.services);
+      await this.together(() => this.#waitForGates(canary.services));
+      for (const { service } of canary.services) this.#passWithShare(service, 'canary');
+    });
+  }
+
+  /** Returns whether the roll continues. */
+  #pause(canary: Canary, isByClock: boolean): Promise<boolean> {
+    const [operation, watches] = [this.#operation, this.#workload.watches()];
+    const longest = Math.max(...canary.services.map(({ pauseSeconds = Infinity }) => pauseSeconds));
+    const seconds = Number.isFinite(longest) ? longest : undefined;
+    const ask = (): Promise<boolean> => askAboutCanary(operation, canary, seconds);
+    if (seconds === undefined || isByClock) return this.#unlessWatchFails(ask, watches);
+    const { length } = operation.status.decisions;
+    const askAndSoak = async (soak: Promise<unknown>): Promise<boolean> => {
+      const continues = await ask();
+      // Unless the user has cut the pause short, it lasts until the canary has been healthy for all of it.
+      if (operation.status.decisions.length === length) await soak;
+      return continues;
+    };
+    return this.#unlessWatchFails(askAndSoak, watches, seconds);
+  }
+
+  /** Without a soak time, the error guard still needs one reading. */
+  async soak(): Promise<void> {
+    const isNeeded = ({ soakSeconds, errorThreshold }: ServiceChecks): boolean =>
+      soakSeconds > 0 || (this.#isStrict && errorThreshold !== undefined);
+    const { name, planned, retries } = this.#workload;
+    if (retries === 'the step' && !planned.some(isNeeded)) return;
+    await this.#operation.asStep(`watch ${name}`, () =>
+      this.watchFor(({ checks, soaksLater }) => (soaksLater ? 0 : checks.soakSeconds)),
+    );
+  }
+
+  /** Waits until the new pods have been healthy for the given time without a break. */
+  watchFor(secondsOf: (watch: Watch) => number, some = this.#workload.planned): Promise<void> {
+    return this.#attempt(`watch ${this.#workload.name}`, () => {
+      const watches = this.#workload.watches().filter(({ checks }) => some.includes(checks));
+      const longest = Math.max(0, ...watches.map(secondsOf));
+      const soaks = watches.map((one) => async () => {
+        await this.#watch(one, secondsOf(one));
+        if (secondsOf(one) >= one.checks.soakSeconds) this.#passWithShare(one.checks.service, 'soak');
+      });
+      // A workload with a shorter soak is watched until the others have finished theirs.
+      const shorter = watches.filter((one) => secondsOf(one) < longest);
+      return this.#unlessWatchFails(() => this.#operation.runConcurrently(...soaks), shorter);
+    });
+  }
+
+  async metricGates(): Promise<void> {
+    const gated = this.#workload.planned.filter(({ gate }) => gate);
+    await this.#waitForGates(gated);
+    for (const { service } of gated) this.#passed.set(keyOf(service, 'metric gate'), {});
+  }
+
+  async #waitForGates(some: readonly ServiceChecks[]): Promise<void> {
+    for (const { gate } of some)
+      if (gate)
+        await this.watching(metricGateText(gate), () =>
+          waitForMetricGate(this.#operation, this.#target, gate),
+        );
+  }
+
+  async waitIfPaused(): Promise<void> {
+    if (this.#operation.status.paused) await this.watching('pause', () => this.#operation.waitIfPaused());
+  }
+
+  /** @throws {ApplicationFailure} if a check that the plan lists has not passed */
+  requireResults(): CheckResult[] {
+    return this.#workload.planned
+      .flatMap(({ listed }) => listed)
+      .flatMap((one) => {
+        const result = one.skipped ? {} : this.#passed.get(keyOf(one.service, one.check));
+        if (result || !this.#isStrict) return result ? { ...one, ...result } : [];
+        throw ApplicationFailure.nonRetryable(
+          `Cannot commit: the ${one.check} of ${one.service} is in the plan, but has no result`,
+          'GateFailed',
+        );
+      });
+  }
+
+  /** Reports in the result of its next canary or soak that a service did not have the planned share of the traffic. */
+  noteSharedTraffic(service: string): void {
+    this.#shared.add(service);
+  }
+
+  #passWithShare(service: string, check: CheckName): void {
+    const key = keyOf(service, check);
+    this.#passed.set(
+      key,
+      this.#shared.delete(service) ? { note: SHARED_NOTE } : { ...this.#passed.get(key) },
+    );
+  }
+
+  /** Runs `body`, unless the new pods or their requests show the release to be bad first. */
+  watching<T>(
+    step: string,
+    body: () => Promise<T>,
+    watches: () => readonly Watch[] = () => this.#workload.watches(),
+  ): Promise<T> {
+    return this.#isWatchingTogether
+      ? body()
+      : this.#attempt(step, () => this.#unlessWatchFails(body, watches()));
+  }
+
+  /** Steps that are retried together share one watch. */
+  async together(steps: () => Promise<void>): Promise<void> {
+    if (this.#workload.retries === 'the step') return steps();
+    this.#isWatchingTogether = true;
+    try {
+      await this.#unlessWatchFails(steps, this.#workload.watches());
+    } finally {
+      this.#isWatchingTogether = false;
+    }
+  }
+
+  /** Runs `body`, and returns the traffic to the old pods if it fails or is aborted. */
+  async returningTrafficOnFailure<T>(body: () => Promise<T>): Promise<T> {
+    try {
+      return await body();
+    } catch (error) {
+      if (error instanceof TemporalFailure) await this.#workload.goBack();
+      throw error;
+    }
+  }
+
+  #attempt<T>(step: string, body: () => Promise<T>): Promise<T> {
+    if (this.#workload.retries === 'the release') return body();
+    return this.#operation.askOnFailure(step, () =>
+      this.returningTrafficOnFailure(async () => {
+        await this.#workload.resume?.();
+        return body();
+      }),
+    );
+  }
+
+  /** Runs `body`, unless a watch fails first. Neither runs afterwards. */
+  async #unlessWatchFails<T>(
+    body: (watched: Promise<unknown>) => Promise<T>,
+    watches: readonly Watch[],
+    seconds?: number,
+  ): Promise<T> {
+    const scope = new CancellationScope();
+    const watched = scope.run(() => Promise.all(watches.map((one) => this.#watch(one, seconds))));
+    const result = scope.run(() => body(watched));
+    try {
+      return await Promise.race([result, watched.then(() => result)]);
+    } catch (error) {
+      scope.cancel();
+      // A mutation can take seconds to notice its cancellation, so move the traffic back without waiting.
+      if (error instanceof TemporalFailure) await this.#workload.goBack();
+      throw error;
+    } finally {
+      scope.cancel();
+      await Promise.allSettled([result, watched]);
+    }
+  }
+
+  /** Without `seconds`, the watch lasts until it is cancelled. */
+  async #watch(watch: Watch, seconds: number | undefined): Promise<void> {
+    const { service } = watch.checks;
+    const result = await (seconds === undefined ? this.#watchWithoutEnd(watch) : this.#soak(watch, seconds));
+    if (result?.lacksCapacity) {
+      await this.#workload.shareTraffic?.(service);
+      return this.#watch(watch, seconds);
+    }
+    if (seconds !== undefined && 'errors' in watch.input)
+      this.#passed.set(keyOf(service, 'error guard'), { ...result });
+  }
+
+  #soak({ activity, input, pods }: Watch, seconds: number): Promise<WatchResult | void> {
+    return this.#operation.waitOrThrow[activity](
+      { ...input, seconds } as never,
+      soakWaitOptions(this.#target, pods, seconds),
+    );
+  }
+
+  async #watchWithoutEnd({ activity, input, checks }: Watch): Promise<WatchResult | void> {
+    const summary = `watching the new version of ${checks.service}`;
+    await sleep(QUICK_MS, { summary });
+    const options = {
+      ...pollingOptions(MAX_DURATION_MS),
+      summary,
+      cancellationType: ActivityCancellationType.TRY_CANCEL,
+    };
+    return scheduleReadOnlyActivity[activity](input as never, options, this.#target.zone);
+  }
+}
+
+const keyOf = (service: string, check: CheckName): string => `${check} ${service}`;
