@@ -100,6 +100,22 @@ test('an operation is controlled by the users with a rule for it, and by its sta
   assert.equal(users({ type, starter: 'pipeline' }), 'admin bot operator pipeline');
 });
 
+test("a release's recorded services outweigh its id", () => {
+  const may = (id, names, staysWithinServices = true) =>
+    rightsOf('pipeline', POLICY).mayControl({
+      id,
+      type: 'ApplyServices',
+      zone: 'zone01',
+      release: names && { services: names.map((service) => ({ service })), staysWithinServices },
+    });
+  assert.equal(may('services-zone01', ['web']), true);
+  assert.equal(may('services-zone01', ['web'], false), false);
+  assert.equal(may('services-zone01', []), false);
+  assert.equal(may('services-zone01-web', ['web', 'bank']), false);
+  assert.equal(may('services-zone01_web', undefined), false);
+  assert.equal(may('remove-zone01-web', ['web'], false), true);
+});
+
 test('only a user who may run an operation alone can automate it', () => {
   assert.equal(
     who((one) => one.mayManageAutomation(JOIN)),

@@ -13,6 +13,7 @@ import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 import { HASHED_PLANS, hashOf } from './hashed-plans.ts';
+import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 
 /** Computed by the code of 0.2.0 from the same zone and service. */
 const RELEASED = {
@@ -81,6 +82,23 @@ suite('hashes of service plans', () => {
     assert.notEqual(other.roll, RELEASED.withoutSoak.roll);
     assert.notEqual(other.apply, RELEASED.withoutSoak.apply);
   });
+});
+
+test('an apply beside other services accepts the hash of its changes, and the hash of the whole plan', async () => {
+  const running = { bank: { generations: [{ generation: 1, first: 1, count: 1, version: 'a' }] } };
+  const input = {
+    services: 'digest',
+    options: rollOptionsSchema.parse({}),
+    prune: false,
+    zone: ground.zone,
+    running,
+  };
+  const plan = (more = {}) => planners.ApplyServices({ ...input, ...more } as never, dependencies);
+  const { outline: _outline, hash: _hash, ...whole } = await plan();
+  for (const approvedPlan of [RELEASED.withoutSoak.apply, sha256Hex(canonicalJson(whole))])
+    assert.equal((await plan({ approvedPlan })).hash, approvedPlan);
+  const [some, none] = [await plan({ prune: true }), await plan({ prune: true, running: {} })];
+  assert.notEqual(some.outline.hashOfChanges, none.outline.hashOfChanges);
 });
 
 test('an update that replaces every machine of a zone of 0.2.0 has the hash that 0.2.0 computes', () => {

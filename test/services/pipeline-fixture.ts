@@ -117,7 +117,7 @@ export async function startServers(defer) {
   return { cloud, temporal };
 }
 
-/** bob may do everything. The pipeline may release the service `hello` and the application `shop` in zone03. */
+/** bob may do everything. The pipeline may release the service `hello` and the application `shop` in zone03. lead may approve `hello`. */
 export async function startTeam(defer) {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-pipeline-'));
   defer(() => rmSync(folder, { recursive: true, force: true }));
@@ -128,6 +128,7 @@ export async function startTeam(defer) {
     ZONEWRIGHT_HOME: join(folder, user),
     ZONEWRIGHT_SANDBOX_HOME: join(folder, 'none'),
     ZONEWRIGHT_CONTEXT: '',
+    ZONEWRIGHT_ACTOR: user,
     ...envs[user],
   });
   const run = (user, line) => zonewright(line.split(' '), { env: envOf(user) });
@@ -142,19 +143,26 @@ export async function startTeam(defer) {
 
   const account = { ...ADMIN, region: REGION, accountId: ACCOUNT, awsEndpoint: cloud.front.url };
   const bob = await createColleague(account, await good('server', 'aws policy --for user'));
+  const lead = await createColleague(
+    account,
+    await good('server', 'aws policy --for pipeline --zone zone03'),
+    'lead',
+  );
   const pipeline = await createPipeline(account, {
     policy: await good('server', 'aws policy --for pipeline --zone zone03'),
     trust: await good('server', 'aws policy --for pipeline --github acme/hello'),
   });
   Object.assign(envs, {
     bob: bob.env,
+    lead: lead.env,
     push: await pipeline.env('push'),
     pull_request: await pipeline.env('pull_request'),
   });
   const rules = pipelineApprovals(['bob'], 'zone03').rules.map((rule) =>
     rule.services ? { ...rule, applications: ['shop'] } : rule,
   );
-  const people = { ...bob.people, ...pipeline.people };
+  rules.push({ who: ['lead'], approve: ['*'], services: ['hello'] });
+  const people = { ...bob.people, lead: { ...lead.people.lead, may: 'view' }, ...pipeline.people };
   writeFileSync(join(contexts, 'server.yaml'), JSON.stringify({ ...context, people, approvals: { rules } }));
   await startControlPlane(cloud, envOf('server'), defer);
   const zone = await startZone(cloud, temporal, defer);

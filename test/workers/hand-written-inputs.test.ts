@@ -242,6 +242,19 @@ test('services are uploaded only after the approval, and only if the plan still 
   await failureOf(approved);
 });
 
+test('an open apply refuses only another apply of the same service', async () => {
+  const apply = (name) =>
+    start('ApplyServices', {
+      services: { [name]: { containers: [{ name, image: 'example.com/a:1', port: 80 }] } },
+    });
+  const first = await apply('one');
+  await asked(first);
+  const second = await apply('two');
+  await asked(second);
+  assert.match((await failureOf(await apply('one'))).message, /already running/);
+  for (const id of [first, second]) await reject(id);
+});
+
 test('an operation with nothing to do completes without asking, and leaves a record', async () => {
   const id = await start('ApplyServices', { zone, services: {}, reason: 'a check' });
   assert.partialDeepStrictEqual(JSON.parse(await temporal('result', '--workflow-id', id)), {

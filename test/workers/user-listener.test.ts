@@ -420,6 +420,11 @@ test('a pipeline reads and controls only the operations on its own service', asy
   await refused(findZoneSchedules(pipeline.schedule, 'zone03'), /read schedules/);
 });
 
+test('a starter cannot record the services of a release', async () => {
+  const memo = { release: { services: [{ service: 'bank' }], staysWithinServices: true } };
+  await refused(start(pipeline, 'ApplyServices', 'services-zone03_shop', {}, { memo }), /release/);
+});
+
 test('a pipeline queries only services, in its own zone', async () => {
   for (const client of [pipeline, await fixture.logIn('preview', withPolicy)]) {
     await query(client, 'LookAtApplication');

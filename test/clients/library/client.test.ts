@@ -151,6 +151,25 @@ test('an operation is planned, started, followed, explained and listed; planned 
   }
 });
 
+test('applies that start at once get different ids, and a repeated request finds its own', async (t) => {
+  const zonewright = await open(t);
+  const starts = [];
+  for (const name of ['one', 'two']) {
+    const file = { [name]: { containers: [{ name, image: 'web:1', port: lab.zone.port }] } };
+    const uploaded = parse(servicesSchema, file, 'the test');
+    lab.sent[serializeServicesSpec(uploaded).digest] = uploaded;
+    const plan = await zonewright.plan('ApplyServices', { zone: ZONE, services: file });
+    starts.push(() => plan.start({ ask: true, requestId: name }));
+  }
+  const started = await Promise.all(starts.map((start) => start()));
+  assert.notEqual(started[0].id, started[1].id);
+  for (const [at, operation] of started.entries()) {
+    assert.equal((await starts[at]()).id, operation.id);
+    await operation.abort();
+    await operation.follow();
+  }
+});
+
 test('with `ask`, the operation waits until another person approves it', async (t) => {
   const [alice, bob] = [await open(t), await open(t, { actor: 'bob' })];
   const roll = await (await planRoll(alice, 'web:2')).start({ ask: true });
