@@ -161,6 +161,8 @@ export interface OperationInputs {
     readonly soak?: string | undefined;
     /** The timeout for each wait in the rollout, and in its undo (default: `10m`). */
     readonly giveUp?: string | undefined;
+    /** If another operation is changing these services, start after it ends. */
+    readonly queue?: boolean | undefined;
   };
   readonly RollingServiceUpdate: {
     /** The name of the zone, e.g. `zone03`. */
