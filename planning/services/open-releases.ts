@@ -17,7 +17,7 @@ export interface OpenRelease extends RunningOperation {
 interface Apply {
   readonly id: string;
   readonly otherIds?: readonly string[];
-  readonly input: LockScopeInput & { readonly queued?: unknown };
+  readonly input: object;
 }
 
 /** @param except a workflow id to ignore */
@@ -28,7 +28,8 @@ export async function findOverlappingReleases(
 ): Promise<OpenRelease[]> {
   // Temporal's list can lack a workflow that has just started, and show a workflow that has just ended.
   const ids = new Set([id, ...otherIds]);
-  const query = `${visibilityEqualsCondition(SEARCH_ATTRIBUTES.zone, input.zone ?? '')} AND ExecutionStatus = 'Running'`;
+  const { zone = '' }: LockScopeInput = input;
+  const query = `${visibilityEqualsCondition(SEARCH_ATTRIBUTES.zone, zone)} AND ExecutionStatus = 'Running'`;
   for await (const { type, workflowId } of client.workflow.list({ query }))
     if (RELEASE_TYPES.includes(type)) ids.add(workflowId);
   const runs = await Promise.all(
@@ -52,5 +53,5 @@ export async function findDuplicateApply(
   except?: string,
 ): Promise<OpenRelease | undefined> {
   const open = await findOverlappingReleases(client, apply, except);
-  return open.filter(({ standardId }) => standardId === apply.id)[apply.input.queued ? 1 : 0];
+  return open.filter(({ standardId }) => standardId === apply.id)['queued' in apply.input ? 1 : 0];
 }
