@@ -50,6 +50,7 @@ interface Question {
 interface PlannedDeployment {
   readonly target: DeploymentTarget;
   readonly change: DeploymentChange;
+  readonly isNew: boolean;
   /** The method as it counts for the approval. */
   readonly approvedMethod: DeploymentChange['method'];
   readonly refusal?: string | undefined;
@@ -95,16 +96,19 @@ export async function planDeployment(
     ...(installer === undefined ? [] : [`taken over from ${installer}`]),
     ...(live && object ? objectDifferenceLines(live, object) : []),
   ];
-  const isUnchanged = lines.length + numbered.length === 0 && markedDeployment(marker) === target.name;
+  const isNew = live === undefined && elsewhere === 0 && scope !== 'routing';
+  const isUnchanged =
+    !isNew && lines.length + numbered.length === 0 && markedDeployment(marker) === target.name;
   // The template of a paused Deployment can have changed without its pods.
   const resumesRollout =
     live?.spec.paused &&
     !valueAt(object, 'spec.paused') &&
-    valueAt(live, 'status.updatedReplicas') !== valueAt(live, 'status.replicas');
+    (valueAt(live, 'status.updatedReplicas') ?? 0) !==
+      (valueAt(live, 'status.replicas') ?? live.spec.replicas);
   const keepsTemplate =
     scope === 'routing' ||
-    (live !== undefined &&
-      (content.spec.paused === true || (isEqualJson(template, live.spec.template) && !resumesRollout)));
+    (content.spec.paused === true && (live !== undefined || elsewhere === 0)) ||
+    (live !== undefined && isEqualJson(template, live.spec.template) && !resumesRollout);
   const rollout = keepsTemplate
     ? ({ method: isUnchanged ? 'none' : 'apply', trialSize: 0 } as const)
     : await rolloutOf(cluster, question, wanted, { elsewhere, isRunning: same !== undefined });
@@ -129,6 +133,7 @@ export async function planDeployment(
   return {
     target,
     change,
+    isNew,
     approvedMethod: approved.method,
     replaced,
     hasTrial: sets.some(isTrial),

@@ -7,7 +7,7 @@ import { runsToCompletion } from '../../domain/zone/kubernetes/readiness.ts';
 import { planHookStages, type ApplyStage } from '../../domain/zone/kubernetes/resource-stages.ts';
 import { installObjects, unreadyObjects, type InstalledObject } from '../cloud/kubernetes/installer.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
-import { retryCheckOnRoutingChanges } from '../service/watch-changes.ts';
+import { pollCheck } from '../service/watch-changes.ts';
 import type { ApplicationCluster } from './cluster.ts';
 import { asInstalled } from './objects.ts';
 
@@ -56,7 +56,7 @@ export async function runHookStep(
     return at(awaited).map(({ label }) => label);
   }
   const lastExits = { ...(lastHeartbeatDetails() as Record<string, string> | undefined) };
-  return retryCheckOnRoutingChanges(cluster.access, async () => {
+  return pollCheck(cluster.access, async () => {
     const missing = await unreadyObjects(cluster.access.kubernetes, at(awaited), lastExits);
     sendHeartbeat(lastExits);
     if (missing.length > 0) throw new NotYet(`waiting for ${missing.join('; ')}`, 500);

@@ -127,7 +127,7 @@ class Comparison {
       this.#notes.push(...notes);
     }
     const deployments = planned.map(({ change }) => change);
-    const hooks = await this.#hooks(deployments.every(({ method }) => method === 'install'));
+    const hooks = await this.#hooks(planned.every(({ isNew }) => isNew));
     const { deletions, kept, spared, refusals } = await planDeletions(
       cluster,
       request,

@@ -17,7 +17,7 @@ import type { InstancePod } from '../service/instance-pods.ts';
 import { IMAGE_PULL_GRACE_MS, MAX_RESTARTS } from '../service/instances.ts';
 import { listStatefulSets, patchStatefulSet } from '../service/stateful-sets.ts';
 import { whileReportingTraffic, type TrafficDetails } from '../service/traffic-readings.ts';
-import { retryCheckOnRoutingChanges } from '../service/watch-changes.ts';
+import { pollCheck } from '../service/watch-changes.ts';
 import { bundledRef, CONCURRENT_REQUESTS } from './cluster.ts';
 import { deploymentRef, replicaSetRef, type ReplicaSet } from './deployments.ts';
 import { asInstalled } from './objects.ts';
@@ -29,7 +29,7 @@ import { SERVING_READINESS_GATE } from '../../domain/discovery/values.ts';
 import { quotaRefusalOf, retryRefusedPods } from './quota.ts';
 import { replaceStuckPods } from './workloads.ts';
 
-const DELAY_MS = 500;
+const DELAY_MS = 150;
 /** How long a trial's pods must be unschedulable or over quota before `#makeRoom` acts. */
 const NO_ROOM_MS = 5_000;
 /** A canary waits longer, for the default grace period of pods that are stopping, because it then fails. */
@@ -38,6 +38,7 @@ const NO_ROOM_FOR_CANARY_MS = 30_000;
 const SERVICE_NEEDED_MS = 30_000;
 /** Listing hundreds of pods at every check would slow down the API server that is starting them. */
 const LIST_PAUSE_MS_PER_POD = 10;
+const MIN_LIST_PAUSE_MS = 500;
 
 /** Passed from one attempt to the next in the heartbeat details. */
 interface Progress extends TrafficDetails {
@@ -90,7 +91,7 @@ export class ReleaseReadiness {
   wait(): Promise<TrialSizes> {
     const { access } = this.#running.cluster;
     return whileReportingTraffic(access, Object.keys(this.#sizes), this.#progress, () =>
-      retryCheckOnRoutingChanges(access, () => this.#check()),
+      pollCheck(access, () => this.#check()),
     );
   }
 
@@ -160,7 +161,7 @@ export class ReleaseReadiness {
     const waiting = await this.#diagnose(deployment, set, problem);
     this.#diagnoses.set(service, {
       waiting,
-      validUntil: temporalNow() + deployment.count * LIST_PAUSE_MS_PER_POD,
+      validUntil: temporalNow() + Math.max(MIN_LIST_PAUSE_MS, deployment.count * LIST_PAUSE_MS_PER_POD),
     });
     return [waiting];
   }

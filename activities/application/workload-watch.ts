@@ -6,7 +6,7 @@ import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import type { InstancePod } from '../service/instance-pods.ts';
 import { isEvicted, judgePod, lastExitsOf, type SeenPods } from '../service/pod-health.ts';
 import { retryAtOnce } from '../service/soak.ts';
-import { retryCheckOnRoutingChanges } from '../service/watch-changes.ts';
+import { pollCheck } from '../service/watch-changes.ts';
 import { ApplicationCluster, type ApplicationAccess } from './cluster.ts';
 import { isOutdated, listPodsOf } from './workloads.ts';
 
@@ -35,7 +35,7 @@ export function watchWorkload(
 ): Promise<void> {
   const [cluster, { label }] = [new ApplicationCluster(access, application), workload];
   const progress = (lastHeartbeatDetails() as Progress | undefined) ?? { since: temporalNow(), seen: {} };
-  return retryCheckOnRoutingChanges(access, async () => {
+  return pollCheck(access, async () => {
     const live = await cluster.read(workload);
     if (live === undefined)
       throw new ZonewrightError('GateFailed', `${label} was deleted during the release`);

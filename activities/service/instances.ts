@@ -2,12 +2,13 @@ import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
-import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
+import { listEvents, whyPodIsDown } from '../cloud/kubernetes/pods.ts';
 import { probeServiceInstance } from './probe-instance.ts';
-import type { InstancePod } from './instance-pods.ts';
+import { namespaceOf, type InstancePod } from './instance-pods.ts';
 import type { KubernetesClients } from './stateful-sets.ts';
 import { whyPodIsNotReady } from '../../domain/failures/pod.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
+import { statefulSetName } from '../../domain/services/kubernetes/objects.ts';
 
 const DELAY_MS = 1_000;
 /** A container that has restarted this often is not expected to recover. */
@@ -38,7 +39,7 @@ export async function requireHealthyServiceInstances(
   without: readonly number[] = [],
 ): Promise<void> {
   const wanted = new Set(instanceNumbers(instances).filter((number) => !without.includes(number)));
-  const pods = await requireRunning(cluster, instances.service, wanted, generationPods, withEvents);
+  const pods = await requireRunning(cluster, instances, wanted, generationPods, withEvents);
   const answers = await Promise.all(pods.map((pod) => probeServiceInstance(pod.ip, health, cluster.signal)));
   const bad = answers.flatMap((answer, at) =>
     answer === undefined ? [] : [`${instances.service}@${pods[at]?.number}: ${answer}`],
@@ -49,7 +50,7 @@ export async function requireHealthyServiceInstances(
 
 async function requireRunning(
   cluster: KubernetesClients,
-  service: string,
+  { service, generation }: ServiceInstanceRange,
   wanted: ReadonlySet<number>,
   pods: readonly InstancePod[],
   withEvents: boolean,
@@ -61,8 +62,19 @@ async function requireRunning(
   const [first] = here.filter(({ isUp }) => !isUp);
   const why =
     first && (withEvents ? await whyPodIsDown(cluster.core, first) : whyPodIsNotReady(first.status, []));
-  const because = first ? `${service}@${first.number}: ${why}` : 'not created yet';
+  const refusal = !first && withEvents ? await whyPodsAreRefused(cluster, service, generation) : undefined;
+  const because = first ? `${service}@${first.number}: ${why}` : (refusal ?? 'not created yet');
   throw new NotYet(`waiting for ${missing} of ${wanted.size} instances to run: ${because}`, DELAY_MS);
+}
+
+/** Only a StatefulSet's events say that a quota or a policy refuses its pods. */
+async function whyPodsAreRefused(
+  cluster: KubernetesClients,
+  service: string,
+  generation: number,
+): Promise<string | undefined> {
+  const selector = `involvedObject.name=${statefulSetName(service, generation)},reason=FailedCreate`;
+  return (await listEvents(cluster.core, await namespaceOf(cluster, service), selector)).at(-1)?.message;
 }
 
 async function failIfUnrecoverable(

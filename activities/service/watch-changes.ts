@@ -182,6 +182,10 @@ export const retryCheckOnServiceChanges = <T>(
 export const retryCheckOnRoutingChanges = <T>(access: ServicesAccess, check: () => Promise<T>): Promise<T> =>
   withChangeEvents(access, 'discovery', (changes) => retryCheck(access, changes, check));
 
+/** For a check that reads only the API server. Each registration in the zone would otherwise cause another round of reads. */
+export const pollCheck = <T>(access: ServicesAccess, check: () => Promise<T>): Promise<T> =>
+  retryCheck(access, new ChangeCounter(), check);
+
 /** Like {@link retryCheckOnServiceChanges}, for a check of the selected pods. They are listed once and then watched. */
 export async function retryCheckOnPodChanges<T>(
   access: ServicesAccess,

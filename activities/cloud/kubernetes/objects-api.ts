@@ -1,6 +1,5 @@
 /** Reads, applies and deletes objects of any kind, including custom resources, like `kubectl apply --server-side`. */
 import { ApiException } from '@kubernetes/client-node';
-import { fetch } from 'undici';
 import { z } from 'zod';
 import { NotYet } from '../../../domain/errors.ts';
 import { stringifyExactJson } from '../../../domain/input/exact-json.ts';
@@ -37,6 +36,10 @@ interface ApiResourceList {
   }[];
 }
 
+/** The kinds of these groups are the same in every cluster, so a process asks for them once. */
+const STABLE_GROUPS = ['v1', 'apps/v1', 'batch/v1', 'autoscaling/v2'];
+const stableGroups = new Map<string, ApiResourceList>();
+
 interface ObjectClientOptions {
   /** The field manager for server-side apply. The default marks an object as belonging to the zone file's `resources`. */
   readonly manager?: string;
@@ -62,23 +65,27 @@ export function createKubernetesObjectClient(
     const url = new URL(path, access.server);
     if (method !== 'GET' && dryRun) url.searchParams.set('dryRun', 'All');
     else if (method !== 'GET') await assertMayMutate(`${method} ${path.split('?')[0]}`);
-    const response = await fetch(url, {
+    const response = await apiServerConnectionPool(access).request({
       method,
       signal,
-      dispatcher: apiServerConnectionPool(access),
+      origin: url.origin,
+      path: url.pathname + url.search,
       ...(body && {
         body: stringifyExactJson(body),
         headers: { 'content-type': contentType },
       }),
     });
-    const text = await response.text();
-    if (response.ok) return JSON.parse(text);
-    throw new ApiException(response.status, text, text, Object.fromEntries(response.headers));
+    const text = await response.body.text();
+    if (response.statusCode < 300) return JSON.parse(text);
+    throw new ApiException(response.statusCode, text, text, response.headers as Record<string, string>);
   };
-  const groupOf = (apiVersion: string): Promise<ApiResourceList> => {
+  const groupOf = async (apiVersion: string): Promise<ApiResourceList> => {
     const path = apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
+    const stable = stableGroups.get(apiVersion);
+    if (stable) return stable;
     const known = groups.get(apiVersion) ?? (send('GET', path) as Promise<ApiResourceList>);
     groups.set(apiVersion, known);
+    if (STABLE_GROUPS.includes(apiVersion)) stableGroups.set(apiVersion, await known);
     return known;
   };
   /** @throws {NotYet} while the API server does not know the kind; its CRD may have just been created */

@@ -181,19 +181,26 @@ interface PodWithStatus {
 
 /** Explains why a pod is not running. Includes its events, the only place that has an image registry's error. */
 export async function whyPodIsDown(core: CoreV1Api, pod: PodWithStatus): Promise<string> {
-  const [{ items }, status] = await Promise.all([
-    core
-      .listNamespacedEvent({ namespace: pod.namespace, fieldSelector: `involvedObject.uid=${pod.uid}` })
-      // Outside a release, the border of a hardened zone may not read the events of an application's namespace.
-      .catch((error: unknown) =>
-        httpStatusOfKubernetesError(error) === 403 ? { items: [] } : Promise.reject(error),
-      ),
+  const [events, status] = await Promise.all([
+    listEvents(core, pod.namespace, `involvedObject.uid=${pod.uid}`),
     statusWithLastOutput(core, pod),
   ]);
-  return whyPodIsNotReady(
-    status,
-    items.toSorted((a, b) => timeOf(a) - timeOf(b)),
-  );
+  return whyPodIsNotReady(status, events);
+}
+
+/** Oldest first. */
+export async function listEvents(
+  core: CoreV1Api,
+  namespace: string,
+  fieldSelector: string,
+): Promise<CoreV1Event[]> {
+  const { items } = await core
+    .listNamespacedEvent({ namespace, fieldSelector })
+    // Outside a release, the border of a hardened zone may not read the events of an application's namespace.
+    .catch((error: unknown) =>
+      httpStatusOfKubernetesError(error) === 403 ? { items: [] } : Promise.reject(error),
+    );
+  return items.toSorted((a, b) => timeOf(a) - timeOf(b));
 }
 
 /** The kubelet's own limits for `FallbackToLogsOnError`. */
