@@ -27,9 +27,10 @@ import {
   type Shift,
   type Versioned,
 } from './traffic.ts';
-import { isTrial, type Deployment } from '../../domain/applications/deployment.ts';
+import { isTrial } from '../../domain/applications/deployment.ts';
 import { stopFailedTrial } from './failed-trial.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
+import { predictHandOver } from './trial.ts';
 
 /** An old pod that is not back in its Services after this long has lost its node. */
 const READMISSION_MS = 30_000;
@@ -159,11 +160,13 @@ async function prepareOldPods(running: RunningRelease, deployment: ReleasedDeplo
   const [{ cluster, release }, version] = [running, countedVersionOf(deployment)];
   const set = await cluster.read<ReplicaSet>(replicaSetRef(version, version.hash));
   if (set === undefined || !isTrial(set)) return;
-  const { content, namespace, live } = (await running.versionOf(deployment)).wanted;
-  const { spec } = (await cluster.dryRun.applyAndRead(content, namespace)) as Deployment;
+  const { wanted } = await running.versionOf(deployment);
+  const { spec } = await predictHandOver(cluster, wanted);
   const isOutdated = spec.replicas !== set.spec.replicas || !hasTemplate(set, spec.template);
   const mustRoll =
-    live && deployment.numbered.length === 0 && (isOutdated || (await lacksCapacity(cluster, version, 100)));
+    wanted.live &&
+    deployment.numbered.length === 0 &&
+    (isOutdated || (await lacksCapacity(cluster, version, 100)));
   if (mustRoll) await shareTraffic(cluster, version, release.operation);
   else if ((set.status?.availableReplicas ?? 0) < set.spec.replicas)
     throw new NotYet(`waiting for ${set.spec.replicas} new pods of ${version.service}`, 250);

@@ -104,6 +104,13 @@ suite('checks', { concurrency: 4 }, () => {
       assert.deepEqual(checks, [{ service: `${kind} ${app.namespace}/db`, check: 'soak' }]);
     });
 
+  test('the pods that were checked stay, also if the release empties a map', async () => {
+    const app = new TestApplication(lab, 'emptied');
+    for (const securityContext of [{ runAsUser: 1000 }, {}])
+      await app.apply([deployment('emptied', { container: { securityContext } })]);
+    assert.equal((await app.list('replicasets')).length, 2);
+  });
+
   test('a template that changed during a pause is tried when the pause ends', async () => {
     const app = new TestApplication(lab, 'paused');
     await app.apply([deployment('paused')]);
