@@ -1,8 +1,9 @@
 /**
  * Applies generated applications and changes once with the real kubectl or Helm, and once with zonewright. The outcomes
  * and the objects must be the same, apart from the differences that `docs/services/manifests.md` lists.
+ * The changes come from all fields of a Deployment, and a second writer acts at any step of zonewright's release.
  *
- * `ZONEWRIGHT_SEED` selects the first seed, and `ZONEWRIGHT_PARITY_RUNS` how many follow.
+ * `ZONEWRIGHT_SEED` selects the first seed, and `ZONEWRIGHT_PARITY_RUNS` how many run. The two tools take turns.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,15 +18,23 @@ import { deadlineMs, until } from '../waiting.ts';
 import { runTool, TestApplication } from './applications.ts';
 import { ServiceHarness } from './harness.ts';
 import { asYaml, deployment, hook, job, object } from './manifest-fixtures.ts';
+import { openDeploymentSchema } from './drawn-fields.ts';
+import { createKubernetesObjectClient } from '../../activities/cloud/kubernetes/objects-api.ts';
 
 const FIRST_SEED = Number(process.env['ZONEWRIGHT_SEED'] ?? 1);
-const RUNS = Number(process.env['ZONEWRIGHT_PARITY_RUNS'] ?? 1);
+const RUNS = Number(process.env['ZONEWRIGHT_PARITY_RUNS'] ?? 2);
 const CHANGES_PER_RUN = 4;
+const FIELDS_PER_CHANGE = 5;
 
 const folder = mkdtempSync(join(tmpdir(), 'parity-'));
-let lab;
+/** By namespace: what happens after each step of its release. */
+const afterStep = new Map();
+let lab, editField;
 before(async () => {
   lab = await ServiceHarness.open(await HollowZone.make());
+  editField = await openDeploymentSchema(lab.zone.access.kubernetes);
+  lab.afterActivity = async (_activity, input) =>
+    afterStep.get(((input.release ?? input.plan)?.deployments?.[0] ?? input.deployment)?.namespace)?.();
 });
 after(async () => {
   rmSync(folder, { recursive: true });
@@ -45,23 +54,43 @@ const STRATEGIES = [
   { rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } },
 ];
 
-const drawWorkload = (pick, name) => ({
-  name,
-  tag: '1',
-  replicas: pick([1, 2, 3]),
-  strategy: pick(STRATEGIES),
-  env: pick([[], ['A']]),
-  ports: [80],
-  colour: 'blue',
-  password: 'one',
-  labels: {},
-});
+function drawWorkload(pick, name, replicas = pick([1, 2, 3])) {
+  const container = {
+    env: [{ name: 'FIXED', value: 'x' }],
+    envFrom: [{ configMapRef: { name } }, { secretRef: { name } }],
+  };
+  const base = JSON.parse(
+    JSON.stringify(deployment(name, { container, annotations: { fixed: 'x' }, spec: { replicas } })),
+  );
+  const one = {
+    name,
+    base,
+    drawn: structuredClone(base),
+    tag: '1',
+    replicas,
+    ports: [80],
+    colour: 'blue',
+    password: 'one',
+    labels: {},
+  };
+  EDITS.strategy(one, pick);
+  return one;
+}
 
 /** Each changes one workload of the model. */
 const EDITS = {
   image: (one, pick) => (one.tag = pick(['2', '3', '4'].filter((tag) => tag !== one.tag))),
   replicas: (one, pick) => (one.replicas = pick([0, 1, 2, 4])),
-  variables: (one, pick) => (one.env = pick([[], ['A'], ['B', 'A'], ['B']])),
+  strategy: (one, pick) =>
+    (one.drawn = JSON.parse(
+      JSON.stringify({ ...one.drawn, spec: { ...one.drawn.spec, strategy: pick(STRATEGIES) } }),
+    )),
+  // Helm refuses a variable that is set twice.
+  variables: (one, pick, tool) =>
+    (one.drawn.spec.template.spec.containers[0].env = [
+      'FIXED',
+      ...pick([[], ['A'], ['B', 'A'], ['B'], tool === 'helm' ? [] : ['TWICE', 'TWICE']]),
+    ].map((name) => ({ name, value: 'x' }))),
   ports: (one, pick) => (one.ports = pick([[80], [81], [80, 90]])),
   configuration: (one, pick) => (one.colour = pick(['red', 'green'])),
   password: (one, pick) => (one.password = pick(['two', 'three'])),
@@ -84,29 +113,66 @@ const DRIFTS = {
   'a deleted Deployment': (name) => ['delete', 'deployment', name],
 };
 
+/** What a second writer does during a release. The real tool's cluster gets the same write just after its own. */
+const WRITES = {
+  nothing: () => [],
+  'an autoscaler': (name, step) => ['scale', `deployment/${name}`, `--replicas=${step + 1}`],
+  "an operator's key": (name, step) => [
+    'patch',
+    'secret',
+    name,
+    '--field-manager=operator',
+    '-p',
+    `{"stringData":{"key${step}":"x"}}`,
+  ],
+  "an operator's restart": (name, step) => [
+    'patch',
+    'deployment',
+    name,
+    '--field-manager=operator',
+    '-p',
+    `{"spec":{"template":{"metadata":{"annotations":{"reloaded":"${step}"}}}}}`,
+  ],
+  "a person's variable": (name, step) => [
+    'set',
+    'env',
+    `deployment/${name}`,
+    '--containers=app',
+    `BY_HAND=${step}`,
+  ],
+  "a person's annotation": (name, step) => ['annotate', 'deployment,service', name, `note${step}=x`],
+};
+
+/** Runs `applying`, and makes the write after this many steps of a release, or else at the end. */
+async function withWrite(app, write, steps, applying) {
+  let written;
+  const once = () => (written ??= write.length > 0 && app.kubectl(...write));
+  afterStep.set(app.namespace, () => --steps === 0 && once());
+  try {
+    return await succeeds(applying());
+  } finally {
+    afterStep.delete(app.namespace);
+    await once();
+  }
+}
+
 function objectsOf({ workloads, extras, migration, flaw }) {
-  const objects = workloads.flatMap(
-    ({ name, tag, replicas, strategy, env, ports, colour, password, labels }, at) => {
-      const container = {
-        env: env.length === 0 ? undefined : env.map((variable) => ({ name: variable, value: 'x' })),
-        envFrom: [{ configMapRef: { name } }, { secretRef: { name } }],
-        ...(flaw === 'an invalid port' && at === 0 && { ports: [{ containerPort: 99_999 }] }),
-      };
-      const written = deployment(name, {
-        tag: flaw === 'a bad image' && at === 0 ? 'crash-loop' : tag,
-        container,
-        spec: { replicas: flaw ? 2 : replicas, strategy },
-      });
-      return [
-        { ...written, metadata: { name, labels } },
-        object('Service', name, {
-          spec: { selector: { app: name }, ports: ports.map((port) => ({ name: `p${port}`, port })) },
-        }),
-        object('ConfigMap', name, { data: { colour } }),
-        object('Secret', name, { data: { password: btoa(password) } }),
-      ];
-    },
-  );
+  const objects = workloads.flatMap(({ name, drawn, tag, replicas, ports, colour, password, labels }, at) => {
+    const written = structuredClone(drawn);
+    written.spec.replicas = flaw && at === 0 ? 2 : replicas;
+    Object.assign(written.spec.template.spec.containers[0], {
+      image: `web:${flaw === 'a bad image' && at === 0 ? 'crash-loop' : tag}`,
+      ...(flaw === 'an invalid port' && at === 0 && { ports: [{ containerPort: 99_999 }] }),
+    });
+    return [
+      { ...written, metadata: { name, labels } },
+      object('Service', name, {
+        spec: { selector: { app: name }, ports: ports.map((port) => ({ name: `p${port}`, port })) },
+      }),
+      object('ConfigMap', name, { data: { colour } }),
+      object('Secret', name, { data: { password: btoa(password) } }),
+    ];
+  });
   const hooks = migration && [
     hook(job('seed', migration), 'post-install'),
     hook(
@@ -129,18 +195,48 @@ const COPY_SUFFIX = /-[0-9a-f]{10}$/;
 
 /** Takes the differences that the manual lists out of a pod template. */
 function withoutListedDifferences({ metadata, spec: { readinessGates = [], ...spec } }) {
+  // kubectl's patch merges variables of the same name, of which the last counts.
+  spec.containers[0].env = [...new Map(spec.containers[0].env.map((one) => [one.name, one])).values()];
+  // The place of a second writer's variable depends on when it was added.
+  spec.containers[0].env.sort((a, b) => Number(a.name === 'BY_HAND') - Number(b.name === 'BY_HAND'));
   return {
+    ...metadata,
     labels: without(metadata.labels, /^zonewright\.dev\/service$/),
     annotations: without(metadata.annotations, /^zonewright\.dev\/port$/),
     gates: readinessGates.filter(({ conditionType }) => conditionType !== 'zonewright.dev/serving'),
     spec: JSON.parse(JSON.stringify(spec), (key, value) =>
-      /^(configMap|secret)Ref$/.test(key) ? { name: value.name.replace(COPY_SUFFIX, '') } : value,
+      /^(configMap|secret)Ref$/.test(key) ? { ...value, name: value.name?.replace(COPY_SUFFIX, '') } : value,
     ),
   };
 }
 
-async function stateOf(app) {
-  const all = await app.list('deployments,services,configmaps,secrets,serviceaccounts,jobs,pods');
+/** kubectl and Helm cannot remove `serviceAccountName`, which the API server restores from its deprecated twin. */
+function withoutStaleAccount({ metadata, spec }, written) {
+  const { serviceAccountName } = written?.spec.template.spec ?? {};
+  return { metadata, spec: serviceAccountName ? spec : without(spec, /^serviceAccount(Name)?$/) };
+}
+
+/** Helm 4 drops a map that has lost its last field. */
+const withoutEmptyMaps = (value) =>
+  JSON.parse(JSON.stringify(value), (_key, item) => (JSON.stringify(item) === '{}' ? undefined : item));
+
+const KINDS = {
+  Deployment: 'apps/v1',
+  Job: 'batch/v1',
+  Service: 'v1',
+  ConfigMap: 'v1',
+  Secret: 'v1',
+  ServiceAccount: 'v1',
+  Pod: 'v1',
+};
+
+async function stateOf(app, applied) {
+  const api = createKubernetesObjectClient(lab.zone.access.kubernetes, AbortSignal.timeout(deadlineMs(60)));
+  const list = async ([kind, apiVersion]) =>
+    (await api.list({ apiVersion, kind, namespace: app.namespace })).map((one) => ({ ...one, kind }));
+  const all = (await Promise.all(Object.entries(KINDS).map(list)))
+    .flat()
+    .filter(({ metadata }) => !metadata.deletionTimestamp);
   const { Pod: pods = [], Job: jobs = [], ...others } = Object.groupBy(all, ({ kind }) => kind);
   const objects = Object.values(others)
     .flat()
@@ -153,12 +249,19 @@ async function stateOf(app) {
         annotations: without(metadata.annotations, BOOKKEEPING),
         spec: spec && {
           ...without(spec, /^clusterIPs?$/),
-          template: spec.template && withoutListedDifferences(spec.template),
+          template:
+            spec.template &&
+            withoutListedDifferences(
+              withoutStaleAccount(
+                spec.template,
+                applied.find((one) => one.kind === fields.kind && one.metadata.name === metadata.name),
+              ),
+            ),
         },
       },
     ]);
   return {
-    objects: Object.fromEntries(objects),
+    objects: withoutEmptyMaps(Object.fromEntries(objects)),
     jobs: jobs.map(
       ({ metadata, spec, status }) =>
         `${metadata.name} ${spec.template.spec.containers[0].image} ${status.succeeded ?? 0}`,
@@ -176,10 +279,11 @@ const succeeds = (applying) =>
     (error) => `fails: ${(error.cause ?? error).message}`,
   );
 
-async function applyWithKubectl(app, objects) {
+async function applyWithKubectl(app, objects, flaw) {
   // kubectl would apply the objects before the one that is refused.
-  await runTool(lab.zone, 'kubectl', ['apply', '--dry-run=server', '-f', '-'], asYaml(objects));
-  await app.kubectlApply(objects);
+  if (flaw) await runTool(lab.zone, 'kubectl', ['apply', '--dry-run=server', '-f', '-'], asYaml(objects));
+  // The API server validates the objects too, and reading its schema takes kubectl longer than all else.
+  await app.kubectlApply(objects, '--validate=false', '--openapi-patch=false');
   await app.kubectl('rollout', 'status', 'deployments', `--timeout=${deadlineMs(60)}ms`);
 }
 
@@ -205,6 +309,7 @@ async function applyWithHelm(app, name, flaw) {
       '--install',
       '--create-namespace',
       '--wait',
+      '--disable-openapi-validation',
       force,
       timeout,
       name,
@@ -231,9 +336,15 @@ async function compare(tool, seed, t) {
   const workloads = ['a', 'b']
     .slice(0, pick([1, 2, 2]))
     .map((letter) => drawWorkload(pick, `${name}-${letter}`));
-  const model = { workloads, extras: ['first'], migration: tool === 'helm' ? '1' : undefined };
+  const idle = drawWorkload(pick, `${name}-idle`, 0);
+  const model = {
+    workloads: [...workloads, idle],
+    extras: ['first'],
+    migration: tool === 'helm' ? '1' : undefined,
+  };
   const flaws =
     tool === 'helm' ? ['an invalid port', 'a bad image', 'a failing migration'] : ['an invalid port'];
+  let [isScaled, applied] = [false, []];
   for (let step = 0; step <= CHANGES_PER_RUN; step++) {
     const [flaw, edits] = [
       step === 2 ? pick(flaws) : undefined,
@@ -242,35 +353,61 @@ async function compare(tool, seed, t) {
     const drift = step === 0 || flaw ? 'nothing' : pick(Object.keys(DRIFTS));
     const drifting = DRIFTS[drift](pick(workloads).name);
     if (drifting.length > 0) await Promise.all([ours, theirs].map((app) => app.kubectl(...drifting)));
-    for (const edit of edits) EDITS[edit](pick(workloads), pick);
+    for (const edit of edits) EDITS[edit](pick(workloads), pick, tool);
+    for (const one of [pick(workloads), idle])
+      for (let count = 0; count < FIELDS_PER_CHANGE; count++) {
+        const { next, name: edit } = await editField(one.drawn, one.base, pick);
+        one.drawn = next;
+        edits.push(edit);
+      }
+    // Helm 4 cannot change a strategy to Recreate, not even in a rollback, so only kubectl judges that.
+    for (const one of tool === 'helm' ? model.workloads : []) {
+      const { strategy } = one.drawn.spec;
+      if (step === 0 || (strategy?.type === 'Recreate') === (one.strategy?.type === 'Recreate'))
+        one.strategy = strategy;
+      else
+        one.drawn.spec = {
+          ...without(one.drawn.spec, /^strategy$/),
+          ...(one.strategy && { strategy: one.strategy }),
+        };
+    }
+    // A write to what the release itself changes has no single right outcome.
+    const keepsCounts = !flaw && !edits.includes('replicas') && !isScaled && drift !== 'a scaled Deployment';
+    const writers = Object.keys(WRITES).filter((one) => keepsCounts || one !== 'an autoscaler');
+    const writer = step === 0 || drift.includes('deleted') ? 'nothing' : pick(writers);
+    const [write, steps] = [WRITES[writer](pick(workloads).name, step), pick([1, 2, 3, 4, 5, 6, 7, 8, 9])];
+    isScaled = flaw !== undefined || writer === 'an autoscaler';
     if (tool === 'helm')
       Object.assign(model, { extras: pick([[], ['first'], ['second']]), migration: String(step + 1) });
-    const what = `step ${step}: ${[...edits, flaw ?? []].flat().join(', ') || 'the installation'}, after ${drift}`;
+    const what = `step ${step}: ${[...edits, flaw ?? []].flat().join(', ')}, after ${drift}, with ${writer} at ${steps}`;
     t.diagnostic(what);
     const objects =
       tool === 'helm'
         ? await renderChart(name, objectsOf({ ...model, flaw }))
         : objectsOf({ ...model, flaw });
-    const outcomes = await Promise.all(
-      [
-        ours.apply(objects),
-        tool === 'helm' ? applyWithHelm(theirs, name, flaw) : applyWithKubectl(theirs, objects),
-      ].map(succeeds),
-    );
+    const outcomes = await Promise.all([
+      withWrite(ours, write, steps, () =>
+        ours.apply(objects, { options: { giveUpSeconds: deadlineMs(60) / 1_000 } }),
+      ),
+      withWrite(theirs, write, steps, () =>
+        tool === 'helm' ? applyWithHelm(theirs, name, flaw) : applyWithKubectl(theirs, objects, flaw),
+      ),
+    ]);
     assert.deepEqual(
       outcomes.map((one) => one.split(':')[0]),
       Array(2).fill(flaw ? 'fails' : 'succeeds'),
       `${what}\n${outcomes.join('\n')}`,
     );
     assert.doesNotMatch(outcomes[0], /Cannot clean up/, `${what}\n${outcomes[0]}`);
+    if (!flaw) applied = objects;
     let states;
     const areEqual = async () => {
-      states = await Promise.all([ours, theirs].map(stateOf));
+      states = await Promise.all([ours, theirs].map((app) => stateOf(app, applied)));
       // Helm runs its hooks before it learns that an object is invalid.
       if (flaw === 'an invalid port') for (const state of states) delete state.jobs;
       return JSON.stringify(states[0].pods) === JSON.stringify(states[1].pods);
     };
-    await until('the same pods', 30, areEqual).catch(() => undefined);
+    await until('the same pods', 30, areEqual, 1_000).catch(() => undefined);
     assert.deepEqual(states[0], states[1]);
   }
 }
@@ -279,7 +416,9 @@ suite(
   'zonewright leaves what the real tools leave',
   { concurrency: 4, skip: await skipWithout('helm') },
   () => {
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++)
-      for (const tool of ['kubectl', 'helm']) test(`${tool}, seed ${seed}`, (t) => compare(tool, seed, t));
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++) {
+      const tool = seed % 2 ? 'kubectl' : 'helm';
+      test(`${tool}, seed ${seed}`, (t) => compare(tool, seed, t));
+    }
   },
 );

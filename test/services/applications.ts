@@ -66,12 +66,12 @@ export class TestApplication {
     return runTool(this.#lab.zone, 'kubectl', [`--namespace=${this.namespace}`, ...args]);
   }
 
-  async kubectlApply(objects: Objects) {
+  async kubectlApply(objects: Objects, ...flags: string[]) {
     const namespace = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: this.namespace } };
     await runTool(
       this.#lab.zone,
       'kubectl',
-      [`--namespace=${this.namespace}`, 'apply', '-f', '-'],
+      [`--namespace=${this.namespace}`, 'apply', '-f', '-', ...flags],
       asYaml([namespace, ...objects]),
     );
   }
