@@ -83,6 +83,8 @@ export const GATE_FILES = {
     'test/services/stateful-set-manifests.test.ts': 1.5,
     'test/services/roll.test.ts': 1.5,
     'test/services/room.test.ts': 1.5,
+    'test/services/no-room.test.ts': 3,
+    'test/services/shared-cluster.test.ts': 2,
     'test/services/strategy.test.ts': 1.5,
     'test/services/traffic-table.test.ts': 1,
     'test/clients/slack/approvals.test.ts': 1.1,

@@ -9,6 +9,7 @@ import { until, untilValue, deadlineMs } from '../waiting.ts';
 import { control } from '../workflows/toy-runtime.ts';
 import { ServiceHarness } from './harness.ts';
 import { HollowService, untilSoaking } from './hollow-service.ts';
+import { HollowDeployment } from './hollow-deployment.ts';
 
 let lab;
 before(async () => {
@@ -20,8 +21,8 @@ const LONG = { soakSeconds: 300 };
 const namespace = 'default';
 const core = () => connectKubernetes(lab.zone.access.kubernetes, AbortSignal.timeout(deadlineMs(60))).core;
 
-async function running(name, tag = '1', instances = 2) {
-  const service = new HollowService(lab, name, instances);
+async function running(name, tag = '1', instances = 2, Kind = HollowService) {
+  const service = new Kind(lab, name, instances);
   await service.deploy(tag);
   return service;
 }
@@ -58,27 +59,92 @@ const splitOf = ({ name }) =>
 
 const BAD_RELEASES = {
   'late-crash':
-    /@[34] did not stay healthy: container "web" ended with .*1.*simulated crash. Logs: "zonewright service logs zone03 late-crash --instance [34]/,
+    /@([34]|\d{8,}) did not stay healthy: container "web" ended with .*1.*simulated crash. Logs: "zonewright service logs zone03 late-crash\S* --instance \1/,
   hanging: /new instances failed 100\.0% .* old ones 0\.0%/,
-  flapping: /@[34] did not stay healthy/,
+  flapping: /@([34]|\d{8,}) did not stay healthy/,
   errors: /new instances failed 100\.0% \(\d+ of \d+\) .* old ones 0\.0% \(0 of [1-9]/,
   'crash-loop': /cannot run: container "web" ended with/,
 };
 
-suite('a roll', { concurrency: 5, timeout: deadlineMs(600) }, () => {
-  for (const [tag, message] of Object.entries(BAD_RELEASES))
-    test(`stops a release (${tag}), and returns the traffic before it asks`, async (t) => {
-      const service = await running(tag);
+const KINDS = { numbered: HollowService, deployment: HollowDeployment };
+
+for (const [kind, Kind] of Object.entries(KINDS))
+  suite(`a roll (${kind})`, { concurrency: 5, timeout: deadlineMs(600) }, () => {
+    const deployed = (name) => running(`${name}-${kind}`, '1', 2, Kind);
+
+    for (const [tag, message] of Object.entries(BAD_RELEASES))
+      test(`stops a release (${tag}), and returns the traffic before it asks`, async (t) => {
+        const service = await deployed(tag);
+        underLoad(t, service);
+        const handle = await service.roll(tag, { onFailure: 'ask', with: { drain_seconds: 1 } });
+        const question = await waitForQuestion({ handle });
+        assert.match(question.text, message);
+        assert.deepEqual(await service.answers(10), { 1: 10 });
+        await decide(handle, question, 'roll-back');
+        assert.match(await failure(handle), /everything was undone/);
+        assert.deepEqual([await service.answers(10), await splitOf(service)], [{ 1: 10 }, null]);
+      });
+
+    test('commits errors if the guard is off, or the old version has them too', async (t) => {
+      const service = await deployed('known');
       underLoad(t, service);
-      const handle = await service.roll(tag, { onFailure: 'ask', options: LONG, with: { drain_seconds: 1 } });
-      const question = await waitForQuestion({ handle });
-      assert.match(question.text, message);
-      assert.deepEqual(await service.answers(10), { 1: 10 });
-      await decide(handle, question, 'roll-back');
-      assert.match(await failure(handle), /everything was undone/);
-      assert.deepEqual([await service.answers(10), await splitOf(service)], [{ 1: 10 }, null]);
+      const options = { soakSeconds: 3 };
+      await (
+        await service.roll('errors-1', { options, with: { strategy: { error_threshold: 'off' } } })
+      ).result();
+      const { checks } = await (await service.roll('errors-2', { options })).result();
+      assert.ok(checks.find(({ check }) => check === 'error guard').requests > 0);
+      assert.deepEqual([await service.answers(4), await splitOf(service)], [{ 'errors-2': 4 }, null]);
     });
 
+    test('gives no traffic to a kept bad release, also during the next roll', async (t) => {
+      const service = await deployed('kept');
+      underLoad(t, service);
+      assert.match(
+        await failure(await service.roll('errors', { onFailure: 'keep', options: LONG })),
+        /new instances failed/,
+      );
+      const load = underLoad(t, service);
+      await service.deploy('2');
+      assert.deepEqual([(await load.stop()).errors, await service.answers(4)], [{}, { 2: 4 }]);
+    });
+
+    for (const [name, canary] of [
+      ['asked', {}],
+      ['timed', { pause_seconds: 300 }],
+    ] as const)
+      test(`ends the pause (${name}) of a canary that loses its health`, async () => {
+        const service = await deployed(name);
+        assert.match(
+          await failure(await service.roll('flapping', { with: { strategy: { canary } } })),
+          /@(3|\d{8,}) did not stay healthy.*everything was undone/s,
+        );
+      });
+
+    test('pauses at a canary for the whole time again after an eviction', async () => {
+      const service = await deployed('paused');
+      const handle = await service.roll('2', {
+        options: { soakSeconds: 0 },
+        with: { strategy: { canary: { pause_seconds: 8 } } },
+      });
+      await waitForQuestion({ handle });
+      await sleep(3_000);
+      const { items } = await core().listPodForAllNamespaces({
+        labelSelector: `zonewright.dev/service=${service.name}`,
+      });
+      const evictedAt = performance.now();
+      await core().deleteNamespacedPod(
+        items.find(({ spec }) => spec.containers[0].image === 'web:2').metadata,
+      );
+      const hasEnded = ({ steps }) =>
+        steps.some(({ step, state }) => step.startsWith('try') && state === 'done');
+      await untilValue(() => handle.query('progress'), hasEnded, 60, 500);
+      assert.ok(performance.now() - evictedAt >= 8_000);
+      await handle.result();
+    });
+  });
+
+suite('a roll of numbered instances', { concurrency: 5, timeout: deadlineMs(600) }, () => {
   test('moves the traffic there and back without a write to an old pod, or a failed request', async (t) => {
     const service = await running('standby');
     const load = underLoad(t, service);
@@ -132,29 +198,6 @@ suite('a roll', { concurrency: 5, timeout: deadlineMs(600) }, () => {
     assert.deepEqual(await service.answers(6), { 2: 6 });
   });
 
-  test('commits errors if the guard is off, or the old version has them too', async (t) => {
-    const service = await running('known');
-    underLoad(t, service);
-    const options = { soakSeconds: 3 };
-    await (
-      await service.roll('errors-1', { options, with: { strategy: { error_threshold: 'off' } } })
-    ).result();
-    await (await service.roll('errors-2', { options })).result();
-    assert.deepEqual([await service.answers(4), await splitOf(service)], [{ 'errors-2': 4 }, null]);
-  });
-
-  test('gives no traffic to a kept bad release, also during the next roll', async (t) => {
-    const service = await running('kept');
-    underLoad(t, service);
-    assert.match(
-      await failure(await service.roll('errors', { onFailure: 'keep', options: LONG })),
-      /new instances failed/,
-    );
-    const load = underLoad(t, service);
-    await service.deploy('2');
-    assert.deepEqual([(await load.stop()).errors, await service.answers(4)], [{}, { 2: 4 }]);
-  });
-
   test('counts afresh after a retry', async (t) => {
     const service = await running('retried');
     const load = underLoad(t, service);
@@ -164,18 +207,6 @@ suite('a roll', { concurrency: 5, timeout: deadlineMs(600) }, () => {
     await decide(handle, question, 'retry');
     assert.equal((await handle.result()).instances, 'retried@3…4');
   });
-
-  for (const [name, canary] of [
-    ['asked', {}],
-    ['timed', { pause_seconds: 300 }],
-  ] as const)
-    test(`ends the pause (${name}) of a canary that loses its health`, async () => {
-      const service = await running(name);
-      assert.match(
-        await failure(await service.roll('flapping', { with: { strategy: { canary } } })),
-        /@3 did not stay healthy.*everything was undone/s,
-      );
-    });
 
   test('does not scale up with instances that do not stay healthy', async () => {
     const service = await running('scaled', 'late-crash', 1);
@@ -196,20 +227,21 @@ suite('a roll', { concurrency: 5, timeout: deadlineMs(600) }, () => {
 });
 
 // Alone, because the other tests reload HAProxy, which starts its round-robin again.
-test('a roll gives a canary its percentage at each step', async () => {
-  const service = await running('canary', '1', 4);
-  const strategy = { canary: { traffic_percent: [5, 50] } };
-  const handle = await service.roll('2', { options: { soakSeconds: 0 }, with: { strategy } });
-  for (const percent of [5, 50]) {
-    const question = await waitForQuestion({ handle });
-    assert.match(question.text, new RegExp(`serving ${percent}% of the traffic`));
-    const answers = await service.answers(200);
-    assert.ok(Math.abs(answers[2] / 2 - percent) <= 2, JSON.stringify(answers));
-    await decide(handle, question, 'continue');
-  }
-  await handle.result();
-  assert.deepEqual(await service.answers(8), { 2: 8 });
-});
+for (const [kind, Kind] of Object.entries(KINDS))
+  test(`a roll (${kind}) gives a canary its percentage at each step`, async () => {
+    const service = await running(`canary-${kind}`, '1', 4, Kind);
+    const strategy = { canary: { traffic_percent: [5, 50] } };
+    const handle = await service.roll('2', { options: { soakSeconds: 0 }, with: { strategy } });
+    for (const percent of [5, 50]) {
+      const question = await waitForQuestion({ handle });
+      assert.match(question.text, new RegExp(`(serving|with) ${percent}% of the traffic`));
+      const answers = await service.answers(200);
+      assert.ok(Math.abs(answers[2] / 2 - percent) <= 2, JSON.stringify(answers));
+      await decide(handle, question, 'continue');
+    }
+    await handle.result();
+    assert.deepEqual(await service.answers(8), { 2: 8 });
+  });
 
 test('a soak starts again, and does not fail, if an instance goes down with its node', async () => {
   const service = await running('lost');
