@@ -1,6 +1,6 @@
 /**
  * Recovers one zone in three ways, each with its Temporal workers killed in the middle: one namespace, a drill, and
- * the whole zone from the replica. The tests build on each other, and the last one deletes the sandbox's zone store.
+ * the whole zone from the replica. The tests build on each other, and the third deletes the sandbox's zone store.
  */
 import { GetObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
@@ -26,6 +26,7 @@ import {
   type Canaries,
 } from './recovery-checks.ts';
 import { addReplica, loseBucketAndKey } from './replica.ts';
+import { assertShopAnswers, keepBadShop, releaseShop } from './shop.ts';
 
 /** Without it a failed step would wait for an answer, and the test would hang. */
 const UNATTENDED = ['--yes', '--on-failure', 'keep'];
@@ -41,6 +42,7 @@ suite('disaster recovery', { timeout: 1_800_000 }, () => {
     await addReplica();
     await good('secret', 'set', 'password', '--file', zone.write('password', password));
     await zone.serve(2, 'secrets: [password]');
+    await releaseShop(zone, 'v1');
     canaries = await createCanaries(zone);
     const { snapshot } = (await json<{ result: EtcdBackupResult }>('etcd', 'backup', zone.name)).result;
     const context = loadContext('sandbox');
@@ -124,6 +126,7 @@ suite('disaster recovery', { timeout: 1_800_000 }, () => {
       const startedAt = Date.now();
       await assertCanaries(temporary, canaries);
       await assertServiceHasItsSecret(temporary);
+      await assertShopAnswers(temporary, 'v1');
       const border = await temporary.machine('border-0');
       assert.match(await inside(border, 'curl', '-sS', 'http://127.0.0.1/web'), /^web v1 /);
       await assert.rejects(fetch(`http://${border.publicIp}/web`, { signal: AbortSignal.timeout(3_000) }));
@@ -163,7 +166,7 @@ suite('disaster recovery', { timeout: 1_800_000 }, () => {
     t.diagnostic(
       `the drill recovered in ${recoveryTimeText(output.result)}, of which it was paused for ${paused} s`,
     );
-    assert.deepEqual(output.result.answered, ['web']);
+    assert.deepEqual(output.result.answered.toSorted(), ['shop', 'web']);
     assert.deepEqual(await cloudResources(), earlier);
     assert.deepEqual(await keysBelow(`zones/${temporary.name}/backups/`), []);
     const { drills, retention } = await json<{ drills: DrillSummary[]; retention: { pins: object } }>(
@@ -207,5 +210,18 @@ suite('disaster recovery', { timeout: 1_800_000 }, () => {
       'proven',
     );
     await assertHistoriesHaveNoSecret('RecoverZone');
+  });
+
+  test('has recovered the application, which stops a bad release and takes a good one', async () => {
+    await assertShopAnswers(zone, 'v1');
+    await keepBadShop(zone);
+    await assertShopAnswers(zone, 'v1');
+    await releaseShop(zone, 'v2');
+  });
+
+  test('rotates the Kubernetes CA under the application, which can then be released', async () => {
+    await good('pki', 'rotate', zone.name, 'kubernetes-ca', ...UNATTENDED);
+    await assertShopAnswers(zone, 'v2');
+    await releaseShop(zone, 'v3');
   });
 });

@@ -10,6 +10,7 @@ import {
   keptRelease,
   nodeDiesInRoll,
   redGate,
+  secondWriter,
 } from './service-rounds.ts';
 import { growth, onlyBorder, onlyDirector } from './zone-rounds.ts';
 
@@ -17,7 +18,7 @@ import { growth, onlyBorder, onlyDirector } from './zone-rounds.ts';
 const SMALL_ZONE = [
   { badRelease },
   { keptRelease },
-  { redGate, interruptedRoll },
+  { redGate, interruptedRoll, secondWriter },
   { onlyBorder },
   { nodeDiesInRoll, deadNode, onlyDirector },
   { changingDemand },

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually, until } from '../../waiting.ts';
 import { assertAnswers, assertServiceRuns, isServing, versionOf } from './checker.ts';
-import { isOn, mustRun, podsOf, read, running, ZONE } from './commands.ts';
+import { isOn, kubectlOnBorder, mustRun, objects, podsOf, read, running, ZONE } from './commands.ts';
 import { killServe, serve } from './control-plane.ts';
 import { disconnect } from './faults.ts';
 import { SERVICES } from './model.ts';
@@ -125,6 +125,30 @@ export const interruptedRoll = variants(
     const isAborted = verb === 'abort' && isAccepted && noReturn === undefined;
     assert.equal(state, isAborted ? 'aborted' : 'done');
     if (!isAborted) commit();
+  },
+);
+
+export const secondWriter = variants(
+  { ending: ['continue', 'roll-back'] },
+  ({ ending }) => `a person scales and annotates api during its canary, which gets the answer ${ending}`,
+  async (day, { ending }) => {
+    const { count } = day.model.committed('api');
+    const { command, commit } = day.prepareRelease('api', { canary: { traffic_percent: [50] } });
+    const scale = (replicas) => kubectlOnBorder('scale', 'deployment/api', `--replicas=${replicas}`);
+    const choose = async (question) => {
+      if (!question.id.startsWith('canary')) noQuestion(question);
+      await scale(count + 2);
+      await kubectlOnBorder('annotate', '--overwrite', 'deployment/api', `note=${ending}`);
+      return ending;
+    };
+    const { state } = await follow(day, await start(command), { choose, seconds: 240 });
+    const [{ metadata, spec }] = await objects('deployments', '--field-selector=metadata.name=api');
+    assert.deepEqual(
+      [state === 'done', spec.replicas, metadata.annotations.note],
+      [ending === 'continue', count + 2, ending],
+    );
+    if (state === 'done') commit();
+    await scale(count);
   },
 );
 
