@@ -13,30 +13,24 @@ export function headlineTable({ benchmarks }: Results): string[][] {
     };
   const [operation, roll, bad, bake] = [
     figuresOf('operations'),
-    figuresOf('hollow-roll'),
+    figuresOf('application'),
     figuresOf('bad-release'),
     figuresOf('bake'),
   ];
-  const simulated = `five simulated pods, ${RATE} requests per second`;
+  const simulated = `a Deployment of five simulated pods with default settings, ${RATE} requests per second`;
   const badRelease = (task: string, tag: string): string[] => [
     task,
     simulated,
-    `stopped after ${bad(`${tag}/zonewright`)} failed requests; a Deployment failed ${bad(`${tag}/Deployment`)} in 15 s`,
+    `stopped after ${bad(`${tag}/zonewright`)} failed requests; Kubernetes alone failed ${bad(`${tag}/Deployment`)} in 15 s`,
   ];
-  const deployment = 'n = 5/rolling update of a Deployment';
   return [
     ['Task', 'Conditions', 'Result'],
     ['Create a zone', 'four machines, from a baked image', operation('CreateZone/time')],
     ['Add a worker node', 'a machine that boots', operation('NodeJoin/time')],
     [
       'Roll a good release',
-      'five pods on machines, 200 requests per second, a soak of 1 s (default: 10 s)',
-      `${operation('RollingServiceUpdate/time')}; ${operation('RollingServiceUpdate/failed requests')} of ${operation('RollingServiceUpdate/requests')} requests failed`,
-    ],
-    [
-      'The same, beside a Deployment',
-      `${simulated}, no soak`,
-      `${roll('n = 5/all traffic moved')} and ${roll('n = 5/failed requests')} failed requests; a Deployment: ${roll(deployment)} and ${roll(`${deployment}: failed requests`)}`,
+      simulated,
+      `${roll('n = 5/zonewright: time')} with the soak of 10 s, and ${roll('n = 5/zonewright: failed requests')} failed requests; Kubernetes alone: ${roll('n = 5/Deployment: time')} and ${roll('n = 5/Deployment: failed requests')}`,
     ],
     badRelease('Roll a release that fails its health check', 'unhealthy'),
     badRelease('Roll a release that passes its health check, but answers with 500', 'errors'),

@@ -44,6 +44,9 @@ export const DEPLOYMENT: Kind = {
     [updatedReplicas, replicas, availableReplicas].every((one) => one === all),
 };
 
+/** With the strategy that Kubernetes gives it. */
+export const DEFAULT_DEPLOYMENT: Kind = { ...DEPLOYMENT, strategy: () => ({}) };
+
 export const ROLLOUT: Kind = {
   kind: 'Rollout',
   apiVersion: `${ARGO}/v1alpha1`,

@@ -224,7 +224,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   'bad-release': {
     method:
-      'In the zone of [hollow-roll](#hollow-roll), a service and a Deployment of 5 instances get the same bad release at the same time. Failed requests are counted for 15 s, at 100 per second with a timeout of 2 s. Both have an HTTP health check. `unhealthy` answers everything with 500, including that check. `errors` and `hanging` pass the check and fail every other request, so the Deployment stays broken afterwards. Its open connections reach the old pods until their `preStop` sleep ends. The late crash comes after 8 s, and the simulated kubelet restarts a container without back-off. Flapping pods fail only their health check. The soak and the error threshold are the defaults. To save time, `--give-up` is 15 s, `drain_seconds` is 5, and a failed roll rolls back without asking. For the good releases, ten services get five releases each, and fail a random 2% of 50 requests per second. In the rollback, the old version takes 20 s to start.',
+      'In the zone of [hollow-roll](#hollow-roll), two Deployments with 5 pods and the default strategy get the same bad release at the same time: one as a published application, and one as it is. Failed requests are counted for 15 s, at 100 per second with a timeout of 2 s. Both have an HTTP health check. `unhealthy` answers everything with 500, including that check. `errors` and `hanging` pass the check and fail every other request, so the Deployment stays broken afterwards. Its open connections reach the old pods until their `preStop` sleep ends. The late crash comes after 8 s, and the simulated kubelet restarts a container without back-off. Flapping pods fail only their health check. The soak and the error threshold are the defaults. To save time, `--give-up` is 15 s, and a failed roll rolls back without asking. For the good releases, ten Deployments of two pods get five releases each, and fail a random 2% of 50 requests per second. In the rollback, the old version takes 20 s to start.',
     tables: [
       rowPerGroup('release', same(...BAD_RELEASES), {
         'committed by zonewright': 'committed',
@@ -240,14 +240,24 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   application: {
     method:
-      'In the zone of [hollow-roll](#hollow-roll), the same Deployment, with a `maxSurge` of 100% and a Service, is updated once as it is and once as a published application. The time of the release includes its plan, and ends when the routers send all requests to the new pods, and the old pods have been told to leave the Service. In both, the old pods wait 5 s before they stop. Both cores are busy throughout, mostly with Kubernetes and etcd: in a release, each new pod must pass a readiness gate, and each old pod is deregistered before it stops. In the way back, 5 pods of an old version take 20 s to start, and requests go through the router.',
+      'In the zone of [hollow-roll](#hollow-roll), the same Deployment, with the default strategy, a readiness probe, a `preStop` sleep of 5 s and a Service, is updated once as it is and once as a published application. Both times end when Kubernetes reports the rollout as complete. The time of the release includes its plan, and for 5 pods the default soak of 10 s; 500 pods get no soak. Requests and writes count until the old pods are gone. The readiness gate causes the further writes of a release.',
     tables: [
-      comparison([500], ROLLOUT_TOOLS.slice(0, 2)),
+      {
+        head: ['rollout', 'time', 'failed requests', 'writes to pods'],
+        rows: [5, 500].flatMap((pods) =>
+          ['zonewright', 'Deployment'].map((tool): [string, ...string[]] => [
+            `${pods} pods, ${tool}`,
+            ...['time', 'failed requests', 'writes to pods'].map(
+              (figure) => `n = ${pods}/${tool}: ${figure}`,
+            ),
+          ]),
+        ),
+      },
       list('', {
-        'ratio to the Deployment': 'n = 500/ratio to the Deployment',
-        'until the new pods are ready': 'n = 500/new pods ready',
-        'until traffic is back: abort during the soak': 'abort during the soak',
-        'until traffic is back: `kubectl rollout undo`': 'kubectl rollout undo',
+        "5 pods: time beyond the Deployment's and the soak": 'n = 5/added time',
+        '5 pods: until the operation has ended': 'n = 5/zonewright: until the commit',
+        '500 pods: ratio to the Deployment': 'n = 500/ratio to the Deployment',
+        '500 pods: until the operation has ended': 'n = 500/zonewright: until the commit',
       }),
     ],
   },

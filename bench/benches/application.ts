@@ -6,7 +6,7 @@ import { inOwnNetwork } from '../own-network.ts';
 
 export const application: Bench = {
   name: 'application',
-  what: 'The release of an application with 500 simulated pods, and its way back, compared with a plain Deployment',
+  what: 'The release of an application with 5 and 500 simulated pods, compared with a plain Deployment',
   run: async ({ say, repeat }) => {
     // The benchmark's network namespace reaches no registry, so its tools are obtained first.
     await obtainToolByName('kube-proxy');

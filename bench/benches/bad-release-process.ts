@@ -1,19 +1,19 @@
-/** Rolls bad and good releases in a zone without machines, and sends the measurements to the parent. */
+/** Releases bad and good versions of a Deployment in a zone without machines, and sends the measurements to the parent. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { WorkflowHandle } from '@temporalio/client';
-import { HEALTH_PATH } from '../../sandbox/hollow-zone/applications.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { ServiceHarness } from '../../test/services/harness.ts';
-import { HollowService, untilSoaking } from '../../test/services/hollow-service.ts';
+import { untilSoaking } from '../../test/services/hollow-service.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { runCommand } from '../../toolchain/run.ts';
-import { DEPLOYMENT, KubernetesUpdates } from '../kubernetes-updates.ts';
+import { DEFAULT_DEPLOYMENT, KubernetesUpdates } from '../kubernetes-updates.ts';
 import { Measurements } from '../measurement.ts';
 import { POD_RANGES } from '../own-network.ts';
 import { BAD_RELEASES } from './bad-release.ts';
 import { RATE } from './hollow-roll.ts';
 import { secondsUntilBack } from '../way-back.ts';
+import { HollowDeployment } from '../../test/services/hollow-deployment.ts';
 
 const SIZE = 5;
 const OBSERVED_MS = 15_000;
@@ -21,9 +21,9 @@ const TIMEOUT_MS = 2_000;
 
 const figures = new Measurements();
 const lab = await ServiceHarness.open(await HollowZone.make({ podRanges: POD_RANGES }));
-const updates = await KubernetesUpdates.start(lab.zone, [DEPLOYMENT]);
+const updates = await KubernetesUpdates.start(lab.zone, [DEFAULT_DEPLOYMENT]);
 try {
-  await updates.begin(DEPLOYMENT, SIZE);
+  await updates.begin(DEFAULT_DEPLOYMENT, SIZE);
   for (const tag of BAD_RELEASES) await measureBadRelease(tag);
   await measureRollback();
   const refused = await Promise.all(
@@ -47,15 +47,15 @@ function isCommitted(handle: WorkflowHandle): Promise<boolean> {
 }
 
 async function updateDeployment(tag: string): Promise<void> {
-  await updates.setVersion(DEPLOYMENT, SIZE, tag);
-  await updates.untilDone(DEPLOYMENT, SIZE);
+  await updates.setVersion(DEFAULT_DEPLOYMENT, SIZE, tag);
+  await updates.untilDone(DEFAULT_DEPLOYMENT, SIZE);
   await updates.settle();
 }
 
 async function measureBadRelease(tag: string): Promise<void> {
-  const service = new HollowService(lab, tag, SIZE);
+  const service = new HollowDeployment(lab, tag, SIZE);
   await Promise.all([service.deploy('1'), updateDeployment('1')]);
-  const url = await updates.url(DEPLOYMENT, SIZE);
+  const url = await updates.url(DEFAULT_DEPLOYMENT, SIZE);
   const loads = {
     zonewright: service.load(RATE, TIMEOUT_MS),
     Deployment: startHttpLoadGenerator({ url, rate: RATE, keepAlive: true, timeoutMs: TIMEOUT_MS }),
@@ -63,9 +63,8 @@ async function measureBadRelease(tag: string): Promise<void> {
   await sleep(1_000);
   const handle = await service.roll(tag, {
     options: { giveUpSeconds: OBSERVED_MS / 1_000 },
-    with: { drain_seconds: 5, health: { path: HEALTH_PATH } },
   });
-  await updates.setVersion(DEPLOYMENT, SIZE, tag);
+  await updates.setVersion(DEFAULT_DEPLOYMENT, SIZE, tag);
   await sleep(OBSERVED_MS);
   await Promise.all(
     Object.entries(loads).map(async ([tool, load]) =>
@@ -77,12 +76,14 @@ async function measureBadRelease(tag: string): Promise<void> {
 }
 
 async function measureRollback(): Promise<void> {
-  const service = new HollowService(lab, 'slow', SIZE);
+  const service = new HollowDeployment(lab, 'slow', SIZE);
   await Promise.all([service.deploy('slow-start'), updateDeployment('slow-start')]);
   await updateDeployment('2');
   const kubectl = await obtainToolByName('kubectl');
   const undo = [`--kubeconfig=${lab.zone.kubeconfig}`, 'rollout', 'undo', `deployment/deployment-${SIZE}`];
-  const undone = await secondsUntilBack(await updates.url(DEPLOYMENT, SIZE), () => runCommand(kubectl, undo));
+  const undone = await secondsUntilBack(await updates.url(DEFAULT_DEPLOYMENT, SIZE), () =>
+    runCommand(kubectl, undo),
+  );
   figures.add('kubectl rollout undo', undone, { unit: 's' });
   for (let round = 0; round < 3; round++) {
     const handle = await service.roll('2');
@@ -99,7 +100,7 @@ async function measureRollback(): Promise<void> {
 
 /** Returns how many were refused. */
 async function rollGoodReleases(name: string, releases: number): Promise<number> {
-  const service = new HollowService(lab, name, 2);
+  const service = new HollowDeployment(lab, name, 2);
   await service.deploy('flaky-0');
   const load = service.load(RATE / 2);
   let refused = 0;
