@@ -24,6 +24,7 @@ import { createKubernetesObjectClient } from '../../activities/cloud/kubernetes/
 const FIRST_SEED = Number(process.env['ZONEWRIGHT_SEED'] ?? 1);
 const RUNS = Number(process.env['ZONEWRIGHT_PARITY_RUNS'] ?? 2);
 const CHANGES_PER_RUN = 4;
+const FLAWED_STEP = 2;
 const FIELDS_PER_CHANGE = 5;
 
 const folder = mkdtempSync(join(tmpdir(), 'parity-'));
@@ -347,7 +348,7 @@ async function compare(tool, seed, t) {
   let [isScaled, applied] = [false, []];
   for (let step = 0; step <= CHANGES_PER_RUN; step++) {
     const [flaw, edits] = [
-      step === 2 ? pick(flaws) : undefined,
+      step === FLAWED_STEP ? pick(flaws) : undefined,
       step === 0 ? [] : [pick(Object.keys(EDITS)), pick(Object.keys(EDITS))],
     ];
     const drift = step === 0 || flaw ? 'nothing' : pick(Object.keys(DRIFTS));
@@ -374,7 +375,10 @@ async function compare(tool, seed, t) {
     // A write to what the release itself changes has no single right outcome.
     const keepsCounts = !flaw && !edits.includes('replicas') && !isScaled && drift !== 'a scaled Deployment';
     const writers = Object.keys(WRITES).filter((one) => keepsCounts || one !== 'an autoscaler');
-    const writer = step === 0 || drift.includes('deleted') ? 'nothing' : pick(writers);
+    const drawn = step === 0 || drift.includes('deleted') ? 'nothing' : pick(writers);
+    // Unlike an undo, Helm's rollback in the next step would reset the count.
+    const writer =
+      drawn === 'an autoscaler' && tool === 'helm' && step === FLAWED_STEP - 1 ? 'nothing' : drawn;
     const [write, steps] = [WRITES[writer](pick(workloads).name, step), pick([1, 2, 3, 4, 5, 6, 7, 8, 9])];
     isScaled = flaw !== undefined || writer === 'an autoscaler';
     if (tool === 'helm')
