@@ -185,7 +185,7 @@ export interface OperationInputs {
     readonly rollback?: boolean | undefined;
     /** With `rollback`: the revision number (default: the previous revision). */
     readonly to?: number | undefined;
-    /** With `rollback`: run the canary, the soak, the metric gate and the error check, as for a release. */
+    /** With `rollback`: run the canary, the soak, the metric gate and the error guard, as for a release. */
     readonly withChecks?: boolean | undefined;
     /** The service instances to start at a time, e.g. `5` or `"25%"`. */
     readonly batch?: number | string | undefined;
@@ -1035,9 +1035,9 @@ export type ServicesFile<C extends Checking = 'compatible'> = Readonly<
         | {
             /** How many new service instances start at a time: a number, or a percentage that is rounded up. Default: 25%, but at least 10. */
             readonly batch?: number | string | `${number}` | undefined;
-            /** How many service instances may run beyond num_instances during a roll: a number, or a percentage that is rounded up. Default: 100%. */
+            /** How many service instances may run beyond num_instances during a roll: a number, or a percentage that is rounded up. Default: 100%, or a Deployment's own maxSurge. */
             readonly surge?: number | string | `${number}` | undefined;
-            /** How many of num_instances may be unavailable during a roll: a number, or a percentage that is rounded down. Default: 0. */
+            /** How many of num_instances may be unavailable during a roll: a number, or a percentage that is rounded down. Default: 0, or a Deployment's own maxUnavailable. */
             readonly max_unavailable?: number | string | `${number}` | undefined;
             /** Start a few new service instances first, and let them serve alongside the old ones. Default: no canary. */
             readonly canary?:
@@ -1088,6 +1088,8 @@ export type ServicesFile<C extends Checking = 'compatible'> = Readonly<
             readonly error_threshold?: number | ('off' | (string & {})) | `${number}` | string | undefined;
             /** Keep the old instances running without traffic until the roll is committed. With false they stop before the soak, and a rollback has to start them again. Default: true. */
             readonly keep_old_instances?: boolean | ('true' | 'false') | undefined;
+            /** When the post-upgrade Helm hooks of the manifests in "from" run: as soon as the objects are applied, or after the new version has passed its checks and replaced the old one. Default: before-checks. */
+            readonly post_upgrade_hooks?: 'before-checks' | 'after-checks' | (string & {}) | undefined;
             /** What a failed roll does: "ask" waits for a user to decide, and "roll-back" rolls back at once. Default: ask. */
             readonly on_failure?: 'ask' | 'roll-back' | (string & {}) | undefined;
           }
@@ -1281,6 +1283,21 @@ export interface OperationResults {
     readonly removed: readonly string[];
     /** Running services that the file does not name and that were not removed. */
     readonly left: readonly string[];
+    /** The result of each check that the plan lists, up to 100. Absent if there are none. */
+    readonly checks?: readonly {
+      /** How many requests to the new version the error guard has judged. Borders report it since 0.6.0. */
+      readonly requests?: number;
+      /** How the check differed from its plan. */
+      readonly note?: string;
+      /** A service, or another workload of its application, such as `StatefulSet shop/db`. */
+      readonly service: string;
+      /** The checks of a roll, as they appear in the JSON of its plan and its result. */
+      readonly check: 'canary' | 'error guard' | 'metric gate' | 'soak';
+      /** Why the check does not run. */
+      readonly skipped?: string;
+    }[];
+    /** How many further results there were. */
+    readonly omittedChecks?: number;
   };
   readonly RollingServiceUpdate: {
     readonly service: string;
@@ -1290,6 +1307,19 @@ export interface OperationResults {
     readonly stopped: string;
     /** Routers whose connections were still open at the drain timeout. Usually empty. */
     readonly cut: readonly string[];
+    /** The result of each check that the plan lists. */
+    readonly checks?: readonly {
+      /** How many requests to the new version the error guard has judged. Borders report it since 0.6.0. */
+      readonly requests?: number;
+      /** How the check differed from its plan. */
+      readonly note?: string;
+      /** A service, or another workload of its application, such as `StatefulSet shop/db`. */
+      readonly service: string;
+      /** The checks of a roll, as they appear in the JSON of its plan and its result. */
+      readonly check: 'canary' | 'error guard' | 'metric gate' | 'soak';
+      /** Why the check does not run. */
+      readonly skipped?: string;
+    }[];
   };
   readonly EtcdBackupRestore: {
     readonly backup: string;
