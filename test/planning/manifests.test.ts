@@ -131,7 +131,12 @@ test('a line break in a name adds no line to a plan', async () => {
   const role = object('ClusterRole', 'reader\n\nweb: no change', {}, 'rbac.authorization.k8s.io/v1');
   const [release] = plan(await read([deployment('orders'), role]), { recorded: {} }).releases;
   const deletions = [{ ...role, name: role.metadata.name }];
-  const lines = formatReleasePlan(release, { deployments: [], changes: [], hooks: {}, deletions });
+  const [hooks, spared] = [
+    { before: { labels: [] }, after: { labels: [] } },
+    [{ label: 'Secret key', reason: role.metadata.name }],
+  ];
+  const lines = formatReleasePlan(release, { deployments: [], changes: [], hooks, deletions, spared });
+  assert.doesNotMatch(lines.join(), /\n/);
   assert.match(lines.join('\n'), /delete +ClusterRole reader\\n\\nweb: no change$/m);
 });
 

@@ -47,7 +47,9 @@ export function formatReleasePlan(plan: ReleasePlan, live: LivePlan | undefined)
     ...(live ? hookOrderLines(plan, live) : []),
     ...list('delete', live?.deletions.filter(({ role }) => role !== 'copy').map(objectLabel) ?? []),
     ...list('leave', live?.kept ?? [], ', which may hold data'),
-    ...(live?.spared ?? []).map(({ label, reason }) => line('leave', `${label}, because ${reason}`)),
+    ...(live?.spared ?? []).map(({ label, reason }) =>
+      line('leave', `${label}, because ${printable(reason)}`),
+    ),
     ...plan.services.flatMap((one) => serviceLines(plan, one, changes.get(one.service))),
     ...(live ? otherWorkloadChecks(plan, live) : []).flatMap((one) => [
       `${one.service}: Kubernetes starts its pods`,
