@@ -63,6 +63,7 @@ const HAND_WRITTEN =
 
 /** The files whose calls do not name their namespace, but use only one. `service` is that of any service. */
 const NAMESPACE_OF_FILE: Readonly<Record<string, string>> = {
+  'activities/application/failed-trial.ts': 'service',
   'activities/cloud/kubernetes/pods.ts': 'service',
   'activities/cloud/kubernetes/worker-ports.ts': 'default',
   'activities/etcd/backup-canary.ts': 'kube-system',
