@@ -68,7 +68,10 @@ export async function streamInstanceLogs(
     reading.set(run.id, lines.catch(fail(run.name)).finally(again));
   };
   const first = await listContainerRuns(request, service, options);
-  const saved = await savedLines(request, service, options).catch(fail(`the saved logs of ${service}`));
+  const saved = await savedLines(request, service, options).catch((error: Error) => {
+    // A user who may read logs, but no ConfigMaps, still gets those of the running pods.
+    if (!error.message.includes('configmaps is forbidden')) fail(`the saved logs of ${service}`)(error);
+  });
   for (const line of saved ?? []) if (!first.some(({ name }) => name === line.from)) sink.line(line);
   for (const run of first) begin(run, true);
   while (options.follow && !signal.aborted) {
