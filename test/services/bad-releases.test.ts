@@ -234,7 +234,10 @@ for (const [kind, Kind] of Object.entries(KINDS))
     const handle = await service.roll('2', { options: { soakSeconds: 0 }, with: { strategy } });
     for (const percent of [5, 50]) {
       const question = await waitForQuestion({ handle });
-      assert.match(question.text, new RegExp(`(serving|with) ${percent}% of the traffic`));
+      assert.match(
+        question.text,
+        new RegExp(`${Kind === HollowService ? 'serving' : 'with'} ${percent}% of the traffic`),
+      );
       const answers = await service.answers(200);
       assert.ok(Math.abs(answers[2] / 2 - percent) <= 2, JSON.stringify(answers));
       await decide(handle, question, 'continue');
