@@ -35,7 +35,7 @@ export const podSpecSchema = z.looseObject({
       z.looseObject({
         name: z.string(),
         hostPath: z.looseObject({ path: z.string() }).optional(),
-        image: z.looseObject({ reference: z.string() }).optional(),
+        image: z.looseObject({ reference: z.string().optional() }).optional(),
         persistentVolumeClaim: z.looseObject({ claimName: z.string() }).optional(),
       }),
     )
