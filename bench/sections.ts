@@ -259,6 +259,26 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
         '500 pods: ratio to the Deployment': 'n = 500/ratio to the Deployment',
         '500 pods: until the operation has ended': 'n = 500/zonewright: until the commit',
       }),
+      {
+        head: ['phase of a release', '5 pods', '500 pods'],
+        rows: [
+          'plan',
+          'start of the operation',
+          'trial until ready',
+          'shift of traffic',
+          'soak',
+          'handover',
+          'other pods until ready',
+        ].map((phase) => [phase, `n = 5/phase: ${phase}`, `n = 500/phase: ${phase}`]),
+      },
+      {
+        head: ['CPU time for 500 pods', 'zonewright', 'Deployment'],
+        rows: CPU_LABELS.map((label) => [
+          label,
+          `n = 500/zonewright: CPU of ${label}`,
+          `n = 500/Deployment: CPU of ${label}`,
+        ]),
+      },
     ],
   },
   backup: {

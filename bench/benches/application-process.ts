@@ -72,7 +72,10 @@ async function measure(group: string, tool: string, update: () => Promise<Outcom
   const { seconds, failed } = await update();
   figures.add(`${tool}: time`, seconds, { unit: 's', group });
   figures.add(`${tool}: failed requests`, failed, { unit: 'calls', group });
-  figures.add(`${tool}: writes to pods`, (await readCost()).podWrites, { unit: 'calls', group });
+  const { podWrites, cpuSeconds } = await readCost();
+  figures.add(`${tool}: writes to pods`, podWrites, { unit: 'calls', group });
+  for (const [label, used] of Object.entries(cpuSeconds))
+    figures.add(`${tool}: CPU of ${label}`, used, { unit: 's', group });
   return seconds;
 }
 
@@ -87,8 +90,22 @@ async function release(name: string, pods: number, round: number, soakSeconds: n
   await updates.untilPodsAreGone();
   const { failed } = await load.stop();
   const { activities } = await readOperationFigures(lab.client, handle.workflowId);
-  return {
-    failed,
-    seconds: planSeconds + (activities.findLast(({ type }) => type === 'application.ready')?.to ?? NaN),
+  const [ready, shifts, handovers] = ['ready', 'shift', 'handOver'].map((name) =>
+    activities.filter(({ type }) => type === `application.${name}`),
+  );
+  const ends = {
+    plan: 0,
+    'start of the operation': ready?.[0]?.from,
+    'trial until ready': ready?.[0]?.to,
+    'shift of traffic': shifts?.at(-1)?.to,
+    soak: handovers?.[0]?.from,
+    handover: handovers?.[0]?.to,
+    'other pods until ready': ready?.at(-1)?.to,
   };
+  let previous = -planSeconds;
+  for (const [phase, end = NaN] of Object.entries(ends)) {
+    figures.add(`phase: ${phase}`, end - previous, { unit: 's', group: `n = ${pods}` });
+    previous = end;
+  }
+  return { failed, seconds: planSeconds + previous };
 }
