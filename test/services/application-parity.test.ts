@@ -231,17 +231,6 @@ const KINDS = {
   Pod: 'v1',
 };
 
-/** Of a variable that is set twice, kubectl's patch can keep the first value. Its `create` keeps both, and the last counts. */
-function useLastOfRepeatedVariables({ objects }, applied) {
-  for (const { kind, metadata, spec } of applied.filter((one) => one.kind === 'Deployment')) {
-    const written = Map.groupBy(spec.template.spec.containers[0].env, ({ name }) => name);
-    const [container] = objects[`${kind} ${metadata.name}`].spec.template.spec.containers;
-    container.env = container.env.map((one) =>
-      written.get(one.name)?.length > 1 ? written.get(one.name).at(-1) : one,
-    );
-  }
-}
-
 async function stateOf(app, applied) {
   const api = createKubernetesObjectClient(lab.zone.access.kubernetes, AbortSignal.timeout(deadlineMs(60)));
   const list = async ([kind, apiVersion]) =>
@@ -423,7 +412,6 @@ async function compare(tool, seed, t) {
       return JSON.stringify(states[0].pods) === JSON.stringify(states[1].pods);
     };
     await until('the same pods', 30, areEqual, 1_000).catch(() => undefined);
-    useLastOfRepeatedVariables(states[1], applied);
     assert.deepEqual(states[0], states[1]);
   }
 }

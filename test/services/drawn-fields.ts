@@ -73,6 +73,18 @@ export async function openDeploymentSchema(access) {
       .create({ apiVersion: 'v1', kind: 'Pod', metadata, spec: spec.template.spec }, 'default')
       .catch(() => false);
 
+  /** The list entries whose merge key is missing or repeated. kubectl and Helm refuse or lose a change to such an entry. */
+  const unmergeableIn = (deployment) =>
+    JSON.stringify(
+      pathsIn(deployment).flatMap((path) => {
+        const list = at(deployment, path);
+        const key = Array.isArray(list) && schemaAt(path)['x-kubernetes-patch-merge-key'];
+        return key
+          ? list.filter((one) => !one[key] || list.filter((other) => other[key] === one[key]).length > 1)
+          : [];
+      }),
+    );
+
   /** The zone refuses pods with access to their node, as the manual says. */
   const isAccepted = async (deployment, base) =>
     pathsIn(base).every(
@@ -100,6 +112,7 @@ export async function openDeploymentSchema(access) {
       if (
         !tried.has(JSON.stringify(next)) &&
         tried.add(JSON.stringify(next)) &&
+        unmergeableIn(next) === unmergeableIn(deployment) &&
         (await isAccepted(next, base))
       )
         return { next, name: `${action} ${path.join('.')}` };
