@@ -397,6 +397,9 @@ async function compare(tool, seed, t) {
         tool === 'helm' ? applyWithHelm(theirs, name, flaw) : applyWithKubectl(theirs, objects, flaw),
       ),
     ]);
+    // The generator only knows that an object can be created. The API server can still refuse the change from both tools.
+    const [refusal, theirRefusal] = outcomes.map((one) => / is invalid: ([^\s:]+)/.exec(one)?.[1]);
+    if (!flaw && refusal && refusal === theirRefusal) return t.diagnostic(`both refuse ${refusal}`);
     assert.deepEqual(
       outcomes.map((one) => one.split(':')[0]),
       Array(2).fill(flaw ? 'fails' : 'succeeds'),
