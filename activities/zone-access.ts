@@ -2,6 +2,7 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import type { EtcdAccess } from './cloud/etcd/client.ts';
 import type { KubernetesAccess } from './cloud/kubernetes/client.ts';
 import type { ScratchEtcdSettings } from './etcd/scratch.ts';
+import type { IngressSettings } from '../domain/machines/ingress.ts';
 
 /** Connection settings of a zone's Temporal worker, which runs on the border. */
 export interface ZoneConnectionSettings {
@@ -10,6 +11,10 @@ export interface ZoneConnectionSettings {
   /** The discovery etcd, accessed as root. It stores service definitions and registrations. */
   readonly discovery: EtcdAccess;
   readonly backups: BackupAccess;
+  /** Set if the borders serve Ingresses. */
+  readonly ingress?: IngressSettings | undefined;
+  /** Returns the IPv4 addresses of a public DNS name. */
+  readonly resolveName?: ((name: string) => Promise<string[]>) | undefined;
   /** Returns a text that a `pki` worker has encrypted for this border, or `undefined` if there is none. */
   readonly readDelivered?: ((id: string) => Promise<string | undefined>) | undefined;
   /**

@@ -64,6 +64,7 @@ import { applicationMutations } from './application/release-mutations.ts';
 import { applicationQueries } from './application/plan-queries.ts';
 import { applicationReleaseHandler } from './application/release-handler.ts';
 import { demandQueries } from './autoscaling/demand-queries.ts';
+import { ingressQueries } from './ingress/ingress-queries.ts';
 
 /** Handlers that must run inside the zone. Kept out of `index.ts`, because their libraries cost a worker 40 MB. */
 export type ZoneHandlers = Pick<ResourceHandlers, (typeof KINDS_HANDLED_ON_BORDER)[number]>;
@@ -159,20 +160,23 @@ export function createZoneQueries({
   discovery,
   gateSecret,
   readDelivered,
+  ingress,
+  resolveName,
 }: Omit<ZoneConnectionSettings, 'backups'> & MetricGateAccess) {
   const healthChecks = {
-    ...discoveryQueries(discovery),
+    ...discoveryQueries(discovery, ingress !== undefined),
     ...etcdMemberQueries(etcdAccessLookup({ kubernetes: etcd, discovery })),
     ...etcdUpkeepQueries(etcdAccessLookup({ kubernetes: etcd, discovery })),
     ...controlPlaneQueries(kubernetes),
   };
   return {
     ...healthChecks,
-    ...applicationQueries({ kubernetes, discovery, readDelivered }),
+    ...applicationQueries({ kubernetes, discovery, readDelivered, ingress, resolveName }),
     ...clusterKeyQueries(kubernetes),
     ...clusterResourceQueries(kubernetes),
     ...demandQueries(kubernetes),
     ...healthQueries(kubernetes, healthChecks),
+    ...ingressQueries({ kubernetes, discovery, ingress }),
     ...kubernetesObjectQueries(kubernetes),
     ...manifestDryRunQueries({ kubernetes, readDelivered }),
     ...nodeQueries(kubernetes),

@@ -5,7 +5,7 @@
  */
 import { routerReportKey } from '../domain/discovery/keys.ts';
 import { hasAgentSettings, readAgentSettings, type MachineConfig } from '../domain/machine-config.ts';
-import { ROUTER_CONFIG_PATH, ROUTER_SOCKET_DIR } from '../domain/machines/haproxy.ts';
+import { ROUTER_CONFIG_PATH, ROUTER_SOCKET_DIR, ROUTER_INGRESS_FOLDER } from '../domain/machines/haproxy.ts';
 import { HTTPS_FOLDER, HTTPS_SETTINGS } from '../domain/machines/https.ts';
 import { isMonitored, LOCAL_METRICS_ADDRESSES } from '../domain/machines/monitoring.ts';
 import { SIGN_IN_FILES, SIGN_IN_SETTINGS } from '../domain/machines/sign-in.ts';
@@ -21,6 +21,7 @@ import { HaproxyProcess } from './router/haproxy-process.ts';
 import type { HttpsOptions } from './router/https.ts';
 import { RouterMetrics } from './router/metrics.ts';
 import { runRouter } from './router/router.ts';
+import { INGRESS_SETTINGS } from '../domain/machines/ingress.ts';
 
 const config = readMachineConfig();
 const instanceId = requiredEnv('ZW_INSTANCE_ID');
@@ -65,6 +66,7 @@ await runUntilStopped((signal) =>
         ...(isMonitored(config) ? { metrics: LOCAL_METRICS_ADDRESSES.router } : {}),
       },
       https: httpsOf(config),
+      ingress: hasAgentSettings(config, INGRESS_SETTINGS) ? { folder: ROUTER_INGRESS_FOLDER } : undefined,
       servicesAuthority: `${HTTPS_FOLDER}/services-ca.crt`,
       metrics: metricsOf(config, signal),
     }),

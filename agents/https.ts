@@ -24,6 +24,7 @@ import { orderCertificate } from './https/lego.ts';
 import { ACME_ACCOUNT_KEY_OBJECT } from './https/pem.ts';
 import { runPublicCertificateAgent } from './https/run.ts';
 import { runSignInSecretsSync } from './https/sign-in.ts';
+import { INGRESS_SETTINGS } from '../domain/machines/ingress.ts';
 
 const config = readMachineConfig();
 const { domain, zone, region, storePrefix } = config;
@@ -42,6 +43,7 @@ await runUntilStopped(async (signal) => {
     signal,
     instanceId,
     installed,
+    servesIngresses: hasAgentSettings(config, INGRESS_SETTINGS),
     domain,
     publicDomain: https.domain ?? domain,
     challenge: https.challenge,
@@ -59,7 +61,16 @@ await runUntilStopped(async (signal) => {
     order: (host, accountKey, stopped) =>
       https.orders === false
         ? Promise.reject(new Error('the temporary zone of a drill orders no certificates'))
-        : orderCertificate({ ...https, region, host, accountKey, program: '/usr/bin/lego', signal: stopped }),
+        : orderCertificate({
+            ...https,
+            // The host of an Ingress can be in a domain that is not in Route 53.
+            challenge: host.startsWith('*') ? https.challenge : undefined,
+            region,
+            host,
+            accountKey,
+            program: '/usr/bin/lego',
+            signal: stopped,
+          }),
   });
   const sealed = new SealedSecrets(files, store);
   const accountKey = () => store.get(`${folder}${ACME_ACCOUNT_KEY_OBJECT}`);

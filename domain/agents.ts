@@ -20,6 +20,7 @@ import { zoneWorker } from './machines/zone-worker.ts';
 import { nodeUser, routingTableWriterEtcdUser, routerUser, type DiscoveryUser } from './discovery/access.ts';
 import { nodeName } from './pki/facts.ts';
 import { awsRolesAgent } from './machines/aws-roles.ts';
+import { ingressAgent } from './machines/ingress.ts';
 
 const discoveryCertificate = (user: DiscoveryUser): AgentCertificate => ({
   authority: 'discovery',
@@ -117,6 +118,7 @@ export const AGENTS = {
   haproxy,
   'node-router': nodeRouter,
   https: httpsAgent,
+  ingress: ingressAgent,
   'sign-in': signInAgent,
   'host-relay': externalHostRelayAgent,
   names: dnsServerAgent,

@@ -88,6 +88,8 @@ const common = z.strictObject({
     hardened: z.literal(true).optional(),
     /** Set on the directors of a zone with `signIn.apiServer`. */
     signIn: apiServerSignInSchema.optional(),
+    /** Set on the directors of a zone with `ingress`. They grant the ingress controller its rights. */
+    ingressController: z.literal(true).optional(),
     dnsIp: z.ipv4(),
     versions: z.record(z.string(), z.string()).default({}),
   }),

@@ -57,6 +57,8 @@ backups: # scheduled etcd backups: docs/operate/backups.md
 
 # selfReplace: {} # automatically replace stopped or unresponsive machines: docs/operate/health.md
 
+ingress: {} # publish Kubernetes Ingresses; { classes: [nginx] } also serves that class: docs/services/ingress.md
+
 # https: # serve public names over HTTPS with Let's Encrypt certificates: docs/services/https.md
 #   contact: ops@example.com
 #   challenge: dns # one wildcard certificate

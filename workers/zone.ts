@@ -4,6 +4,7 @@
  */
 import { S3Client } from '@aws-sdk/client-s3';
 import { NativeConnection, Runtime, Worker, type WorkerOptions } from '@temporalio/worker';
+import { Resolver } from 'node:dns/promises';
 import { readFileSync } from 'node:fs';
 import { withMutationCheck } from '../activities/cloud/aws/mutation-check.ts';
 import { createEtcdQuotaGaugeSetter } from '../activities/cloud/aws/request-metrics.ts';
@@ -19,7 +20,12 @@ import { machineCredentials } from '../agents/host/credentials.ts';
 import { openMachineStore } from '../agents/host/store.ts';
 import { isMonitored, LOCAL_METRICS_ADDRESSES } from '../domain/machines/monitoring.ts';
 import { ZONE_WORKER_SETTINGS } from '../domain/machines/zone-worker.ts';
-import { MACHINE_CONFIG_PATH, parseMachineConfig, readAgentSettings } from '../domain/machine-config.ts';
+import {
+  MACHINE_CONFIG_PATH,
+  parseMachineConfig,
+  readAgentSettings,
+  hasAgentSettings,
+} from '../domain/machine-config.ts';
 import { authorityProfile, type AuthorityId } from '../domain/pki/authorities.ts';
 import { BACKUP_KEY_SEALED_FOR } from '../domain/backups/recovery-set.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
@@ -32,6 +38,7 @@ import { writeLog, planStepLoggingInterceptor } from './log.ts';
 import { installTemporalRuntime } from './runtime.ts';
 import { serveScrapeTargets } from './zone-targets.ts';
 import { keepStoppingAbandonedSurgePods } from '../activities/service/stop-surge-pods.ts';
+import { INGRESS_SETTINGS } from '../domain/machines/ingress.ts';
 
 const PKI = '/etc/zonewright/pki';
 const pair = (name: string) => ({ certFile: `${PKI}/${name}.crt`, keyFile: `${PKI}/${name}.key` });
@@ -75,6 +82,10 @@ const access = {
     ...pair('discovery-operator'),
   },
   backups: { s3, scratch, apiServer },
+  ingress: hasAgentSettings(config, INGRESS_SETTINGS)
+    ? readAgentSettings(config, INGRESS_SETTINGS)
+    : undefined,
+  resolveName: (name: string) => new Resolver({ timeout: 2_000, tries: 1 }).resolve4(name),
   gateSecret: (name: string) => gateSecrets.read(name),
   readDelivered: deliveryReader(() => openMachineStore(config), pair(BACKUP_KEY_SEALED_FOR).keyFile),
   resourceSecrets: (digest: string) => resourceSecrets.read(digest),

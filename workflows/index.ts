@@ -44,6 +44,7 @@ export {
   inspectService as LookAtService,
   inspectZone as LookAtZone,
 } from './zone/inspect.ts';
+export { inspectIngressHosts as ListIngressHosts } from './zone/inspect-ingresses.ts';
 export { inspectRemovedApis as ListRemovedApiUses } from './zone/inspect-apis.ts';
 export { updateZone as UpdateZone } from './zone/update-zone.ts';
 export { upgradeZone as UpgradeZone } from './zone/upgrade-zone.ts';

@@ -22,7 +22,8 @@ import { connectKubernetesClients, type KubernetesClients } from '../service/sta
 import type { ZoneConnectionSettings } from '../zone-access.ts';
 import { mapImagesOfObject } from '../../domain/registry-map.ts';
 
-export type ApplicationAccess = ServicesAccess & Pick<ZoneConnectionSettings, 'readDelivered'>;
+export type ApplicationAccess = ServicesAccess &
+  Pick<ZoneConnectionSettings, 'readDelivered' | 'ingress' | 'resolveName'>;
 
 export const APPLICATION_LABEL = 'zonewright.dev/application';
 /** Where records and undo snapshots are kept, out of reach of an application's own users. */

@@ -45,9 +45,10 @@ interface Question {
   readonly scope: ReleaseRequest['scope'];
   readonly poolsScale: ReleaseRequest['poolsScale'];
   readonly operation: string;
+  readonly ingress: DeploymentChange['ingress'];
 }
 
-interface PlannedDeployment {
+export interface PlannedDeployment {
   readonly target: DeploymentTarget;
   readonly change: DeploymentChange;
   readonly isNew: boolean;
@@ -79,7 +80,8 @@ export async function planDeployment(
     marked === target.name ? undefined : { ...deploymentRef({ ...target, name: marked }), digest: '' };
   const former = replaced && (await cluster.read<Deployment>(replaced));
   const elsewhere = totalInstances(numbered) + (former?.spec.replicas ?? 0);
-  const wanted = await question.wanted.of(target, elsewhere);
+  const hasPreStop = !target.isPublished && (await needsPreStopForIngress(cluster, question));
+  const wanted = await question.wanted.of(hasPreStop ? { ...target, isPublished: true } : target, elsewhere);
   const { live, content } = wanted;
   const { object, refusal } =
     scope === 'routing' ? { object: live } : await predictObject(cluster, wanted, live);
@@ -122,6 +124,8 @@ export async function planDeployment(
     formerCount: (live?.spec.replicas ?? 0) + elsewhere,
     maxUnavailable: maxUnavailableOf(content),
     numbered,
+    ...(question.ingress && { ingress: question.ingress }),
+    ...(hasPreStop && { hasPreStop }),
   };
   // While another writer's rollout replaces the pods of the wanted version, the method changes by itself.
   const isPassing = !keepsTemplate && same !== undefined && !target.hasCanary;
@@ -140,6 +144,21 @@ export async function planDeployment(
     refusal: refusal ?? taken,
     notes: notesOn(target, wanted, change),
   };
+}
+
+/** Only an apply adds or removes the hook, so that an Ingress from kubectl does not turn `service scale` into a roll. */
+async function needsPreStopForIngress(
+  cluster: ApplicationCluster,
+  { target, scope, ingress }: Question,
+): Promise<boolean> {
+  const live =
+    scope === 'deployments' && cluster.access.ingress
+      ? await cluster.read<Deployment>(deploymentRef(target))
+      : undefined;
+  return (
+    live?.spec.template.spec.containers.every((one) => valueAt(one, 'lifecycle.preStop')) ??
+    ingress !== undefined
+  );
 }
 
 const maxUnavailableOf = (deployment: Deployment): number =>

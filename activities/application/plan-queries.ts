@@ -27,7 +27,7 @@ import {
   type ApplicationRecord,
   type LiveObject,
 } from './cluster.ts';
-import { planDeployment } from './deployment-plan.ts';
+import { planDeployment, type PlannedDeployment } from './deployment-plan.ts';
 import { deploymentRef, WantedDeployments } from './deployments.ts';
 import { hooksOf } from './hooks.ts';
 import { notesOnMissingObjects, notesOnObject, notesOnServing } from './notes.ts';
@@ -36,6 +36,9 @@ import { indicesInScope } from './scope.ts';
 import { planDeletions } from './pruning.ts';
 import { watchDeployment, type DeploymentWatch } from './deployment-watch.ts';
 import { watchWorkload, type WorkloadWatch } from './workload-watch.ts';
+import { RoutesPlan } from './routes-plan.ts';
+import { type RoutesCheck, checkRoutes } from './routes-check.ts';
+import { INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
 
 export interface PlanInput {
   readonly request: ReleaseRequest;
@@ -64,6 +67,10 @@ export const applicationQueries = (access: ApplicationAccess) => ({
   /** `service.watch`, with the permission to watch the pods of any namespace. */
   'application.watch': asActivity('watch instances', (watch: DeploymentWatch) =>
     watchDeployment(access, watch),
+  ),
+
+  'application.routes': asActivity('check the routes of Ingresses', (check: RoutesCheck) =>
+    checkRoutes(access, check),
   ),
 
   'application.watchWorkload': asActivity('watch a workload', (watch: WorkloadWatch) =>
@@ -108,25 +115,10 @@ class Comparison {
     const [cluster, request, bundle] = [this.#cluster, this.#request, this.#bundle];
     const indices = indicesInScope(request, bundle);
     const changes = await this.#changesOf(indices);
-    const wanted = new WantedDeployments(cluster, bundle, request.restart ? 'now' : undefined);
-    const planned = await pMap(
-      request.deployments,
-      (target) =>
-        planDeployment(cluster, {
-          target,
-          wanted,
-          bundle,
-          operation,
-          scope: request.scope,
-          poolsScale: request.poolsScale,
-        }),
-      CONCURRENT_REQUESTS,
-    );
-    for (const { target, refusal, notes } of planned) {
-      if (refusal !== undefined) this.#refuse(deploymentRef(target), refusal);
-      this.#notes.push(...notes);
-    }
+    const routesPlan = await RoutesPlan.read(cluster, request, bundle, this.#record);
+    const planned = await this.#planDeployments(operation, routesPlan);
     const deployments = planned.map(({ change }) => change);
+    const routes = routesPlan && (await this.#planRoutes(routesPlan, deployments));
     const hooks = await this.#hooks(planned.every(({ isNew }) => isNew));
     const { deletions, kept, spared, refusals } = await planDeletions(
       cluster,
@@ -141,6 +133,7 @@ class Comparison {
         cluster,
         indices.flatMap((at) => bundle[at] ?? []),
         bundle,
+        routesPlan?.table,
       )),
     ];
     const isUnfinished =
@@ -151,6 +144,8 @@ class Comparison {
       hooks,
       deletions,
       isUnfinished,
+      // An Ingress that goes after the approval would take the error guard with it.
+      ...deployments.flatMap(({ service, ingress }) => (ingress ? service : [])),
     ];
     return {
       refusals: [...this.#refusals, ...refusals].toSorted((a, b) => (a.key < b.key ? -1 : 1)),
@@ -160,12 +155,41 @@ class Comparison {
       deletions,
       kept,
       spared,
+      ...(routes && { routes }),
       workloads: this.#workloadsAt(indices.filter((index) => isUnfinished || this.#startingPods.has(index))),
       permanent: changes.filter((one) => this.#outlastsUndo(one)).map(({ label }) => label),
       isUnfinished,
       notes: [...new Set(notes)],
       digest: sha256Hex(canonicalJson(approved)),
     };
+  }
+
+  async #planDeployments(operation: string, routes: RoutesPlan | undefined): Promise<PlannedDeployment[]> {
+    const [cluster, { deployments, restart, scope, poolsScale }, bundle] = [
+      this.#cluster,
+      this.#request,
+      this.#bundle,
+    ];
+    const wanted = new WantedDeployments(cluster, bundle, restart ? 'now' : undefined);
+    const shared = { wanted, bundle, operation, scope, poolsScale };
+    const planned = await pMap(
+      deployments,
+      async (target) =>
+        planDeployment(cluster, { ...shared, target, ingress: await routes?.publicationOf(target.service) }),
+      CONCURRENT_REQUESTS,
+    );
+    for (const { target, refusal, notes } of planned) {
+      if (refusal !== undefined) this.#refuse(deploymentRef(target), refusal);
+      this.#notes.push(...notes);
+    }
+    return planned;
+  }
+
+  async #planRoutes(plan: RoutesPlan, deployments: LivePlan['deployments']): Promise<LivePlan['routes']> {
+    const { routes, broken, notes } = await plan.outcome(deployments);
+    for (const { entry, reason } of broken) this.#refuse({ ...INGRESS_SOURCES.ingresses, ...entry }, reason);
+    this.#notes.push(...notes);
+    return routes;
   }
 
   /** Definitions come first, because the API server judges a custom resource by its present definition. */

@@ -48,6 +48,7 @@ import {
   takesEndpoints,
 } from '../../domain/applications/service-changes.ts';
 import { deleteSavedLogs } from './failed-trial.ts';
+import { recordTargetPorts } from './target-ports.ts';
 
 /** The API server starts using a changed CustomResourceDefinition shortly after the write, and does not say when. */
 const NEW_SCHEMA_MS = 1_000;
@@ -81,7 +82,10 @@ export class RunningRelease {
     this.snapshots = new Snapshots(cluster, release.operation);
     this.deployments = release.live.deployments.map((change, at) => ({
       ...change,
-      target: release.deployments[at] as DeploymentTarget,
+      target: {
+        ...(release.deployments[at] as DeploymentTarget),
+        ...(change.hasPreStop && { isPublished: true }),
+      },
     }));
   }
 
@@ -143,6 +147,18 @@ export class RunningRelease {
       const live = await this.cluster.read(ref);
       if (live === undefined || !takesEndpoints(live, content)) continue;
       deferred.push(change);
+      for (const one of this.deployments.filter(
+        (other) => other.ingress && this.#isServiceOf(other, change),
+      )) {
+        const { wanted } = await this.versionOf(one);
+        await recordTargetPorts(
+          this.cluster.access,
+          one.service,
+          this.release.operation,
+          { service: live, deployment: wanted.live },
+          { service: content, deployment: wanted.content },
+        );
+      }
       const [ports, { resourceVersion }] = [portsWithAdditions(live, content), live.metadata];
       if (ports === undefined) continue;
       await this.snapshots.save({ ref, before: live, movesTraffic: true });

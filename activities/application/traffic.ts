@@ -249,7 +249,7 @@ export async function goBack(
         const percent = (await isRolledBack(version)) ? undefined : 0;
         await changeTrafficSplit(cluster.access, version.service, (stored) =>
           stored?.operation === operation && stored.sequence < sequence
-            ? { operation, sequence, percent, first: blockOfTemplate(version.hash), before: stored.before }
+            ? { ...stored, sequence, percent, first: blockOfTemplate(version.hash), countAs: undefined }
             : stored,
         );
         await readmitOldPods(cluster, version, operation);

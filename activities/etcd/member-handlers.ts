@@ -208,7 +208,9 @@ function memberOf({ machine, instanceId, privateIp, podCidr, router, withheld }:
   const role = podCidr === undefined ? 'border' : 'worker';
   const isRouting = router && withheld === undefined;
   const all = Object.entries(discoveryEtcdUsersForMachine({ instanceId, role, isRouting }, AGENTS));
-  const users = all.filter(([id]) => id !== `discovery-${withheld}`).map(([, user]) => user);
+  // The ingress controller must not judge host names before the services' definitions are back.
+  const without = withheld === undefined ? [] : [`discovery-${withheld}`, 'discovery-ingress'];
+  const users = all.filter(([id]) => !without.includes(id)).map(([, user]) => user);
   if (podCidr === undefined)
     return {
       key: borderKey(instanceId),

@@ -21,6 +21,7 @@ import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
 import { requireOutput } from '../../domain/plan.ts';
+import { ingressSetting } from '../../domain/machines/ingress.ts';
 
 type Plan = PlanOf<'machine-certificates'>;
 
@@ -91,6 +92,7 @@ function expectedIdentity(manifest: ZoneManifest, step: string, plan: Plan) {
       ...monitoringSetting(spec),
       ...externalHostsSetting(spec),
       ...networkPolicySetting(role, spec.kubernetes),
+      ...ingressSetting(role, spec),
     } satisfies MachineFacts,
   };
 }

@@ -21,6 +21,7 @@ import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
 import type { ClusterStateOptions } from '../../domain/cluster.ts';
+import { summarizeIngresses, readIngressState } from '../ingress/state.ts';
 
 const DELAY_MS = 500;
 
@@ -33,7 +34,7 @@ export interface RouterRevisionCheck {
   readonly drained?: boolean;
 }
 
-export const discoveryQueries = (access: EtcdAccess) => ({
+export const discoveryQueries = (access: EtcdAccess, servesIngresses = false) => ({
   /**
    * Waits until every router has loaded a revision. A router that does not report is skipped, and listed in the result,
    * once the check has run for as long as its lease plus a reload.
@@ -48,9 +49,12 @@ export const discoveryQueries = (access: EtcdAccess) => ({
   /** Returns the routed services and the status of each router. Omits the services if `onlyIll` is set. */
   'discovery.look': asActivity(
     'read the service discovery state',
-    async ({ onlyIll }: ClusterStateOptions) => {
+    async ({ onlyIll }: ClusterStateOptions): Promise<DiscoveryState> => {
       const all = await withDiscoveryEtcd(access, readState);
-      return onlyIll ? { ...all, services: {} } : all;
+      if (onlyIll) return { ...all, services: {} };
+      return servesIngresses
+        ? { ...all, ingresses: summarizeIngresses(await withDiscoveryEtcd(access, readIngressState)) }
+        : all;
     },
   ),
 });

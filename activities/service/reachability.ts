@@ -60,6 +60,6 @@ export function requireReached(
   const certificate = `, and serve a certificate for ${routing.service}.zone.local from its service_credentials`;
   throw new ZonewrightError(
     'GateFailed',
-    `Clients would get no answer, because ${text}. The instance must listen on port ${routing.definition?.port} of its pod's address${routing.definition?.scheme === 'https' ? certificate : ''}`,
+    `Clients would get no answer, because ${text}. The instance must listen on port ${first.address?.split(':')[1] ?? routing.definition?.port} of its pod's address${routing.definition?.scheme === 'https' ? certificate : ''}`,
   );
 }

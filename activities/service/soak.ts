@@ -193,7 +193,7 @@ class Soak {
 
   #disturbance(
     pods: readonly InstancePod[],
-    { hosts, frozenSince, routers }: ServiceRouting,
+    { hosts, frozenSince, routers, nodeRouters, definition }: ServiceRouting,
     unreached: readonly FailedCheck[],
   ): string | undefined {
     const { service, errors, templateHash, count } = this.#watch;
@@ -207,8 +207,9 @@ class Soak {
     if (frozenSince !== undefined) return 'the service lost all its registrations in service discovery';
     const failed = unreached.find(({ failure }) => failure !== undefined);
     if (failed) return failedCheckText(service, failed);
-    const silent =
-      errors && [...routers].find(([, report]) => report?.counts?.[errors.countAs] === undefined);
+    // Only the borders' routers serve Ingresses.
+    const counting = [...routers].filter(([id]) => definition?.scheme !== 'tcp' || !nodeRouters?.has(id));
+    const silent = errors && counting.find(([, report]) => report?.counts?.[errors.countAs] === undefined);
     return silent && `the HAProxy router of ${silent[0]} reported no request counts`;
   }
 

@@ -60,7 +60,9 @@ export const advanceSplit = (
 ): Promise<StoredSplit> =>
   changeTrafficSplit(access, service, (stored) => {
     if (stored?.operation !== split.operation) return { ...split, before: stored };
-    return stored.sequence >= split.sequence ? stored : { ...split, before: stored.before };
+    return stored.sequence >= split.sequence
+      ? stored
+      : { ...split, before: stored.before, targetPorts: stored.targetPorts };
   });
 
 export const serviceTrafficHandler = (

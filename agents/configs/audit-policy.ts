@@ -1,5 +1,6 @@
 import { NETWORK_POLICY_GROUP } from '../../domain/machines/network-policy.ts';
 import { OPERATORS_GROUP } from '../../domain/machines/zone-worker.ts';
+import { INGRESS_GROUP } from '../../domain/machines/ingress.ts';
 
 const READS = ['get', 'list', 'watch'];
 
@@ -57,7 +58,11 @@ export const AUDIT_POLICY = {
       { level: 'None', ...who, verbs: READS },
       { level: 'None', ...who, resources: ROUTINE_WRITES },
     ]),
-    { level: 'None', userGroups: [OPERATORS_GROUP, NETWORK_POLICY_GROUP, 'system:monitoring'], verbs: READS },
+    {
+      level: 'None',
+      userGroups: [OPERATORS_GROUP, NETWORK_POLICY_GROUP, INGRESS_GROUP, 'system:monitoring'],
+      verbs: READS,
+    },
     {
       level: 'Request',
       verbs: ['create', 'update', 'patch'],

@@ -24,6 +24,8 @@ import { sshdConfig } from './sshd.ts';
 import { kubeletConfig, kubeProxyConfig, cniFiles } from './worker.ts';
 import type { UnitFileReader } from './etcd-quota.ts';
 import { awsRolesWebhookFile } from './aws-roles.ts';
+import { INGRESS_KUBECONFIG } from '../../domain/machines/ingress.ts';
+import { ingressControllerFile } from './ingress.ts';
 
 /** Overrides that a source image provides for its platform, e.g. for machines that are containers. */
 const PROFILE = '/etc/zonewright/profile.d';
@@ -55,6 +57,10 @@ const AGENT_FILES: Readonly<Record<string, (input: ConfigFilesInput) => readonly
   'api-proxy': ({ config }) => [apiProxyConfig(config)],
   'aws-roles': ({ config }) => [awsRolesWebhookFile(config)],
   failover: () => [failoverRbacFile()],
+  ingress: ({ config, profiles }) =>
+    profiles
+      .filter(({ id }) => id === 'ingress')
+      .map((pair) => kubeconfig(INGRESS_KUBECONFIG, config.cluster.apiEndpoint, pair)),
   names: ({ config, facts }) => [coreDnsConfig(config, facts)],
   'network-policy': ({ config, profiles }) =>
     profiles
@@ -79,6 +85,7 @@ function directorFiles(input: ConfigFilesInput): readonly MachineFile[] {
     borderRolesFile(input.config),
     clusterDnsServiceFile(input.config),
     networkPolicyRbacFile(),
+    ...(input.config.cluster.ingressController ? [ingressControllerFile()] : []),
     kubeconfig(CONTROLLER_MANAGER_KUBECONFIG, local, profile(input, 'controller-manager')),
     kubeconfig('/etc/kubernetes/scheduler.kubeconfig', local, profile(input, 'scheduler')),
     kubeconfig('/etc/kubernetes/bootstrap.kubeconfig', local, profile(input, 'bootstrap-admin')),

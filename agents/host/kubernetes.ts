@@ -66,6 +66,11 @@ export class KubernetesApi {
     await textOf(await this.#send('PATCH', path, options));
   }
 
+  async create(path: string, body: unknown, signal: AbortSignal): Promise<void> {
+    const options = { signal, timeout: REQUEST_TIMEOUT_MS, body: JSON.stringify(body) };
+    await textOf(await this.#send('POST', path, options));
+  }
+
   /** @param body the `DeleteOptions` */
   async delete(path: string, body: unknown, signal: AbortSignal): Promise<void> {
     const options = { signal, timeout: REQUEST_TIMEOUT_MS, body: JSON.stringify(body) };

@@ -6,6 +6,8 @@ export interface MachineMetadata {
   readonly instanceId: string;
   readonly instanceType: string;
   readonly privateIp: string;
+  /** Only on a border that serves Ingresses. */
+  readonly publicIp?: string | undefined;
   readonly availabilityZone: string;
   readonly region: string;
   /** All CIDR blocks of the VPC. */
@@ -22,8 +24,13 @@ const base = (): string => process.env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] ?? '
 export async function readMachineMetadata({
   host,
   region,
+  ...config
 }: Pick<MachineConfig, 'host' | 'region'>): Promise<MachineMetadata> {
-  if (host === undefined) return readInstanceFacts();
+  if (host === undefined)
+    return {
+      ...(await readInstanceFacts()),
+      ...('ingress' in config && { publicIp: await readIfPresent('/latest/meta-data/public-ipv4') }),
+    };
   return {
     ...EXTERNAL_HOST_PLACEHOLDERS,
     instanceId: host.id,
@@ -34,9 +41,11 @@ export async function readMachineMetadata({
 }
 
 /** Reads the instance's user data; undefined if it has none. @throws {Error} if a metadata request fails */
-export async function readUserData(): Promise<string | undefined> {
+export const readUserData = (): Promise<string | undefined> => readIfPresent('/latest/user-data');
+
+async function readIfPresent(path: string): Promise<string | undefined> {
   const token = await newToken();
-  return requestMetadata('GET', '/latest/user-data', token).catch((error: unknown) => {
+  return requestMetadata('GET', path, token).catch((error: unknown) => {
     if ((error as Error).cause === 404) return undefined;
     throw error;
   });

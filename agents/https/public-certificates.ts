@@ -36,10 +36,14 @@ import {
   certificateStatusOf,
   certificateObjectName,
 } from './pem.ts';
+import { BorderLock } from '../discovery/lock.ts';
+import { IngressTableReader } from '../discovery/ingress-reader.ts';
+import { ingressHostsWithoutCertificate } from '../../domain/discovery/ingress-table.ts';
 
 export interface PublicCertificatesOptions extends PublicDomains {
   readonly instanceId: string;
   readonly installed: InstalledCertificates;
+  readonly servesIngresses?: boolean;
   /** The zone store folder that all borders share. */
   readonly store: {
     readonly get: (name: string) => Promise<string | undefined>;
@@ -64,14 +68,14 @@ const ROUTER_POLL_MS = 250;
 export class PublicCertificates {
   readonly #options: PublicCertificatesOptions;
   readonly #session: EtcdSession;
-  readonly #lease: Lease;
-  #isHolding = false;
+  readonly #lock: BorderLock;
+  readonly #ingresses = new IngressTableReader();
   #accountKey: string | undefined;
 
   constructor(options: PublicCertificatesOptions, session: EtcdSession, lease: Lease) {
     this.#options = options;
     this.#session = session;
-    this.#lease = lease;
+    this.#lock = new BorderLock(session.client, lease, CERTIFICATE_ORDER_LOCK_KEY, options.instanceId);
   }
 
   /** Installs missing certificates. The lock holder also orders one that is due. Returns when to run again. */
@@ -83,9 +87,16 @@ export class PublicCertificates {
     ]);
     const at = (prefix: string) => below.get(prefix) ?? [];
     const published = readPublicCertificates(at(HTTPS_PREFIX));
-    const hosts = publicHostNames(readServices(at(SERVICES_PREFIX)).services, this.#options);
+    const ingresses = this.#options.servesIngresses
+      ? await this.#ingresses.read(this.#session.client)
+      : undefined;
+    const hosts = publicHostNames(
+      readServices(at(SERVICES_PREFIX)).services,
+      this.#options,
+      ingresses && ingressHostsWithoutCertificate(ingresses),
+    );
     for (const host of hosts) await this.#installFromStore(host, published[host]?.fingerprint);
-    if (hosts.length === 0 || !(await this.#holdsLock(at(HTTPS_PREFIX)))) return undefined;
+    if (hosts.length === 0 || !(await this.#lock.tryToHold())) return undefined;
     const accountKey = (this.#accountKey ??= await this.#account());
     if (
       !(await this.#areRoutersReady(
@@ -142,23 +153,6 @@ export class PublicCertificates {
       return;
     const pem = await store.get(certificateObjectName(host));
     if (pem !== undefined && parseCertificateBundle(pem)) installed.write(host, pem);
-  }
-
-  /** Acquires or keeps the lock for ordering certificates. A dead border holds the lock until its lease expires. */
-  async #holdsLock(entries: readonly EtcdEntry[]): Promise<boolean> {
-    const { instanceId } = this.#options;
-    const holder = entries.find(({ key }) => key === CERTIFICATE_ORDER_LOCK_KEY)?.value;
-    if (holder !== undefined && holder !== instanceId) return (this.#isHolding = false);
-    if (this.#isHolding && holder !== undefined) return true;
-    const acquire = this.#lease.put(CERTIFICATE_ORDER_LOCK_KEY).value(instanceId);
-    const { client } = this.#session;
-    // Rewrite a lock from this border's previous session, or it would expire with that session's lease.
-    const free =
-      holder === undefined
-        ? client.if(CERTIFICATE_ORDER_LOCK_KEY, 'Create', '==', 0)
-        : client.if(CERTIFICATE_ORDER_LOCK_KEY, 'Value', '==', instanceId);
-    const { succeeded } = await free.then(acquire).commit();
-    return (this.#isHolding = succeeded);
   }
 
   async #account(): Promise<string> {

@@ -1,5 +1,5 @@
 import type { Etcd3 } from 'etcd3';
-import { HTTPS_PREFIX, SERVICES_PREFIX } from '../../domain/discovery/keys.ts';
+import { HTTPS_PREFIX, SERVICES_PREFIX, INGRESS_CHANGED_KEY } from '../../domain/discovery/keys.ts';
 import { DISCOVERY_LEASE_TTL_SECONDS } from '../../domain/discovery/values.ts';
 import { ReconcileTrigger, runReconcileLoop } from '../discovery/reconcile-loop.ts';
 import { grantAndKeepAliveEtcdLease, runEtcdSessions, watchPrefixes } from '../discovery/session.ts';
@@ -18,7 +18,11 @@ export const runPublicCertificateAgent = (options: CertificateAgentOptions): Pro
     const lease = await grantAndKeepAliveEtcdLease(session, DISCOVERY_LEASE_TTL_SECONDS);
     const certificates = new PublicCertificates(options, session, lease);
     const trigger = new ReconcileTrigger();
-    await watchPrefixes(session, [SERVICES_PREFIX, HTTPS_PREFIX], trigger.fire);
+    await watchPrefixes(
+      session,
+      [SERVICES_PREFIX, HTTPS_PREFIX, ...(options.servesIngresses ? [INGRESS_CHANGED_KEY] : [])],
+      trigger.fire,
+    );
     await runReconcileLoop({ trigger, signal: session.signal, everyMs: INTERVAL_MS }, () =>
       certificates.round(),
     );

@@ -48,6 +48,7 @@ import {
 } from './units.ts';
 import { assertApiServerTakesIssuer } from './token-issuer.ts';
 import { POD_RESOLV_CONF, VPC_RESOLVER } from '../configs/resolvers.ts';
+import { ingressSetting } from '../../domain/machines/ingress.ts';
 
 export interface JoinedMachine {
   readonly config: MachineConfig;
@@ -83,7 +84,8 @@ export async function joinZone(machine: JoinDependencies): Promise<JoinedMachine
   await report.enter('configuration');
   const changed = renderConfigFiles({
     config,
-    facts,
+    // A border has its Elastic IP only by now.
+    facts: 'ingress' in config ? await machine.readFacts(config) : facts,
     profiles,
     read: (path) => files.read(path),
     list: (folder) => files.list(folder),
@@ -139,6 +141,7 @@ const profilesOf = (config: MachineConfig, facts: MachineMetadata) =>
     ...monitoringSetting(config),
     ...externalHostsSetting(config),
     ...networkPolicySetting(config.role, config),
+    ...ingressSetting(config.role, config),
   });
 
 async function obtainCertificates(

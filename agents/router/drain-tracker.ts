@@ -1,5 +1,6 @@
 import { instanceOfServer } from '../../domain/discovery/haproxy-servers.ts';
 import { getsNoTraffic, type HaproxyState, type RouterProcess } from './haproxy-process.ts';
+import { NO_SERVICE } from '../../domain/discovery/ingress-servers.ts';
 
 /** A little more than `timeout http-keep-alive`. */
 const KEEP_ALIVE_MS = 11_000;
@@ -60,7 +61,10 @@ export class DrainTracker {
       const server = current.servers.get(name);
       return server === undefined || getsNoTraffic(server);
     });
-    const byService = Map.groupBy(unrouted.map(instanceOfServer), ({ service }) => service);
+    const byService = Map.groupBy(
+      unrouted.map(instanceOfServer).filter(({ service }) => service !== NO_SERVICE),
+      ({ service }) => service,
+    );
     return Object.fromEntries(
       [...byService].map(([service, all]) => [service, all.map(({ number }) => number)]),
     );

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { UPGRADES_TABLE } from '../../domain/discovery/haproxy-servers.ts';
+import { UPGRADES_TABLE, upgradesKeySuffix } from '../../domain/discovery/haproxy-servers.ts';
 import type { UnreachedInstance } from '../../domain/discovery/values.ts';
 
 const run = promisify(execFile);
@@ -40,7 +40,7 @@ export interface RouterProcess {
   readonly clients: number;
   /** Service instances by `<backend>/<server>`. */
   readonly servers: ReadonlyMap<string, HaproxyServerState>;
-  /** By service, the requests that HAProxy answered with 503, because no server was up or no retry could connect. */
+  /** By backend, the requests that HAProxy answered with 503, because no server was up or no retry could connect. */
   readonly unserved: ReadonlyMap<string, number>;
 }
 
@@ -168,7 +168,7 @@ export function parseHaproxyProcesses(response: string): {
   return { workers, former };
 }
 
-const SERVICE_BACKEND = /^service_/;
+const SERVICE_BACKEND = /^(service|ingress)_/;
 /** A field of a CSV line. HAProxy quotes a text that has a comma. */
 const CSV_FIELD = /("(?:[^"]|"")*"|[^,]*),/g;
 
@@ -205,7 +205,7 @@ function parseCounters(response: string): Pick<RouterProcess, 'servers' | 'unser
   const [servers, unserved] = [new Map<string, HaproxyServerState>(), new Map<string, number>()];
   for (const text of parseStatRows(response)) {
     const sum = (...names: string[]): number => names.reduce((all, name) => all + Number(text(name)), 0);
-    if (text('svname') === 'BACKEND') unserved.set(text('pxname').replace(SERVICE_BACKEND, ''), sum('econ'));
+    if (text('svname') === 'BACKEND') unserved.set(text('pxname'), sum('econ'));
     else
       servers.set(`${text('pxname')}/${text('svname')}`, {
         address: text('addr'),
@@ -215,7 +215,7 @@ function parseCounters(response: string): Pick<RouterProcess, 'servers' | 'unser
         weight: sum('uweight'),
         sent: sum('stot') - sum('wretr', 'wredis', 'econ'),
         answered: sum('hrsp_2xx', 'hrsp_3xx', 'hrsp_4xx', 'hrsp_5xx', 'hrsp_other'),
-        upgraded: upgrades.get(text('svname')) ?? 0,
+        upgraded: upgrades.get(text('svname') + upgradesKeySuffix(text('pxname'))) ?? 0,
         errors: sum('hrsp_5xx'),
         slowestMs: sum('rtime_max'),
       });

@@ -1,5 +1,9 @@
 /** Turns HAProxy's counters into the numbers of requests that a roll's old and new instances got and failed. */
-import { instanceOfServer, serverName } from '../../domain/discovery/haproxy-servers.ts';
+import {
+  instanceOfServer,
+  belongsToIngress,
+  backendOfServer,
+} from '../../domain/discovery/haproxy-servers.ts';
 import type { RequestCount, RollCounts, ServiceRoutes } from '../../domain/discovery/values.ts';
 import { getsNoTraffic, type HaproxyServerState, type HaproxyState } from './haproxy-process.ts';
 import { isOldInstance } from '../../domain/discovery/traffic.ts';
@@ -75,7 +79,7 @@ interface Unserved {
 export class RequestCounter {
   /** The totals at the last reading, by process and server. */
   #totals: ReadonlyMap<string, Totals> = new Map();
-  /** The total at the last reading, by process and service. */
+  /** The total at the last reading, by process, service and backend. */
   #unserved = new Map<string, Unserved>();
   #readings: readonly Reading[] = [];
   #rolls = new Map<string, Record<keyof RollCounts, Tally>>();
@@ -86,14 +90,14 @@ export class RequestCounter {
     services: ServiceRoutes,
     at: number = performance.now(),
   ): Record<string, RollCounts> {
-    const reading = { at, activities: this.#activitiesSinceLastReading(state) };
+    const reading = { at, activities: this.#activitiesSinceLastReading(state, services) };
     this.#readings = [...this.#readings.filter((one) => at - one.at < EARLIER_MS), reading];
     const unservedBefore = this.#unserved;
     this.#unserved = new Map();
     const [known, counts] = [this.#rolls, {} as Record<string, RollCounts>];
     this.#rolls = new Map();
-    for (const [service, { scheme, traffic }] of services) {
-      if (scheme === 'tcp' || traffic?.countAs === undefined) continue;
+    for (const [service, { traffic }] of services) {
+      if (traffic?.countAs === undefined) continue;
       const isOld = (one: Activity): boolean => one.service === service && isOldInstance(one.number, traffic);
       const roll = known.get(traffic.countAs) ?? {
         earlier: new Tally(),
@@ -106,7 +110,7 @@ export class RequestCounter {
         next.add(reading, (one) => one.service === service && !isOld(one));
       } else for (const one of this.#readings) earlier.add(one, isOld);
       // An outage of the old instances is not counted, because it would excuse the errors of the new ones.
-      for (const { requests, routed } of this.#unservedSince(unservedBefore, state, service))
+      for (const { requests, routed } of this.#unservedSince(unservedBefore, state, services, service))
         if (routed.length > 0 && !routed.some((number) => isOldInstance(number, traffic)))
           next.addFailures(requests);
       this.#rolls.set(traffic.countAs, roll);
@@ -124,22 +128,26 @@ export class RequestCounter {
   #unservedSince(
     before: ReadonlyMap<string, Unserved>,
     { current, former }: HaproxyState,
+    services: ServiceRoutes,
     service: string,
   ): Unserved[] {
     return [current ?? [], former].flat().flatMap(({ pid, servers, unserved }) => {
-      const [key, requests] = [`${pid} ${service}`, unserved.get(service) ?? 0];
-      const routed = [...servers].flatMap(([name, server]) =>
-        name.startsWith(serverName(service, '')) && !getsNoTraffic(server)
-          ? instanceOfServer(name).number
-          : [],
+      const own = [...servers].filter(
+        ([name]) => instanceOfServer(name).service === service && speaksHttp(name, services),
       );
-      this.#unserved.set(key, { requests, routed });
-      const last = before.get(key);
-      return last ? { requests: requests - last.requests, routed: last.routed } : [];
+      return [...Map.groupBy(own, ([name]) => backendOfServer(name))].flatMap(([backend, all]) => {
+        const [key, requests] = [`${pid} ${service} ${backend}`, unserved.get(backend) ?? 0];
+        const routed = all.flatMap(([name, server]) =>
+          getsNoTraffic(server) ? [] : instanceOfServer(name).number,
+        );
+        this.#unserved.set(key, { requests, routed });
+        const last = before.get(key);
+        return last ? { requests: requests - last.requests, routed: last.routed } : [];
+      });
     });
   }
 
-  #activitiesSinceLastReading({ current, former }: HaproxyState): Activity[] {
+  #activitiesSinceLastReading({ current, former }: HaproxyState, services: ServiceRoutes): Activity[] {
     const [before, totals] = [this.#totals, new Map<string, Totals>()];
     this.#totals = totals;
     return [current ?? [], former].flat().flatMap(({ pid, servers }) =>
@@ -159,9 +167,14 @@ export class RequestCounter {
           lost: lost - last.lost,
         };
         const waiting = unanswered - lost;
-        if (since.answered === 0 && since.lost === 0 && waiting === 0) return [];
+        if ((since.answered === 0 && since.lost === 0 && waiting === 0) || !speaksHttp(name, services))
+          return [];
         return { ...instanceOfServer(name), ...since, waiting, slowestMs };
       }),
     );
   }
 }
+
+/** A TCP connection has no responses to count. */
+const speaksHttp = (server: string, services: ServiceRoutes): boolean =>
+  belongsToIngress(server) || services.get(instanceOfServer(server).service)?.scheme !== 'tcp';

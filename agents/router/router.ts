@@ -1,6 +1,6 @@
 import type { Lease } from 'etcd3';
 import { existsSync } from 'node:fs';
-import { HTTPS_PREFIX, SERVICES_PREFIX } from '../../domain/discovery/keys.ts';
+import { HTTPS_PREFIX, SERVICES_PREFIX, INGRESS_CHANGED_KEY } from '../../domain/discovery/keys.ts';
 import { renderHaproxy, renderStartingHaproxy, type RouterSettings } from '../../domain/discovery/haproxy.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
 import {
@@ -26,6 +26,7 @@ import { readRouterHttpsSettings, type HttpsOptions } from './https.ts';
 import type { RouterMetrics } from './metrics.ts';
 import { readRouterInput, withoutConflictingHostPorts, type RouterInput } from './input.ts';
 import { RequestCounter } from './request-counts.ts';
+import { IngressFiles, type IngressOptions } from './ingress-files.ts';
 
 export interface RouterOptions extends Omit<EtcdSessionOptions, 'name'> {
   /** The etcd key for the router's status report, which is written under a lease. */
@@ -34,11 +35,13 @@ export interface RouterOptions extends Omit<EtcdSessionOptions, 'name'> {
   /** Path of HAProxy's config file. */
   readonly file: string;
   readonly haproxy: HaproxyProcess;
-  readonly settings: Omit<RouterSettings, 'https' | 'servicesAuthority'>;
+  readonly settings: Omit<RouterSettings, 'https' | 'ingress' | 'servicesAuthority'>;
   /** Path of the CA certificate that verifies TLS services. The file might not exist. */
   readonly servicesAuthority: string;
   /** The router's HTTPS settings; absent if the zone has no HTTPS. */
   readonly https?: HttpsOptions | undefined;
+  /** Absent if the router serves no Ingresses. */
+  readonly ingress?: IngressOptions | undefined;
   /** The router's Prometheus metrics; absent if the zone is not monitored. */
   readonly metrics?: RouterMetrics | undefined;
   /** Resync interval. */
@@ -70,13 +73,18 @@ export async function runRouter(options: RouterOptions): Promise<void> {
     drained: new DrainTracker(),
     requests: new RequestCounter(),
     checks: new CheckTracker(),
+    ingress: options.ingress && new IngressFiles(options.ingress),
   };
   const { leaseSeconds = DISCOVERY_LEASE_TTL_SECONDS, everyMs = INTERVAL_MS } = options;
   await runEtcdSessions({ ...options, name: 'router' }, async (session) => {
     const lease = await grantAndKeepAliveEtcdLease(session, leaseSeconds);
     const router = new Router(options, configuration, trackers, session, lease);
     const trigger = new ReconcileTrigger();
-    await watchPrefixes(session, prefixesOf(options), trigger.fire);
+    await watchPrefixes(
+      session,
+      [...prefixesOf(options), ...(options.ingress ? [INGRESS_CHANGED_KEY] : [])],
+      trigger.fire,
+    );
     await watchKey(session, options.key, (report) => {
       if (!report.includes('"reconnect":true')) return;
       router.mustReconnect = true;
@@ -94,6 +102,7 @@ interface Trackers {
   readonly drained: DrainTracker;
   readonly requests: RequestCounter;
   readonly checks: CheckTracker;
+  readonly ingress: IngressFiles | undefined;
 }
 
 /** Reconciles HAProxy during one etcd session. */
@@ -103,6 +112,8 @@ class Router {
   readonly #drained: DrainTracker;
   readonly #requests: RequestCounter;
   readonly #checks: CheckTracker;
+  readonly #ingress: IngressFiles | undefined;
+  #ingressRevision: number | undefined;
   #counts: Record<string, RollCounts> = {};
   readonly #session: EtcdSession;
   readonly #lease: Lease;
@@ -120,7 +131,7 @@ class Router {
   constructor(
     options: RouterOptions,
     configuration: RouterConfiguration,
-    { drained, requests, checks }: Trackers,
+    { drained, requests, checks, ingress }: Trackers,
     session: EtcdSession,
     lease: Lease,
   ) {
@@ -129,6 +140,7 @@ class Router {
     this.#drained = drained;
     this.#requests = requests;
     this.#checks = checks;
+    this.#ingress = ingress;
     this.#session = session;
     this.#lease = lease;
   }
@@ -140,6 +152,11 @@ class Router {
       await this.#configuration.reload();
     }
     const { https, metrics } = this.#options;
+    await this.#ingress?.update(this.#session.client);
+    if (this.#ingress?.isBehind(this.#configuration.read())) {
+      await this.#report('waiting for the ingress controller to write the routes of Ingresses');
+      return undefined;
+    }
     const input = await readRouterInput(this.#session.client, prefixesOf(this.#options));
     const { services } = readServices(input.services);
     const config = await this.#desiredConfig(
@@ -150,8 +167,13 @@ class Router {
     const due = this.#dueAt(this.#rejected?.config !== config && this.#configuration.needsReload(config));
     if (due > Date.now()) return due;
     const error = await this.#load(config, input.revision, services);
+    if (error !== undefined && this.#ingress?.dropRefusedCertificates(error)) return Date.now();
     metrics?.update(input.https, error === undefined);
     await this.#report(error);
+    return this.#nextRoundAt(services, error);
+  }
+
+  #nextRoundAt(services: ServiceRoutes, error: string | undefined): number {
     const now = Date.now();
     const countingMs = this.#options.settings.isOneOfMany ? COUNTING_AMONG_MANY_MS : COUNTING_MS;
     return (
@@ -191,12 +213,15 @@ class Router {
     const before = this.#configuration.read();
     const { settings, servicesAuthority } = this.#options;
     const hasRoutes = before !== undefined && before !== renderStartingHaproxy(settings);
-    if (input.services.length === 0 && !input.isProjected && hasRoutes) return before;
+    // After a restore, the ingress controller gets access only once the services are back.
+    const isFilled = input.services.length > 0 || input.isProjected || this.#ingress?.revision !== undefined;
+    if (!isFilled && hasRoutes) return before;
     const ports = [...services.values()].flatMap(({ hostPort = [] }) => hostPort);
     this.#portsInUse = await this.#configuration.portsInUse(ports, settings.bind);
     return renderHaproxy(withoutConflictingHostPorts(services, this.#portsInUse), {
       ...settings,
       https,
+      ...this.#ingress?.settings(https),
       servicesAuthority: existsSync(servicesAuthority) ? servicesAuthority : undefined,
     });
   }
@@ -213,6 +238,8 @@ class Router {
       this.#counts = this.#requests.update(loaded, services);
       this.#checks.update(loaded, services);
       this.#rejected = undefined;
+      this.#ingressRevision = this.#ingress?.revision;
+      if (this.#ingressRevision !== undefined) this.#ingress?.removeUnused();
       return undefined;
     } catch (cause) {
       const error = (cause as Error).message;
@@ -228,10 +255,19 @@ class Router {
     const error = refused ?? (taken || undefined);
     const { revision, drained, draining } = this.#drained;
     const { unreached } = this.#checks;
-    const status = JSON.stringify([revision, drained, draining, unreached, this.#counts, error]);
+    const status = JSON.stringify([
+      revision,
+      this.#ingressRevision,
+      drained,
+      draining,
+      unreached,
+      this.#counts,
+      error,
+    ]);
     if (status === this.#reported) return;
     const report: RouterReport = {
       revision,
+      ingressRevision: this.#ingressRevision,
       drained,
       draining,
       unreached,

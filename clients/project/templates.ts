@@ -167,6 +167,8 @@ network:
   egress: # what pods may connect to; without this key, only ports 80 and 443 and NTP
     - cidr: 0.0.0.0/0 # or, for example: { cidr: 10.20.0.0/16, port: 5432 }
 ${contact === undefined ? '' : httpsSection(contact)}${settings.publicDomain ? '' : NO_DOMAIN_SECTION}
+ingress: {} # publish Kubernetes Ingresses on the internet; { classes: [nginx] } also serves that class
+
 border: # edge nodes
   instanceType: t3.small
   publicPorts: [80, 443]

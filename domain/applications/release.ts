@@ -95,6 +95,19 @@ export interface DeploymentChange {
   readonly maxUnavailable?: number;
   /** The StatefulSets that the Deployment replaces. */
   readonly numbered: readonly Generation[];
+  /** Set if Ingresses lead to its pods. `port` is a port of the pods behind a route that works. */
+  readonly ingress?: { readonly routes: readonly string[]; readonly port?: number } | undefined;
+  /** Set if its pods get the `preStop` sleep of a published service because of an Ingress. */
+  readonly hasPreStop?: true;
+}
+
+/** A route of an Ingress that a release affects. */
+export interface PlannedRoute {
+  /** `<namespace>/<name>` */
+  readonly ingress: string;
+  readonly key: string;
+  /** True if the route works now, or takes the place of a route that does. */
+  readonly mustWork: boolean;
 }
 
 export interface HookPhase {
@@ -124,6 +137,7 @@ export interface LivePlan {
   readonly workloads?: readonly ChangedWorkload[];
   /** The objects that the release creates and an undo leaves, because they may hold data. */
   readonly permanent?: readonly string[];
+  readonly routes?: readonly PlannedRoute[];
   /** True if an earlier release was kept or terminated. */
   readonly isUnfinished: boolean;
   readonly notes: readonly string[];

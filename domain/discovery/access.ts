@@ -13,6 +13,7 @@ import {
   ROUTER_REPORTS_PREFIX,
   routerReportKey,
   SERVICES_PREFIX,
+  INGRESS_PREFIX,
 } from './keys.ts';
 
 /**
@@ -80,6 +81,15 @@ export const routerUser = (instanceId: string): DiscoveryUser => ({
     // Public certificates are ordered only once all routers can answer the ACME challenge.
     { key: HTTPS_PREFIX, permission: 'Readwrite' },
     { key: ROUTER_REPORTS_PREFIX, permission: 'Read' },
+    { key: INGRESS_PREFIX, permission: 'Read' },
+  ],
+});
+
+export const ingressControllerUser = (instanceId: string): DiscoveryUser => ({
+  name: `ingress:${instanceId}`,
+  grants: [
+    { key: DEFINITIONS_PREFIX, permission: 'Read' },
+    { key: INGRESS_PREFIX, permission: 'Readwrite' },
   ],
 });
 

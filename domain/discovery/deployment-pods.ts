@@ -29,3 +29,7 @@ export function blockOfTemplate(templateHash: string): number {
 /** A pod that has no address yet gets the first number of its block. */
 export const deploymentPodNumber = (templateHash: string, address: string | undefined): number =>
   blockOfTemplate(templateHash) + (address ? parseAddress(address) % ADDRESSES : 0);
+
+/** The number of an endpoint that no node has registered. It lies in the block of no pod template. */
+export const unregisteredPodNumber = (address: string): number =>
+  WHOLE_DEPLOYMENT + (parseAddress(address) % ADDRESSES);

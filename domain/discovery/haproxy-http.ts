@@ -1,6 +1,7 @@
 /** HAProxy's HTTP frontend: routing by host name and path, and the TLS settings. */
 import { STRIP_IDENTITY_HEADERS, signInRules, type RouterSignIn } from './haproxy-sign-in.ts';
 import type { NamedServiceRoute } from './values.ts';
+import { ingressRules, type RouterIngress } from './haproxy-ingress.ts';
 
 /** A router's settings in a zone with HTTPS. */
 export interface RouterHttps {
@@ -10,6 +11,8 @@ export interface RouterHttps {
   readonly list: string;
   /** The host names that have a certificate. */
   readonly hosts: readonly string[];
+  /** Set if the list also has certificates from the Secrets of Ingresses. */
+  readonly hasIngressCertificates?: true;
   /** A digest of all certificates. A new certificate changes the configuration text, which triggers a reload. */
   readonly digest: string;
   /** The key thumbprint of the ACME account. */
@@ -37,8 +40,11 @@ export const FORWARDING_HEADER_RULES = [
  */
 const CHALLENGE = String.raw`^/\.well-known/acme-challenge/[A-Za-z0-9_-]+$`;
 
-const bindTls = (bind: string, { port = 443, list, hosts, digest }: RouterHttps): string[] =>
-  hosts.length === 0
+const bindTls = (
+  bind: string,
+  { port = 443, list, hosts, digest, hasIngressCertificates }: RouterHttps,
+): string[] =>
+  hosts.length === 0 && !hasIngressCertificates
     ? []
     : [
         `# certificates ${digest}`,
@@ -50,17 +56,23 @@ const bindTls = (bind: string, { port = 443, list, hosts, digest }: RouterHttps)
 const hostMatcher = (host: string): string =>
   host.startsWith('*.') ? `-m reg ^[^.]+${host.slice(1).replaceAll('.', '[.]')}$` : `-m str ${host}`;
 
-const httpsRules = ({ hosts, thumbprint, hstsSeconds }: RouterHttps): string[] => [
+/** An Ingress decides itself whether it redirects, and can answer its own challenges, as cert-manager does. */
+const httpsRules = (
+  { hosts, thumbprint, hstsSeconds }: RouterHttps,
+  ingress: RouterIngress | undefined,
+): string[] => [
   ...(thumbprint === undefined
     ? []
     : [
-        `http-request return status 200 content-type text/plain lf-string "%[path,field(4,/)].${thumbprint}" if { path -m reg ${CHALLENGE} }`,
+        `http-request return status 200 content-type text/plain lf-string "%[path,field(4,/)].${thumbprint}" if { path -m reg ${CHALLENGE} }${ingress ? ` !{ path,hex -m str -f ${ingress.files.challenges} }` : ''}`,
       ]),
   // A name that has no certificate yet is still served over HTTP.
-  ...hosts.map(
-    (host) =>
-      `http-request redirect prefix https://%[var(txn.host)] code 308 if !{ ssl_fc } { var(txn.host) ${hostMatcher(host)} }`,
-  ),
+  ...hosts
+    .filter((host) => host.startsWith('*') || !ingress?.hosts.has(host))
+    .map(
+      (host) =>
+        `http-request redirect prefix https://%[var(txn.host)] code 308 if !{ ssl_fc } { var(txn.host) ${hostMatcher(host)} }${ingress ? ' !{ var(txn.site) -m found }' : ''}`,
+    ),
   ...(hstsSeconds === 0
     ? []
     : [`http-response set-header Strict-Transport-Security max-age=${hstsSeconds} if { ssl_fc }`]),
@@ -68,7 +80,8 @@ const httpsRules = ({ hosts, thumbprint, hstsSeconds }: RouterHttps): string[] =
 
 /**
  * Routes by public name, then by the first label of the host name under any domain, then by the first path segment, and
- * last to the default service.
+ * last to the default service. The exact host of an Ingress precedes the label, its wildcard precedes the path, and its
+ * rule without a host comes last.
  */
 export function httpFrontendLines(
   services: readonly NamedServiceRoute[],
@@ -76,7 +89,13 @@ export function httpFrontendLines(
     bind,
     port,
     https,
-  }: { readonly bind: string; readonly port: number; readonly https?: RouterHttps | undefined },
+    ingress,
+  }: {
+    readonly bind: string;
+    readonly port: number;
+    readonly https?: RouterHttps | undefined;
+    readonly ingress?: RouterIngress | undefined;
+  },
 ): string[] {
   const http = services.filter(([, { scheme }]) => scheme !== 'tcp');
   const unless = '!{ var(txn.service) -m found }';
@@ -102,6 +121,7 @@ export function httpFrontendLines(
         `http-request set-var(txn.service) str(${name}) if ${unless} !{ var(txn.path) -m found } !{ var(txn.host) -m end .zone.local }`,
     );
   const { rules, backend } = signInRules(http);
+  const ofIngresses = ingress && ingressRules(ingress);
   return [
     `bind ${bind}:${port}`,
     ...(https === undefined ? [] : bindTls(bind, https)),
@@ -110,14 +130,19 @@ export function httpFrontendLines(
     'http-request del-header X-Forwarded-Prefix',
     // `Shop.Example.com.:80` is `shop.example.com`.
     'http-request set-var(txn.host) req.hdr(host),field(1,:),lower,rtrim(.)',
-    ...(https === undefined ? [] : httpsRules(https)),
+    ...(ofIngresses?.byHost ?? []),
+    ...(https === undefined ? [] : httpsRules(https, ingress)),
     ...byPublicName,
     ...byLabel,
+    ...(ofIngresses?.byWildcard ?? []),
     ...byPath,
     ...byDefault,
+    ...(ofIngresses?.byAnyHost ?? []),
+    ...(ofIngresses?.byPath ?? []),
     ...rules,
     `http-request return status 404 content-type text/plain string "${NO_SUCH_SERVICE}" if ${unless} !{ var(txn.path) -m found }`,
     ...backend,
+    ...(ofIngresses?.backend ?? []),
     'use_backend service_%[var(txn.service)] if { var(txn.service) -m found }',
     'use_backend service_%[var(txn.path)] if { var(txn.path) -m found }',
   ];

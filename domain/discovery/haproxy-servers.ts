@@ -54,3 +54,14 @@ export function instanceOfServer(name: string): { readonly service: string; read
   const [service = '', number] = name.slice(name.indexOf('/') + 1).split('.');
   return { service, number: Number(number) };
 }
+
+export const ingressBackendName = (id: string): string => `ingress_${id}`;
+
+/** Takes the name of a backend, or of a server in the runtime API. */
+export const belongsToIngress = (name: string): boolean => name.startsWith(ingressBackendName(''));
+
+export const backendOfServer = (name: string): string => name.slice(0, name.indexOf('/'));
+
+/** An instance can be in several backends. In `UPGRADES_TABLE`, the digest at the end of a backend's name tells them apart. */
+export const upgradesKeySuffix = (backend: string): string =>
+  belongsToIngress(backend) ? backend.slice(backend.lastIndexOf('_')) : '';

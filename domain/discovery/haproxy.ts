@@ -1,9 +1,18 @@
 import { sha256Hex } from '../hash.ts';
 import { FORWARDING_HEADER_RULES, httpFrontendLines, type RouterHttps } from './haproxy-http.ts';
-import { SERVER_CHECK_OPTIONS, UPGRADES_TABLE, withoutHaproxyServerLines } from './haproxy-servers.ts';
+import {
+  SERVER_CHECK_OPTIONS,
+  UPGRADES_TABLE,
+  withoutHaproxyServerLines,
+  ingressBackendName,
+  upgradesKeySuffix,
+} from './haproxy-servers.ts';
 import { haproxySignInSections } from './haproxy-sign-in.ts';
 import { routeWeights } from './layout.ts';
 import type { NamedServiceRoute, ServiceRoute, ServiceRoutes } from './values.ts';
+import { type RouterIngress, ingressPolicyRules } from './haproxy-ingress.ts';
+import { ingressServerLister, type IngressServer } from './ingress-servers.ts';
+import type { IngressBackend } from './ingress-table.ts';
 
 /** The port on which services are routed by host name and path. */
 const HTTP_PORT = 80;
@@ -17,6 +26,8 @@ export interface RouterSettings {
   readonly httpPort?: number;
   /** The router's HTTPS settings. Absent if the zone has no HTTPS. */
   readonly https?: RouterHttps | undefined;
+  /** The routes of Kubernetes Ingresses. Absent if the router serves none. */
+  readonly ingress?: RouterIngress | undefined;
   /** The CA file for verifying services that use HTTPS. If it is absent, those services get no traffic. */
   readonly servicesAuthority?: string | undefined;
   /** True if every node runs a router. Health checks are then less frequent, to limit the load on instances. */
@@ -31,19 +42,23 @@ export interface RouterSettings {
  */
 export function renderHaproxy(services: ServiceRoutes, settings: RouterSettings): string {
   const named = [...services].toSorted(([a], [b]) => (a < b ? -1 : 1));
-  const { bind = '', httpPort = HTTP_PORT, https } = settings;
+  const { bind = '', httpPort = HTTP_PORT, https, ingress } = settings;
+  const serversOf = ingressServerLister(services);
   const body = [
     global(named, settings),
     DEFAULTS,
     section('frontend http', [
-      ...httpFrontendLines(named, { bind, port: httpPort, https }),
-      ...clientTimeout(named),
+      ...httpFrontendLines(named, { bind, port: httpPort, https, ingress }),
+      ...clientTimeout(named, ingress),
     ]),
     ...metricsFrontend(settings),
     upgradesTable(),
     ...named.flatMap(([name, view]) => portFrontend(name, view, settings)),
     ...haproxySignInSections(named, https?.signIn).map(([head, lines]) => section(head, lines)),
     ...named.map(([name, view]) => backend(name, view, settings)),
+    ...[...(ingress?.backends ?? [])].map(([id, one]) =>
+      ingressBackend(ingressBackendName(id), one, serversOf(one)),
+    ),
   ].join('\n');
   return withDigest(body);
 }
@@ -71,14 +86,20 @@ const configDigest = (body: string): string =>
  * Renders HAProxy's `global` section. A reload cuts no connections: the old process exits when its last connection
  * closes. `hard-stop-after` limits the wait for TCP connections that never close.
  */
-const global = (services: readonly NamedServiceRoute[], { statsSocket }: RouterSettings): string => `\
+const global = (
+  services: readonly NamedServiceRoute[],
+  { statsSocket, isOneOfMany }: RouterSettings,
+): string => `\
   log stderr format raw daemon notice
   stats socket ${statsSocket} mode 660 level admin expose-fd listeners
   hard-stop-after 12h
   maxconn 8000
   tune.http.maxhdr 256
   tune.bufsize ${bufferKib(services) * 1_024}
-`;
+${isOneOfMany ? '' : FIRST_CHECKS}`;
+
+/** A roll waits for the first check of each new server, which HAProxy would otherwise delay by a whole interval. */
+const FIRST_CHECKS = '  max-spread-checks 200ms\n  spread-checks 10\n';
 
 const HEADER_KIB = 64;
 const IDLE_SECONDS = 3_600;
@@ -91,10 +112,11 @@ const bufferKib = (services: readonly NamedServiceRoute[]): number =>
  * An idle gRPC stream is an unfinished request, which the default client timeout would end after a minute. HAProxy 2.6
  * sets that timeout only for a whole frontend.
  */
-function clientTimeout(services: readonly NamedServiceRoute[]): string[] {
+function clientTimeout(services: readonly NamedServiceRoute[], ingress: RouterIngress | undefined): string[] {
   const wanted = services.flatMap(([, { scheme, proxy }]) =>
     scheme === 'tcp' ? [] : (proxy?.idleSeconds ?? (proxy?.http2 ? IDLE_SECONDS : [])),
   );
+  if ([...(ingress?.backends.values() ?? [])].some(({ policy }) => policy.http2)) wanted.push(IDLE_SECONDS);
   return wanted.length === 0 ? [] : [`timeout client ${Math.max(60, ...wanted)}s`];
 }
 
@@ -181,18 +203,46 @@ function backend(name: string, view: ServiceRoute, settings: RouterSettings): st
   return section(`backend service_${name}`, [
     `mode ${scheme === 'tcp' ? 'tcp' : 'http'}`,
     `balance ${scheme === 'tcp' ? 'leastconn' : 'roundrobin'}`,
-    ...Object.entries(timeouts).flatMap(([of, seconds]) => (seconds ? `timeout ${of} ${seconds}s` : [])),
+    ...timeoutLines(timeouts),
     ...(defaults.length === 0 ? [] : [`default-server ${defaults.join(' ')}`]),
     ...(scheme === 'tcp'
       ? []
       : [`http-response track-sc0 srv_name table ${UPGRADES_TABLE} if { status 101 }`]),
-    ...servers.map(([number, address]) => {
-      // An instance on standby gets no traffic, but HAProxy checks it.
-      const weight = weights.get(Number(number)) ?? 0;
-      return `server ${name}.${number} ${address}${weight === 1 ? '' : ` weight ${weight}`}`;
-    }),
+    ...servers.map(([key, address]) =>
+      serverLine({ service: name, number: Number(key), address, weight: weights.get(Number(key)) ?? 0 }),
+    ),
   ]);
 }
+
+/** Like other ingress controllers, the router does not verify a pod's certificate. */
+function ingressBackend(
+  name: string,
+  { policy, versions }: IngressBackend,
+  servers: readonly IngressServer[],
+): string {
+  const { connectSeconds, responseSeconds, tls, http2 } = policy;
+  const defaults = [
+    // No release waits for the checks of other endpoints, of which a zone can have thousands.
+    ...(versions.length === 0 ? [INFREQUENT_CHECKS] : []),
+    ...(tls ? ['ssl verify none check-ssl'] : []),
+    ...(http2 ? [tls ? 'alpn h2' : 'proto h2'] : []),
+  ];
+  return section(`backend ${name}`, [
+    'balance roundrobin',
+    ...timeoutLines({ connect: connectSeconds, server: responseSeconds, tunnel: responseSeconds }),
+    ...(defaults.length === 0 ? [] : [`default-server ${defaults.join(' ')}`]),
+    ...ingressPolicyRules(policy),
+    `http-response track-sc0 srv_name,concat(${upgradesKeySuffix(name)}) table ${UPGRADES_TABLE} if { status 101 }`,
+    ...servers.map(serverLine),
+  ]);
+}
+
+const timeoutLines = (timeouts: Readonly<Record<string, number | undefined>>): string[] =>
+  Object.entries(timeouts).flatMap(([of, seconds]) => (seconds ? `timeout ${of} ${seconds}s` : []));
+
+/** An instance on standby has the weight 0. It gets no traffic, but HAProxy checks it. */
+const serverLine = ({ service, number, address, weight }: IngressServer): string =>
+  `server ${service}.${number} ${address}${weight === 1 ? '' : ` weight ${weight}`}`;
 
 /** Without `check-ssl`, the check of a server that is added at runtime would only open a TCP connection. */
 const tlsTo = (host: string, authority: string): string =>

@@ -8,6 +8,7 @@ import {
   type PublicCertificates,
   type ServiceRoutes,
 } from './values.ts';
+import { wildcardOf } from './ingress-table.ts';
 
 /** Parses the status of each public certificate from etcd. Unreadable entries are skipped, which causes a new order. */
 export const readPublicCertificates = (entries: readonly EtcdEntry[]): PublicCertificates =>
@@ -36,16 +37,28 @@ export interface PublicDomains {
   readonly challenge?: 'dns' | undefined;
 }
 
-/** The host names that need a certificate, starting with the border's. Empty if the zone has no HTTP service. */
+/**
+ * The host names that need a certificate, starting with the border's. Empty if the zone serves nothing over HTTP.
+ *
+ * @param ingressHosts the hosts of Ingresses that have no certificate from a Secret
+ */
 export function publicHostNames(
   services: ServiceRoutes,
   { domain, publicDomain, challenge }: PublicDomains,
+  ingressHosts: readonly string[] = [],
 ): string[] {
   const byName = [...services].filter(([, { scheme }]) => scheme !== 'tcp');
-  if (byName.length === 0) return [];
-  if (challenge === 'dns') return [...new Set([`*.${domain}`, `*.${publicDomain}`])];
-  const names = byName.flatMap(([service, view]) => [`${service}.${publicDomain}`, ...view.names]);
-  return [...new Set([`border.${domain}`, ...names])];
+  if (byName.length + ingressHosts.length === 0) return [];
+  const own =
+    challenge === 'dns'
+      ? [`*.${domain}`, `*.${publicDomain}`]
+      : [
+          `border.${domain}`,
+          ...byName.flatMap(([service, view]) => [`${service}.${publicDomain}`, ...view.names]),
+        ];
+  // An HTTP challenge cannot prove a wildcard.
+  const others = ingressHosts.filter((host) => /^[^*]+\./.test(host) && !own.includes(wildcardOf(host)));
+  return [...new Set([...own, ...others])];
 }
 
 /** When a certificate is next ordered, in milliseconds since the epoch; 0 if it has no status yet. */

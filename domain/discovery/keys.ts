@@ -33,6 +33,18 @@ export const ROUTING_PROBLEMS_KEY = '/projector/problems';
 /** A key that is written with every change below `/services/`. Its revision dates the last change or deletion. */
 export const ROUTING_CHANGED_KEY = '/projector/changed';
 
+export const INGRESS_PREFIX = '/ingress/';
+/** The routes of Kubernetes Ingresses, and their backends. */
+export const INGRESS_TABLE_PREFIX = `${INGRESS_PREFIX}table/`;
+export const INGRESS_ROUTES_PREFIX = `${INGRESS_TABLE_PREFIX}routes/`;
+export const INGRESS_BACKENDS_PREFIX = `${INGRESS_TABLE_PREFIX}backends/`;
+/** The certificates and private keys from the Secrets that Ingresses name, by digest. */
+export const INGRESS_CERTIFICATES_PREFIX = `${INGRESS_PREFIX}certificates/`;
+/** A key that is written after each complete change of the routes of Ingresses. */
+export const INGRESS_CHANGED_KEY = `${INGRESS_PREFIX}changed`;
+/** The lock of the border whose ingress controller writes. */
+export const INGRESS_LOCK_KEY = `${INGRESS_PREFIX}lock`;
+
 /** The exclusive `range_end` for a prefix that ends with a slash. */
 export const prefixRangeEnd = (prefix: string): string => `${prefix.slice(0, -1)}0`;
 

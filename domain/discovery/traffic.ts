@@ -13,6 +13,12 @@ export interface TrafficSplit {
   readonly percent?: number | undefined;
   /** While this is set, routers report request counts under this id. A new id starts them from zero. */
   readonly countAs?: string | undefined;
+  /**
+   * For each port of a Kubernetes Service whose selector or target port the release changes: the port of the old and of
+   * the new pods. The routes of Ingresses then reach both, whichever of them the Service selects.
+   */
+  readonly targetPorts?:
+    Readonly<Record<string, { readonly old: number; readonly next: number }>> | undefined;
   /** The split that a failed and kept roll has left. It still applies among the old instances. */
   readonly before?: TrafficSplit | undefined;
 }
@@ -23,6 +29,7 @@ export const trafficSplitSchema: z.ZodType<TrafficSplit> = z.object({
   first: z.number().int(),
   percent: z.number().min(0).max(100).optional(),
   countAs: z.string().optional(),
+  targetPorts: z.record(z.string(), z.object({ old: z.int(), next: z.int() })).optional(),
   before: z.lazy(() => trafficSplitSchema).optional(),
 });
 

@@ -127,6 +127,8 @@ const unreachedInstanceSchema = z.object({
   failure: z.string().optional(),
   /** Set if the instance refused the connection or failed the TLS handshake, which a dead node would not do. */
   isRefused: z.literal(true).optional(),
+  /** The address and port that failed, if the check was for an Ingress. */
+  address: z.string().optional(),
   /** Set if an earlier check passed. */
   wasReached: z.literal(true).optional(),
 });
@@ -139,6 +141,8 @@ export const routerReportSchema = z.object({
   /** The revision of the oldest HAProxy process that still runs. Processes of earlier reloads have exited. */
   drained: z.number().int(),
   at: z.iso.datetime(),
+  /** The revision of the routes of Ingresses that the router has loaded. Absent if it has loaded none. */
+  ingressRevision: z.number().int().optional(),
   /** Why a later revision could not be loaded, or only in part. */
   error: z.string().optional(),
   /** Service ports that another program on the border has bound. Everything else is routed. */
@@ -220,6 +224,23 @@ export interface DiscoveryState {
   readonly overfull?: Readonly<Record<string, string>>;
   /** Public certificates by host name; absent if the zone has no HTTPS. */
   readonly certificates?: PublicCertificates;
+  /** Absent if the zone serves no Ingresses. */
+  readonly ingresses?: readonly IngressSummary[];
+}
+
+/** An Ingress as it is shown to users. */
+export interface IngressSummary {
+  /** `<namespace>/<name>` */
+  readonly ingress: string;
+  /** The services of zonewright that it leads to. */
+  readonly services: readonly string[];
+  /** The host and path, the Service and its port, and the number of endpoints that get requests. */
+  readonly routes: readonly {
+    readonly route: string;
+    readonly backend: string;
+    readonly endpoints: number;
+  }[];
+  readonly problems: readonly string[];
 }
 
 /** An etcd key and its value. */

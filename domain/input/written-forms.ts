@@ -39,7 +39,7 @@ const NEVER_OFF = new Set(
 );
 
 /** Optional sections that `{}` turns on. Such a key without a value could mean on or off. */
-const SWITCHES = new Set(['apiServer', 'canary', 'dataVolume', 'selfReplace', 'spot', 'tls']);
+const SWITCHES = new Set(['apiServer', 'canary', 'dataVolume', 'ingress', 'selfReplace', 'spot', 'tls']);
 
 const sourceTexts = new WeakMap<object, Map<PropertyKey, string>>();
 

@@ -123,6 +123,9 @@ export interface AgentZoneSettings {
     readonly { readonly webhook: string; readonly severity?: string | undefined }[] | undefined;
   /** Set if worker nodes enforce NetworkPolicies. */
   readonly networkPolicy?: { readonly machineCidrs: string[] } | undefined;
+  /** Set if the borders serve Ingresses. */
+  readonly ingress?:
+    { readonly classes: string[]; readonly sharedHosts: string[]; readonly domains: string[] } | undefined;
   /** Where routers (HAProxy) run: only on borders, or on every worker node too. */
   readonly router?: 'border' | 'every-node' | undefined;
 }

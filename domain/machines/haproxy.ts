@@ -6,6 +6,7 @@ import { signInAgent } from './sign-in.ts';
 const FOLDER = '/var/lib/zonewright-router';
 /** The path of HAProxy's configuration file, which the agent that manages the router writes. */
 export const ROUTER_CONFIG_PATH = `${FOLDER}/haproxy.cfg`;
+export const ROUTER_INGRESS_FOLDER = `${FOLDER}/ingress`;
 export const ROUTER_SOCKET_DIR = '/run/zonewright-haproxy';
 
 const user = { name: 'zonewright-haproxy', description: 'Router' } as const;

@@ -28,6 +28,8 @@ export const machineFactsSchema = z.strictObject({
   hosts: z.literal(true).optional(),
   /** Set on a worker node that enforces NetworkPolicies. */
   networkPolicy: z.literal(true).optional(),
+  /** Set on a border that serves Ingresses. */
+  ingress: z.literal(true).optional(),
 });
 export type MachineFacts = z.infer<typeof machineFactsSchema>;
 

@@ -19,6 +19,7 @@ const PLANNING_SERVICES: readonly OperationType[] = [
 
 export const QUERY_WORKFLOWS: Readonly<Record<string, QueryAudience>> = {
   LetIn: 'all',
+  ListIngressHosts: ['UpdateZone', 'UpgradeZone'],
   ListRemovedApiUses: ['UpdateZone', 'UpgradeZone'],
   ListUserObjects: ['UpgradeZone'],
   LookAtApplication: PLANNING_SERVICES,

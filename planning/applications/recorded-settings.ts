@@ -1,4 +1,4 @@
-/** Kubernetes manifests say nothing about publishing or canaries, so they keep what a services file has set. */
+/** Kubernetes manifests that are applied alone keep what a services file has set. */
 import { parse } from '../../domain/input/parse.ts';
 import { autoscalerOf, type ServiceDeployment } from '../../domain/services/spec/deployment.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
@@ -26,14 +26,22 @@ function withSettingsOf(before: ServiceSpec, spec: ServiceSpec, from: ServiceDep
   const keepsCount = !autoscalerOf(from) && (overridesReplicas || before.num_instances === 'all');
   // The limits of a service that runs as StatefulSets were copied from its Deployment.
   const { surge: _surge, max_unavailable: _unavailable, ...checks } = before.strategy ?? {};
-  const strategy = { ...(application ? before.strategy : checks), ...spec.strategy };
+  const ofFile = Object.fromEntries(
+    Object.entries((application ? before.strategy : checks) ?? {}).filter(
+      ([key]) => !before.from?.annotatedKeys?.includes(key),
+    ),
+  );
+  const strategy = from.application ? { ...spec.strategy, ...ofFile } : { ...ofFile, ...spec.strategy };
+  const { annotatedKeys: written = [], ...deployment } = from;
+  const annotatedKeys = written.filter((key) => !(key in ofFile));
   const { strategy: _strategy, ...settings } = before;
   return {
     ...settings,
     ...(Object.keys(strategy).length > 0 && { strategy }),
     num_instances: (keepsCount ? before : spec).num_instances,
     from: {
-      ...from,
+      ...deployment,
+      ...(annotatedKeys.length > 0 && { annotatedKeys }),
       ...(isInServicesFile && { isInServicesFile }),
       ...(keepsCount && overridesReplicas && { overridesReplicas, replicas }),
     },

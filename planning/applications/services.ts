@@ -15,6 +15,7 @@ import { Digests } from './digests.ts';
 import { MAX_INSTANCES } from '../../domain/services/spec/strategy.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { SERVICE_NAME } from '../../domain/discovery/keys.ts';
+import { annotatedStrategyOf } from './annotated-strategy.ts';
 
 export interface ManifestOptions {
   /** The default for objects that specify no namespace. */
@@ -134,11 +135,14 @@ async function complete(
           },
         ]);
       bundles?.add(from.bundle, bundle, objects);
-      const merged = Object.keys(strategy).length > 0 && {
-        strategy: { ...strategy, ...(given['strategy'] as object) },
+      const annotated = annotatedStrategyOf(deployment);
+      const annotatedKeys = Object.keys(annotated).filter((key) => !(key in mapAt(given, 'strategy')));
+      const merged = Object.keys({ ...strategy, ...annotated }).length > 0 && {
+        strategy: { ...strategy, ...annotated, ...(given['strategy'] as object) },
       };
       const own = from.application && {
         ...(typeof value === 'number' && { replicas: value, overridesReplicas: true }),
+        ...(annotatedKeys.length > 0 && { annotatedKeys }),
         ...(isInServicesFile && { isInServicesFile }),
       };
       written[service] = { num_instances: replicas, ...given, ...merged, from: { ...from, ...own } };

@@ -35,6 +35,7 @@ import { findDroppedServices, unprunedServicesNotes } from '../compat/stateful-s
 import { withDeployments } from '../compat/deployment-fields.ts';
 import { concurrentApplyId, queuedId } from '../../domain/operations/service-ids.ts';
 import { checkResultLines } from '../../domain/services/health/check-results.ts';
+import type { LivePlan } from '../../domain/applications/release.ts';
 
 interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
@@ -220,7 +221,8 @@ async function requestApply(
       await bundles?.upload(zone);
       await withAws(context, (aws) => uploadServicesSpec(aws, bucket, services));
     },
-    done: (result) => [appliedText(result), ...addressLines(zoneState, services, only)].join('\n'),
+    done: (result) =>
+      [appliedText(result), ...addressLines(zoneState, services, only), ...ingressLines(lives)].join('\n'),
   });
   // A plan that has not been compared with the cluster shows no deletions, and must not become applicable by queuing.
   if (!flags.queue || lives.length < releases.length) return request;
@@ -237,6 +239,11 @@ function withOtherIds(request: OperationRequest<'ApplyServices'>): OperationRequ
   const id = concurrentApplyId(zone, name);
   return { ...request, otherIds: [id, queuedId(id)] };
 }
+
+const ingressLines = (lives: readonly LivePlan[]): string[] =>
+  lives
+    .flatMap(({ deployments }) => deployments)
+    .flatMap(({ service, ingress }) => (ingress ? `${service} is at ${ingress.routes.join(', ')}` : []));
 
 /** Without a public domain, the user cannot tell a service's URL from its name. */
 function addressLines(

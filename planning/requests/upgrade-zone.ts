@@ -39,6 +39,7 @@ import { specChangeLines } from '../updates/update-settings-text.ts';
 import { changedSettingKeys } from '../../domain/plans/zone/update-settings.ts';
 import { computePlan } from '../compute-plan.ts';
 import { inSpareRange } from '../../domain/zone/spec/existing-vpc.ts';
+import { ingressHostLines } from '../updates/ingress-hosts.ts';
 
 const SOAK_MS = 10 * 60_000;
 const VOLUME_QUERY_ATTEMPTS = 3;
@@ -78,7 +79,8 @@ export async function prepare(
     sources.temporal().then((client) => queryUserObjects(client, manifest.zone)),
   ]);
   const led = await withAws(context, (aws) => findDnsNamesPointingAtZone(aws, context, manifest));
-  const old = { manifest, led, inCluster, automation, objects };
+  const ingressLines = await ingressHostLines(sources, manifest, read.spec);
+  const old = { manifest, led, inCluster, automation, objects, ingressLines };
   const { names = [] } = context.environment;
   const settings = { bucket, names, soakMs: soak, loseVolumes, ...(carryObjects && { carryObjects }) };
   const request = await requestOf(sources, old, creation, settings);
@@ -120,6 +122,7 @@ async function requestOf(
         `Differences from ${zone}:`,
         ...specChangeLines(old.manifest.spec, given.spec),
         ...changedSettingKeys(old.manifest.spec, given.spec).map((key) => `${key}: changed`),
+        ...(old.ingressLines ?? []),
       ].join('\n  '),
       changesText(plan, environment, old),
       objectsText(plan, old.objects),
@@ -217,6 +220,8 @@ export interface OldZoneLiveState {
   readonly automation: ZoneAutomation;
   /** The Kubernetes objects that users created. Undefined if the zone could not list them. */
   readonly objects: UserObjects | undefined;
+  /** The hosts that other `ingress` settings open or close. */
+  readonly ingressLines?: readonly string[];
 }
 
 /** DNS names that point at the old zone and that the user must move manually. */

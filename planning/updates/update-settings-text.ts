@@ -71,6 +71,7 @@ export async function settingChangeLines(
       ? [`note: store the client secret first, with "zonewright secret set ${secret}"`]
       : []),
     ...(before.signIn && !spec.signIn ? [`note: the secret "${secret}" is kept`] : []),
+    ...sectionLines('ingress', before.ingress, spec.ingress),
     ...(temporal ? sectionLines('zone proxy', facts?.temporal, temporal) : []),
   ];
 }

@@ -20,6 +20,7 @@ import { settingChangeLines } from './update-settings-text.ts';
 import { oldBorderProblem } from '../../domain/compat/outdated-images.ts';
 import { readZoneStateForManifest } from '../zones/zone-state.ts';
 import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
+import { ingressHostLines } from './ingress-hosts.ts';
 
 export interface SettingsOptions {
   /** Connect the borders to the context's zone proxy. */
@@ -80,6 +81,7 @@ export async function prepareSettingsUpdate(
     zoneState,
     lines: [
       ...(await settingChangeLines(manifest, spec, temporal, zoneState)),
+      ...(await ingressHostLines(sources, manifest, spec)),
       ...(resources?.lines ?? []),
       ...(needsImage
         ? ['the settings need a new image; only borders, and machines that are replaced anyway, get it']

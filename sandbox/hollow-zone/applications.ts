@@ -2,7 +2,7 @@
  * What a simulated pod does. It answers with the name of its image, and `/hold` never ends its response. The start of
  * the image's tag selects other behaviour: `web:hanging-2` is a version whose requests hang.
  */
-import { createServer, type RequestListener } from 'node:http';
+import { createServer, type RequestListener, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createHttp2Server } from 'node:http2';
 import type { Server } from 'node:net';
 
@@ -26,6 +26,8 @@ export interface Application {
   readonly closesAfterMs?: number;
   /** It speaks HTTP/2, and echoes the messages of every gRPC method. */
   readonly isGrpc?: true;
+  /** It answers with a JSON description of the request. */
+  readonly mirrors?: true;
 }
 
 const APPLICATIONS: Readonly<Record<string, Application>> = {
@@ -41,13 +43,14 @@ const APPLICATIONS: Readonly<Record<string, Application>> = {
   flaky: { errorRate: 0.02 },
   'slow-start': { startMs: 20_000 },
   grpc: { isGrpc: true },
+  mirror: { mirrors: true },
 };
 
 export const applicationOf = (image: string): Application =>
   Object.entries(APPLICATIONS).find(([tag]) => image.includes(`:${tag}`))?.[1] ?? {};
 
 export function createApplicationServer(image: string): Server {
-  const { errorRate = 0, hangs, isUnhealthy, isGrpc } = applicationOf(image);
+  const { errorRate = 0, hangs, isUnhealthy, isGrpc, mirrors } = applicationOf(image);
   if (isGrpc)
     return createHttp2Server((request, response) => {
       response.writeHead(200, { 'content-type': 'application/grpc', image });
@@ -70,10 +73,30 @@ export function createApplicationServer(image: string): Server {
     const { url, socket } = request;
     if (url === HEALTH_PATH && !isUnhealthy) return void response.end(`${image}\n`);
     if (hangs) return;
+    if (mirrors) return mirror(image, request, response);
     response.statusCode = Math.random() < errorRate ? 500 : 200;
     if (url === '/hold') response.write(`${image}\n`);
     else if (url === '/echo') request.pipe(response.setHeader('address', socket.localAddress ?? ''));
     else response.end(`${image}\n`);
   };
   return createServer({ maxHeaderSize: 2 ** 20 }, answer);
+}
+
+function mirror(
+  image: string,
+  { method, url, httpVersion, headers, socket }: IncomingMessage,
+  response: ServerResponse,
+): void {
+  response.setHeader('content-type', 'application/json').setHeader('server', 'mirror');
+  response.end(
+    JSON.stringify({
+      image,
+      method,
+      url,
+      httpVersion,
+      headers,
+      address: socket.localAddress,
+      port: socket.localPort,
+    }),
+  );
 }

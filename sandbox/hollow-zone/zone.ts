@@ -18,14 +18,18 @@ import { HaproxyProcess } from '../../agents/router/haproxy-process.ts';
 import { runRouter } from '../../agents/router/router.ts';
 import { findFreeLocalPort, reserveLoopbackRange } from '../../connections/free-port.ts';
 import { AGENTS } from '../../domain/agents.ts';
-import { agentLivenessKey, routerReportKey } from '../../domain/discovery/keys.ts';
+import { agentLivenessKey, routerReportKey, INGRESS_CHANGED_KEY } from '../../domain/discovery/keys.ts';
 import { discoveryEtcdUsersForMachine } from '../../domain/machines/agent.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import type { WorkerNode } from '../../domain/services/spec/placement.ts';
 import { obtainToolByName, type ToolName } from '../../toolchain/index.ts';
 import { runHollowKubelet } from './kubelet.ts';
-import { LocalServers } from './local-servers.ts';
+import { LocalServers, type TlsFiles } from './local-servers.ts';
+import { type IngressSettings, INGRESS_GROUP } from '../../domain/machines/ingress.ts';
+import { INGRESS_CONTROLLER_OBJECTS } from '../../agents/configs/ingress.ts';
+import { createKubernetesObjectClient } from '../../activities/cloud/kubernetes/objects-api.ts';
+import { runIngressController } from '../../agents/ingress/controller.ts';
 
 export const INSTANCE_IDS = {
   'border-0': 'i-0b00000000000000a',
@@ -54,6 +58,8 @@ export interface HollowZoneOptions {
   readonly podRanges?: readonly string[];
   /** The router's port on 127.0.0.1. Default: any free port. */
   readonly httpPort?: number;
+  /** Set if the router serves Ingresses. */
+  readonly ingress?: IngressSettings;
 }
 
 export class HollowZone {
@@ -65,7 +71,11 @@ export class HollowZone {
   }));
   readonly access: Omit<ZoneConnectionSettings, 'backups'>;
   /** The entry point for requests. */
-  readonly router: { readonly httpPort: number; readonly haproxy: HaproxyProcess };
+  readonly router: {
+    readonly httpPort: number;
+    readonly httpsPort: number;
+    readonly haproxy: HaproxyProcess;
+  };
   readonly #podRanges: readonly string[];
   readonly #servers: LocalServers;
   readonly #stopping = new AbortController();
@@ -83,7 +93,7 @@ export class HollowZone {
     this.#podRanges = podRanges;
   }
 
-  static async make({ podRanges = [], httpPort }: HollowZoneOptions = {}): Promise<HollowZone> {
+  static async make({ podRanges = [], httpPort, ingress }: HollowZoneOptions = {}): Promise<HollowZone> {
     const servers = await LocalServers.create();
     const etcd = await servers.startEtcd('etcd');
     const discovery = { ...(await servers.startEtcd('discovery')), ...servers.issue('root') };
@@ -92,13 +102,18 @@ export class HollowZone {
       await obtainToolByName('haproxy'),
       join(servers.folder, 'master.sock'),
     );
-    const router = { haproxy, httpPort: httpPort ?? (await findFreeLocalPort()) };
-    return new HollowZone(servers, { kubernetes, etcd, discovery }, router, podRanges);
+    const router = {
+      haproxy,
+      httpPort: httpPort ?? (await findFreeLocalPort()),
+      httpsPort: await findFreeLocalPort(),
+    };
+    return new HollowZone(servers, { kubernetes, etcd, discovery, ingress }, router, podRanges);
   }
 
   async start(): Promise<void> {
     await this.#enableDiscoveryUsers();
-    await this.#startBorder();
+    const accessOf = await this.#addMember({ machine: 'border-0', instanceId: INSTANCE_IDS['border-0'] });
+    await this.#startBorder(accessOf);
     // The controllers exit if they start before the API server is ready.
     await this.#servers.whenReady(async () => {
       const { status } = await sendApiServerGetRequest(
@@ -108,7 +123,8 @@ export class HollowZone {
       );
       if (status !== 200) throw new Error(`The API server is not ready: /readyz answers ${status}`);
     });
-    this.#writeKubeconfig();
+    this.#writeKubeconfig(this.kubeconfig, this.access.kubernetes);
+    await this.#startIngressController(accessOf);
     const options = [`--kubeconfig=${this.kubeconfig}`, '--leader-elect=false', '--secure-port=0'];
     const controllers = CONTROLLERS.map((name) => `${name}-controller`).join(',');
     await this.run('kube-controller-manager', [...options, ...RATE, `--controllers=${controllers}`]);
@@ -159,10 +175,13 @@ export class HollowZone {
     });
   }
 
-  async #startBorder(): Promise<void> {
-    const [{ signal }, { folder }, { haproxy, httpPort }] = [this.#stopping, this.#servers, this.router];
+  async #startBorder(accessOf: (certificate: string) => EtcdAccess): Promise<void> {
+    const [{ signal }, { folder }, { haproxy, httpPort, httpsPort }] = [
+      this.#stopping,
+      this.#servers,
+      this.router,
+    ];
     const instanceId = INSTANCE_IDS['border-0'];
-    const accessOf = await this.#addMember({ machine: 'border-0', instanceId });
     const [key, file, access] = [
       routerReportKey(instanceId),
       join(folder, 'haproxy.cfg'),
@@ -176,6 +195,7 @@ export class HollowZone {
         file,
         haproxy,
         open: () => connectToDiscoveryEtcd(access, key),
+        ingress: this.access.ingress && { folder: join(folder, 'ingress'), httpsPort },
         servicesAuthority: join(folder, 'services-ca.crt'),
         settings: { statsSocket: join(folder, 'stats.sock'), bind: '127.0.0.1', httpPort },
       }),
@@ -210,8 +230,31 @@ export class HollowZone {
     );
   }
 
-  #writeKubeconfig(): void {
-    const { server, caFile, certFile, keyFile } = this.access.kubernetes;
+  /** The controller has the same rights as on a border. */
+  async #startIngressController(accessOf: (certificate: string) => EtcdAccess): Promise<void> {
+    const [{ signal }, { kubernetes, ingress: settings }] = [this.#stopping, this.access];
+    if (settings === undefined) return;
+    for (const object of INGRESS_CONTROLLER_OBJECTS)
+      await createKubernetesObjectClient(kubernetes, signal).create(object, '');
+    const [kubeconfig, access] = [`${this.kubeconfig}-ingress`, accessOf('discovery-ingress')];
+    this.#writeKubeconfig(
+      kubeconfig,
+      this.#servers.issue('ingress-controller', { commonName: 'ingress', organization: INGRESS_GROUP }),
+    );
+    this.#agents.push(
+      runIngressController({
+        signal,
+        settings,
+        instanceId: INSTANCE_IDS['border-0'],
+        address: { ip: '127.0.0.1' },
+        api: new KubernetesApi(kubeconfig),
+        open: () => connectToDiscoveryEtcd(access, INGRESS_CHANGED_KEY),
+      }),
+    );
+  }
+
+  #writeKubeconfig(path: string, { caFile, certFile, keyFile }: TlsFiles): void {
+    const { server } = this.access.kubernetes;
     const user = { 'client-certificate': certFile, 'client-key': keyFile };
     const document = {
       apiVersion: 'v1',
@@ -221,7 +264,7 @@ export class HollowZone {
       users: [{ name: 'admin', user }],
       contexts: [{ name: 'zone', context: { cluster: 'zone', user: 'admin' } }],
     };
-    writeFileSync(this.kubeconfig, JSON.stringify(document));
+    writeFileSync(path, JSON.stringify(document));
   }
 
   /** Registers a node as its kubelet would, and removes its taints as admission would. */

@@ -137,6 +137,11 @@ export class RolloutChecks {
       });
   }
 
+  /** Records the result of a check that only one kind of workload has. */
+  pass(service: string, check: CheckName, note: string | undefined): void {
+    this.#passed.set(keyOf(service, check), note ? { note } : {});
+  }
+
   /** Reports in the result of its next canary or soak that a service did not have the planned share of the traffic. */
   noteSharedTraffic(service: string): void {
     this.#shared.add(service);

@@ -6,6 +6,7 @@ import type {
   PublicCertificate,
   RouterReport,
   ServiceRoute,
+  IngressSummary,
 } from '../../../domain/discovery/values.ts';
 import { readZoneState } from '../../../planning/zones/zone-state.ts';
 import { formatTable } from '../../../planning/text/table.ts';
@@ -32,17 +33,23 @@ export const printRoutes = (output: Output, name: string | undefined): Promise<E
 
 /** Formats a zone's routes, routers and certificates. Problems come last, where they are easiest to see. */
 function formatZoneRoutes(domain: string, state: DiscoveryState): string {
-  const { services, routers, nodeRouters, frozen, problems, certificates = {} } = state;
+  const { services, routers, nodeRouters, frozen, problems, certificates = {}, ingresses = [] } = state;
   const rows = Object.entries(services).map(([service, view]) => [
     service,
-    reachedBy(service, view),
+    reachedBy(service, view, ingresses),
     instancesText(view) || 'none',
   ]);
+  const ingressRows = ingresses.flatMap(({ ingress, routes }) =>
+    routes.map(({ route, backend, endpoints }) => [ingress, route, backend, String(endpoints)]),
+  );
   const list = (title: string, lines: readonly string[]) =>
     lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${line}`)];
   return [
     `${domain}:`,
     rows.length === 0 ? 'No services are routed' : formatTable(['service', 'reached by', 'instances'], rows),
+    ...(ingressRows.length === 0
+      ? []
+      : ['', formatTable(['Ingress', 'route', 'Service', 'endpoints'], ingressRows)]),
     ...list('routers:', [
       ...Object.entries({ ...routers, ...nodeRouters?.late }).map(
         ([id, report]) => `${id}  ${routerText(report)}`,
@@ -63,6 +70,10 @@ function formatZoneRoutes(domain: string, state: DiscoveryState): string {
       'skipped, not routed:',
       problems.map(({ key, reason }) => `${key}: ${reason}`),
     ),
+    ...list(
+      'problems of Ingresses:',
+      ingresses.flatMap((one) => one.problems.map((problem) => `${one.ingress}: ${problem}`)),
+    ),
   ].join('\n');
 }
 
@@ -75,11 +86,18 @@ function instancesText(view: ServiceRoute): string {
     .join(', ');
 }
 
-const reachedBy = (service: string, { scheme, names, hostPort, signIn }: ServiceRoute): string =>
+const reachedBy = (
+  service: string,
+  { scheme, names, hostPort, signIn }: ServiceRoute,
+  ingresses: readonly IngressSummary[],
+): string =>
   scheme !== 'tcp'
     ? `${[service, ...names].join(', ')}${signIn ? ' (sign-in required)' : ''}`
     : hostPort === undefined
-      ? 'internal only'
+      ? ingresses
+          .filter((one) => one.services.includes(service))
+          .map(({ ingress }) => `Ingress ${ingress}`)
+          .join(', ') || 'internal only'
       : `TCP port ${hostPort}`;
 
 function certificateText({ notAfter, error, retryAt }: PublicCertificate): string {

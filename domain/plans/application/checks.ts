@@ -1,13 +1,18 @@
 /** The checks of an application's release. */
-import { startsNewPods, type DeploymentChange, type LivePlan } from '../../applications/release.ts';
-import { planChecks, soakOnly, type ServiceChecks } from '../service/checks.ts';
+import {
+  startsNewPods,
+  type DeploymentChange,
+  type LivePlan,
+  changesCluster,
+} from '../../applications/release.ts';
+import { planChecks, soakOnly, type ServiceChecks, routesOnly } from '../service/checks.ts';
 import { soakSecondsOf } from '../service/rollout-settings.ts';
 import type { ReleasedService, ReleasePlan } from './plan.ts';
 
 export const deploymentChecksOf = (
   { options }: Pick<ReleasePlan, 'options'>,
   one: ReleasedService,
-  { method, reason = 'its pods are running already', count, trialSize }: DeploymentChange,
+  { method, reason = 'its pods are running already', count, trialSize, ingress }: DeploymentChange,
 ): ServiceChecks =>
   planChecks({
     ...one,
@@ -15,6 +20,7 @@ export const deploymentChecksOf = (
     count,
     room: trialSize,
     isFirst: method === 'install',
+    isBehindIngress: ingress !== undefined,
     obstacles: { canary: method === 'trial' ? undefined : `there is no trial, because ${reason}` },
   });
 
@@ -40,9 +46,13 @@ export function otherWorkloadChecks({ services, options }: ReleasePlan, live: Li
     .map(({ label }) => soakOnly(label, seconds, 'the border has an older image'));
 }
 
+export const routeChecksOf = ({ request, options }: ReleasePlan, live: LivePlan): ServiceChecks[] =>
+  live.routes && changesCluster(live) ? [routesOnly(request.application, options)] : [];
+
 export const releaseChecksOf = (plan: ReleasePlan, live: LivePlan): ServiceChecks[] => [
   ...rolledDeployments(plan, live).map(({ checks }) => checks),
   ...otherWorkloadChecks(plan, live),
+  ...routeChecksOf(plan, live),
 ];
 
 /** The hooks belong to the whole application, so the setting of any one service counts. */

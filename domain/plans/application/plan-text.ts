@@ -8,7 +8,7 @@ import { formatMetricGateThreshold } from '../../services/spec/strategy.ts';
 import { formatServiceInstanceRange } from '../../services/state/instances.ts';
 import { printable } from '../../text/printable.ts';
 import type { ObjectRef } from '../../zone/kubernetes/initial-resources.ts';
-import { deploymentChecksOf, otherWorkloadChecks, runsHooksAfterChecks } from './checks.ts';
+import { deploymentChecksOf, otherWorkloadChecks, runsHooksAfterChecks, routeChecksOf } from './checks.ts';
 import type { ReleasedService, ReleasePlan } from './plan.ts';
 import {
   startsNewPods,
@@ -50,6 +50,13 @@ export function formatReleasePlan(plan: ReleasePlan, live: LivePlan | undefined)
     ...(live?.spared ?? []).map(({ label, reason }) =>
       line('leave', `${label}, because ${printable(reason)}`),
     ),
+    ...(live ? routeChecksOf(plan, live) : [])
+      .flatMap(({ listed }) => listed)
+      .map(({ skipped }) =>
+        skipped
+          ? line('skipped', `routes: ${skipped}`)
+          : line('checks', 'routes: each route of an Ingress that works must keep working'),
+      ),
     ...plan.services.flatMap((one) => serviceLines(plan, one, changes.get(one.service))),
     ...(live ? otherWorkloadChecks(plan, live) : []).flatMap((one) => [
       `${one.service}: Kubernetes starts its pods`,
@@ -90,9 +97,14 @@ function serviceLines(
   const { service, spec, version, definition, definedAs } = one;
   const { name = '', namespace } = spec.from ?? {};
   const label = objectLabel({ apiVersion: 'apps/v1', kind: 'Deployment', name, namespace });
-  const routing = isEqualJson(definition, definedAs)
-    ? []
-    : [line('routing', routingText(service, definition))];
+  const isOnlyBehindIngress =
+    change?.ingress && !definedAs && definition.scheme === 'tcp' && !definition.hostPort;
+  const routing = [
+    ...(isOnlyBehindIngress || isEqualJson(definition, definedAs)
+      ? []
+      : [line('routing', routingText(service, definition))]),
+    ...list('ingress', change?.ingress?.routes ?? []),
+  ];
   if (change?.method === 'none') return [`${service}: ${label} stays (${version})`, ...routing];
   return [
     `${service}: ${change?.method === 'install' ? 'start' : 'update'} ${label} (${version})`,

@@ -131,6 +131,7 @@ function temporarySpec(manifest: ZoneManifest, number: number, zones: readonly K
     awsRoles: undefined,
     backups: undefined,
     hosts: undefined,
+    ingress: undefined,
     selfReplace: undefined,
     signIn: undefined,
   };

@@ -18,6 +18,7 @@ export interface CheckedChange {
   readonly options: RolloutOverrides['options'];
   readonly count: number;
   readonly isFirst: boolean;
+  readonly isBehindIngress?: boolean;
   /** How many new pods may run beside all old ones. */
   readonly room: number;
   /** By check, why this workload or its zone cannot run it. */
@@ -81,6 +82,14 @@ export const soakOnly = (service: string, soakSeconds: number, obstacle?: string
   };
 };
 
+/** The check that the routes of an application's Ingresses still lead to pods. */
+export const routesOnly = (application: string, { rollback }: CheckedChange['options']): ServiceChecks => ({
+  service: application,
+  canary: [],
+  soakSeconds: 0,
+  listed: [{ service: application, check: 'routes', ...(rollback && { skipped: ROLLBACK }) }],
+});
+
 function reasonsToSkip(change: CheckedChange): NonNullable<CheckedChange['obstacles']> {
   const { options, isFirst, obstacles = {} } = change;
   if (options.rollback) return { canary: ROLLBACK, 'error guard': ROLLBACK, 'metric gate': ROLLBACK };
@@ -92,9 +101,9 @@ function reasonsToSkip(change: CheckedChange): NonNullable<CheckedChange['obstac
   };
 }
 
-function whyNoRequestIsChecked({ spec, definition }: CheckedChange): string | undefined {
+function whyNoRequestIsChecked({ spec, definition, isBehindIngress }: CheckedChange): string | undefined {
   if (spec.strategy?.error_threshold === 'off') return 'error_threshold is off, so no requests are checked';
-  if (definition.scheme !== 'tcp') return undefined;
+  if (isBehindIngress || definition.scheme !== 'tcp') return undefined;
   const reason = definition.hostPort === undefined ? 'is not published' : 'is published over TCP';
   return `the service ${reason}, so no requests are checked`;
 }

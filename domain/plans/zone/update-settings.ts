@@ -43,7 +43,15 @@ export interface SettingsPlan {
 }
 
 /** The keys of the zone file that this module plans for. */
-export const SETTING_KEYS = ['monitoring', 'alerts', 'https', 'signIn', 'resources', 'awsRoles'] as const;
+export const SETTING_KEYS = [
+  'monitoring',
+  'alerts',
+  'https',
+  'ingress',
+  'signIn',
+  'resources',
+  'awsRoles',
+] as const;
 
 export const changedSettingKeys = (before: ZoneSpec, after: ZoneSpec) =>
   SETTING_KEYS.filter((key) => !isEqualJson(settingOf(before, key), settingOf(after, key)));

@@ -1,9 +1,9 @@
 /** The checks of a roll, as they appear in the JSON of its plan and its result. */
 
-export type CheckName = 'canary' | 'error guard' | 'soak' | 'metric gate';
+export type CheckName = 'canary' | 'error guard' | 'soak' | 'metric gate' | 'routes';
 
 export interface PlannedCheck {
-  /** A service, or another workload of its application, such as `StatefulSet shop/db`. */
+  /** A service, its application, or another workload of that, such as `StatefulSet shop/db`. */
   readonly service: string;
   readonly check: CheckName;
   /** Why the check does not run. */

@@ -70,6 +70,8 @@ export const serviceDeploymentSchema = serviceObjectsSchema.extend({
   isInServicesFile: z.literal(true).optional(),
   /** Set if `replicas` comes from `num_instances` in the services file. */
   overridesReplicas: z.literal(true).optional(),
+  /** The keys of the service's `strategy` that come from the Deployment's annotation. */
+  annotatedKeys: z.array(z.string()).optional(),
   /** Set if a later bundle has the application's other objects. */
   isSuperseded: z.literal(true).optional(),
   /** Set if the bundle was written by 0.4.0, and so has no Deployment. */

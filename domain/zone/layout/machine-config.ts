@@ -7,6 +7,9 @@ import { apiServerSignInSetting, routerSignIn } from '../spec/sign-in.ts';
 import { COMPONENT_VERSIONS } from '../spec/versions.ts';
 import { externalHostsSetting } from '../../machines/host-relay.ts';
 import { componentSettingsFor } from '../../machines/component-settings.ts';
+import type { IngressSettings } from '../../machines/ingress.ts';
+import { type ZoneSpec, zoneDomain } from '../spec/spec.ts';
+import { hasPublicDomain } from '../dns/public-domain.ts';
 
 /**
  * The URL at which a machine reaches the Kubernetes API: a director's own API server, or a local proxy to all
@@ -67,6 +70,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
       ...(role === 'director' && spec.kubernetes.encryptSecrets && { encryptSecrets: true }),
       ...(role !== 'border' && spec.kubernetes.hardened && { hardened: true }),
       ...(role === 'director' && apiServerSignInSetting(spec.signIn)),
+      ...(role === 'director' && spec.ingress && { ingressController: true }),
       dnsIp: addresses.dnsServiceIp,
       versions: { kubernetes: spec.kubernetes.version, ...COMPONENT_VERSIONS },
     },
@@ -84,6 +88,7 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
         alerts: spec.alerts,
         awsRoles: spec.awsRoles,
         router: spec.router,
+        ingress: ingressSettingsOf(spec),
         networkPolicy: spec.kubernetes.networkPolicy
           ? { machineCidrs: [addresses.vpcCidr, ...(spec.hosts ? [spec.hosts.cidr] : [])] }
           : undefined,
@@ -91,6 +96,19 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
       },
       AGENTS,
     ),
+  };
+}
+
+/** Returns `undefined` if the zone serves no Ingresses. */
+export function ingressSettingsOf(spec: ZoneSpec): IngressSettings | undefined {
+  if (spec.ingress === undefined) return undefined;
+  const [{ classes = [], sharedHosts = [] }, domain] = [spec.ingress, zoneDomain(spec)];
+  return {
+    classes,
+    sharedHosts,
+    domains: [...new Set([domain, spec.https?.domain ?? domain])],
+    ...(hasPublicDomain(spec) && { hostname: `border.${domain}` }),
+    ...(spec.https && { ordersCertificates: true }),
   };
 }
 

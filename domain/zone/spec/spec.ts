@@ -53,6 +53,7 @@ import { hasSlotsForMaximums, initialWorkerSlots, maxWorkerNodes } from '../layo
 import { publicDomainProblems, type PublicDomainFields } from '../dns/public-domain.ts';
 import { hasScalingPool, poolBounds } from './pool-size.ts';
 import { existingVpcProblems, existingVpcSchema, type ExistingVpc } from './existing-vpc.ts';
+import { ingressSchema } from './ingress.ts';
 
 /** The severities that the zone's Prometheus rules use. */
 const severity = z.enum(['page', 'ticket'], { error: '"page" or "ticket"' });
@@ -259,6 +260,7 @@ const fields = z.strictObject({
   certificates,
   dns,
   https: httpsSchema,
+  ingress: ingressSchema,
   signIn: signInSchema,
   awsRoles: z.boolean().optional().meta({
     description:

@@ -87,7 +87,10 @@ const CHANGES: readonly Change[] = [
       'demand.watch',
     ],
   },
-  { release: '0.6.0', added: names('application.shareTraffic application.watchWorkload') },
+  {
+    release: '0.6.0',
+    added: names('application.routes application.shareTraffic application.watchWorkload ingress.preview'),
+  },
 ];
 
 /** Whether the version `release` is older than `than`. Parts compare numerically, so `0.2.0` is older than `0.10.1`. */

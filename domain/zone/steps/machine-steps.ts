@@ -30,6 +30,7 @@ import { securityGroupRulesStep, securityGroupStep } from './rules.ts';
 import { persistentResourceSteps, persistentVolumeAndEniSettings } from './slot-steps.ts';
 import { pickPoolSettings } from '../../resources/instance-pool-settings.ts';
 import { poolSecurityGroupsNeededBy } from './pool-security-groups.ts';
+import { ingressSetting } from '../../machines/ingress.ts';
 
 /** Renders a machine's user data. Injected, because `domain/` must not import `machine/`. */
 export type RenderUserData = (config: MachineConfigInput) => string;
@@ -151,6 +152,7 @@ const certificates = (layout: ZoneLayout, machine: MachinePlan): PlannedStep => 
       ...monitoringSetting(layout.spec),
       ...externalHostsSetting(layout.spec),
       ...networkPolicySetting(machine.role, layout.spec.kubernetes),
+      ...ingressSetting(machine.role, layout.spec),
     },
     ...(getsSecretsKey(layout, machine) && { encryptSecrets: true }),
   },

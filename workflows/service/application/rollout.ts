@@ -10,6 +10,7 @@ import {
   rolledDeployments,
   runsHooksAfterChecks,
   type RolledDeployment,
+  routeChecksOf,
 } from '../../../domain/plans/application/checks.ts';
 import type { ReleasedService, ReleasePlan } from '../../../domain/plans/application/plan.ts';
 import type { ServiceChecks } from '../../../domain/plans/service/checks.ts';
@@ -54,7 +55,11 @@ export class DeploymentRollout implements Workload {
     this.#others = this.#isStrict ? otherWorkloadChecks(plan, live) : [];
     this.#batches = new ReleaseBatches(plan, release);
     this.name = release.application;
-    this.planned = [...this.#rolled.map(({ checks }) => checks), ...this.#others];
+    this.planned = [
+      ...this.#rolled.map(({ checks }) => checks),
+      ...this.#others,
+      ...routeChecksOf(plan, live),
+    ];
     this.checks = new RolloutChecks(operation, plan, this);
     this.traffic = new ReleaseTraffic(operation, plan, release, this.#rolled);
   }
@@ -86,6 +91,7 @@ export class DeploymentRollout implements Workload {
   async startPods(tryCanary: (canary: Canary) => Promise<void>): Promise<void> {
     const first = sizesOf(this.#rolled, (one) => this.#stepsOf(one)[0]?.count ?? one.change.trialSize);
     await this.#operation.asStep(`start ${this.name}`, () => this.#start(first));
+    await this.#checkRoutes(false);
     for (let step = 0; this.#canariesAt(step).length > 0; step++) await tryCanary(this.#canaryAt(step));
     const planned = sizesOf(this.#rolled, ({ change }) => change.trialSize);
     if (!isEqualJson(first, planned)) await this.#watching(() => this.#growTrials(planned));
@@ -105,6 +111,24 @@ export class DeploymentRollout implements Workload {
   }
 
   async handOver(): Promise<void> {
+    await this.#handOverTrials();
+    await this.#checkRoutes(true);
+  }
+
+  async #checkRoutes(isLast: boolean): Promise<void> {
+    const [{ routes, changes }, [planned]] = [this.#live, routeChecksOf(this.#plan, this.#live)];
+    if (!routes || !planned || planned.listed.some(({ skipped }) => skipped)) return;
+    const changesPolicies = !isLast && changes.some(({ label }) => label.startsWith('NetworkPolicy '));
+    await this.#watching(async () => {
+      const note = await this.#operation.waitOrThrow['application.routes'](
+        { routes, isLast, changesPolicies },
+        releaseWaitOptions(this.#plan, `the routers to serve the Ingresses of ${this.name}`),
+      );
+      if (isLast) this.checks.pass(this.name, 'routes', note);
+    });
+  }
+
+  async #handOverTrials(): Promise<void> {
     const tried = this.#rolled.filter(({ service }) => service in this.#trials);
     if (tried.length === 0) return;
     this.#hasHandedOver = true;
@@ -148,7 +172,7 @@ export class DeploymentRollout implements Workload {
   /** With a `count` of 0, only the requests are watched. */
   #watchOf(one: RolledDeployment, count = this.#trials[one.service] ?? one.change.count): Watch {
     const { service, spec, change, checks } = one;
-    const { hash, formerCount } = change;
+    const [{ hash, formerCount, ingress }, { health }] = [change, servicePodSettingsOf(spec)];
     const input = {
       zone: this.#plan.zone,
       service,
@@ -156,7 +180,10 @@ export class DeploymentRollout implements Workload {
       generation: WHOLE_DEPLOYMENT,
       first: blockOfTemplate(hash),
       count,
-      health: servicePodSettingsOf(spec).health,
+      health:
+        health.type === 'none' && ingress?.port
+          ? { ...health, type: 'tcp' as const, port: ingress.port }
+          : health,
       deployment: { ...deploymentNameOf(one), hash, formerCount, count: change.count },
       ...errorGuardOf(this.#operation, checks, this.traffic.attempt),
     };

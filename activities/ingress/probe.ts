@@ -1,0 +1,40 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import type { IngressState } from './state.ts';
+import type { IngressRoute } from '../../domain/discovery/ingress-table.ts';
+import { splitHostPort } from '../../domain/network/host-port.ts';
+
+const TIMEOUT_MS = 2_000;
+const MAX_PROBED = 5;
+
+/** Connects to a backend as the routers do. Returns `undefined` if one of its endpoints accepts the connection. */
+export async function whyBackendIsDown(
+  { table, endpointsOf }: IngressState,
+  { backend: id = '' }: IngressRoute,
+): Promise<string | undefined> {
+  const backend = table.backends.get(id);
+  if (backend === undefined) return 'it is not served';
+  const endpoints = endpointsOf(backend).slice(0, MAX_PROBED);
+  if (endpoints.length === 0)
+    return backend.problem ?? `Service "${backend.service}" has no ready pod for port ${backend.port}`;
+  try {
+    await Promise.any(endpoints.map((address) => connectTo(address, backend.policy.tls === true)));
+    return undefined;
+  } catch (error) {
+    const { name, code } = (error as AggregateError).errors[0] as NodeJS.ErrnoException;
+    const why =
+      name === 'AbortError' ? 'no answer, as under a NetworkPolicy that does not admit the borders' : code;
+    return `the border cannot connect to ${endpoints[0]} of Service "${backend.service}": ${why}`;
+  }
+}
+
+async function connectTo(address: string, usesTls: boolean): Promise<void> {
+  const target = splitHostPort(address);
+  const socket = usesTls ? connectTls({ ...target, rejectUnauthorized: false }) : connect(target);
+  try {
+    await once(socket, usesTls ? 'secureConnect' : 'connect', { signal: AbortSignal.timeout(TIMEOUT_MS) });
+  } finally {
+    socket.destroy();
+  }
+}
