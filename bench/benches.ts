@@ -15,6 +15,7 @@ import { attachedBackup } from './benches/attached-backup.ts';
 import { application } from './benches/application.ts';
 import { autoscaling } from './benches/autoscaling.ts';
 import { assessment } from './benches/assessment.ts';
+import { ingress } from './benches/ingress.ts';
 
 export const BENCHES: readonly Bench[] = [
   start,
@@ -27,6 +28,7 @@ export const BENCHES: readonly Bench[] = [
   autoscaling,
   badRelease,
   application,
+  ingress,
   backup,
   attachedBackup,
   assessment,

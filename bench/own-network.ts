@@ -13,6 +13,19 @@ const SET_UP = [
   ...POD_RANGES.map((range) => `ip route add local ${range} dev lo`),
 ].join(' && ');
 
+/** The arguments of `unshare`. The PID namespace ensures that all child processes die with the command. */
+export const ownNetworkArguments = (command: readonly string[]): string[] => [
+  '--net',
+  '--pid',
+  '--fork',
+  '--kill-child',
+  '--mount-proc',
+  'sh',
+  '-c',
+  `${SET_UP} && "$0" "$@"`,
+  ...command,
+];
+
 /**
  * @param file a module that sends progress lines over IPC, and finally a result object
  * @param task passed to the module as a JSON argument
@@ -24,9 +37,7 @@ export async function inOwnNetwork<T extends object>(
   say: (line: string) => void,
 ): Promise<T> {
   const command = [process.execPath, file, JSON.stringify(task)];
-  // The PID namespace ensures that all child processes die with the module.
-  const namespaces = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
-  const child = spawn('unshare', [...namespaces, 'sh', '-c', `${SET_UP} && "$0" "$@"`, ...command], {
+  const child = spawn('unshare', ownNetworkArguments(command), {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   });
   let result: T | undefined;

@@ -281,6 +281,27 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
       },
     ],
   },
+  ingress: {
+    method:
+      'The router and Traefik 3.7 serve the same Ingresses, each with its own Service, in the zone of [hollow-roll](#hollow-roll). Traefik has its defaults, but applies changes after 100 ms instead of 2 s. By turns, `wrk` sends plain HTTP to each over 32 keep-alive connections for 5 s. The backend, a second HAProxy, answers with two bytes, and all programs share the cores. The time for one more Ingress runs from its creation to its first answer, under 100 requests per second to another host.',
+    tables: [
+      {
+        head: ['', 'zonewright', 'Traefik'],
+        rows: [
+          ['1 Ingress', 'requests'],
+          ['1 Ingress', '99th percentile'],
+          ['1,000 Ingresses', 'requests'],
+          ['1,000 Ingresses', '99th percentile'],
+          ['1,000 Ingresses', 'one more is served'],
+          ['1,000 Ingresses', 'failed requests'],
+        ].map(([group, figure]) => [
+          `${group}: ${figure}`,
+          `${group}/zonewright: ${figure}`,
+          `${group}/Traefik: ${figure}`,
+        ]),
+      },
+    ],
+  },
   backup: {
     method:
       "Backs up an etcd with 400 MB of values, which compress to a fifth, to the sandbox's S3 server. The proof downloads and restores the backup, starts etcd and an API server on it, and compares the data. Its baseline only downloads and restores, which is also what a new director does during `etcd restore`. Peak memory is what the backup adds to its process.",

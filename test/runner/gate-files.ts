@@ -73,6 +73,8 @@ export const GATE_FILES = {
     'test/clients/library/client.test.ts': 1.2,
     'test/clients/library/types.test.ts': 0.9,
     'test/faults/etcd-upkeep.test.ts': 2.1,
+    'test/ingress/releases.test.ts': 2.2,
+    'test/ingress/traefik.test.ts': 0.6,
     'test/project/json-page.test.ts': 1.1,
     'test/project/touch-count.test.ts': 2.6,
     'test/planning/charts.test.ts': 0.1,
@@ -145,6 +147,7 @@ export const GATE_FILES = {
     'test/zone/adopted.test.ts': 8.1,
     'test/zone/failover.test.ts': 2.2,
     'test/zone/service-options.test.ts': 3.2,
+    'test/zone/ingress.test.ts': 13,
     'test/zone/hardening.test.ts': 6.8,
   },
   'story: optional settings': {

@@ -17,7 +17,7 @@ import { readWithFixtures } from './inputs.ts';
 
 /** Unit tests that create namespaces or listen on port 53. */
 const UNIT_TESTS_WITH_ROOT =
-  /^test\/(agents\/(alerts|api-proxy|control-plane|kept-logs|network-policy)|clients\/slack\/(second-person|workflows))\.test\.ts$/;
+  /^test\/(agents\/(alerts|api-proxy|control-plane|kept-logs|network-policy)|ingress\/\w+|clients\/slack\/(second-person|workflows))\.test\.ts$/;
 /** Files of the later stages that start no sandbox, or that skip the tests which do. */
 const OTHERS_WITHOUT_ROOT =
   /^test\/(faults\/sweeps|sandbox\/(kernel-limits|load|metadata)|services\/(hollow|bad-releases)|system\/(bad-input|light-demo|temporal-cluster))\.test\.ts$/;

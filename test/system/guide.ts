@@ -25,12 +25,13 @@ export function readGuide(page: string, replacements: Readonly<Record<string, st
   }));
 }
 
-/** Puts `zonewright` and `kubectl` into `folder/bin`, and returns a PATH that starts with that folder. */
+/** Puts `zonewright`, `kubectl` and `helm` into `folder/bin`, and returns a PATH that starts with that folder. */
 export async function installCommands(folder: string): Promise<string> {
   const bin = join(folder, 'bin');
   mkdirSync(bin);
   const launcher = `#!/bin/sh\nexec '${process.execPath}' '${join(ROOT, 'clients/cli/main.ts')}' "$@"\n`;
   writeFileSync(join(bin, 'zonewright'), launcher, { mode: 0o755 });
   symlinkSync(await obtainToolByName('kubectl'), join(bin, 'kubectl'));
+  symlinkSync(await obtainToolByName('helm'), join(bin, 'helm'));
   return bin + delimiter + process.env['PATH'];
 }

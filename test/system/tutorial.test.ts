@@ -15,6 +15,7 @@ const SANDBOX_HOME = '/var/lib/zonewright/tutorial';
 const EXIT_CODES: readonly (readonly [command: RegExp, code: number])[] = [
   [/ --wait 45s$/, 4],
   [/^zonewright op show .* --follow$/, 1],
+  [/image.tag=broken/, 1],
 ];
 
 interface ShellResult {
@@ -104,7 +105,7 @@ describe('docs/start/tutorial.md', () => {
 
   test('the second generation keeps serving during the broken roll and after the drain', () => {
     assert.deepEqual(
-      outputsOf('curl ').map((response) => response.replace(/-\d+\n$/, '')),
+      outputsOf('curl -sS http://').map((response) => response.replace(/-\d+\n$/, '')),
       ['Hello from hello-g1', ...Array.from({ length: 3 }, () => 'Good morning from hello-g2')],
     );
   });
@@ -116,6 +117,11 @@ describe('docs/start/tutorial.md', () => {
       instances.map((line) => line.replace(/ .* (healthy, routed) .*/, ' $1')),
       ['@3 healthy, routed', '@4 healthy, routed'],
     );
+  });
+
+  test('the chart keeps its good version after the bad release', () => {
+    assert.deepEqual(outputsOf('curl -sS $SHOP'), ['Hello from version 1\n', 'Hello from version 2\n']);
+    assert.match(outputOf('sort -u statuses'), /^200\n$/);
   });
 
   test('the backup is proven, and worker-2 has replaced worker-0', () => {

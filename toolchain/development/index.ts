@@ -19,6 +19,7 @@ import { postgresql, temporalServer, temporalSqlTool } from './temporal-cluster.
 import { temporalTestServer } from './temporal-test-server.ts';
 import type { Tool } from '../tool.ts';
 import { zlint } from './zlint.ts';
+import { traefik, wrk } from './traefik.ts';
 
 export const DEVELOPMENT_TOOLS = {
   'temporal-test-server': temporalTestServer,
@@ -50,4 +51,6 @@ export const DEVELOPMENT_TOOLS = {
   'kubernetes-e2e-images': kubernetesE2eImages,
   'argo-rollouts': argoRollouts,
   packer,
+  traefik,
+  wrk,
 } as const satisfies Record<string, Tool>;

@@ -25,6 +25,8 @@ export const OPTIONAL_TOOLS: readonly ToolName[] = [
   'slim-root',
   'temporal-server',
   'temporal-sql-tool',
+  'traefik',
+  'wrk',
   'zlint',
 ];
 

@@ -28,7 +28,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 reproducible='--sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner'
 
-# pack NAME FOLDER COMMAND: writes /usr/share/zonewright/images/NAME.tar, tagged zonewright.dev/NAME:1
+# pack NAME FOLDER COMMAND [TAG]: writes an archive of zonewright.dev/NAME:TAG to /usr/share/zonewright/images. Default tag: 1.
 pack() {
   tar $reproducible -C "$work/$2" -cf "$work/layer.tar" .
   diff=$(sha256sum "$work/layer.tar" | cut -d' ' -f1)
@@ -36,9 +36,9 @@ pack() {
 {"architecture":"$(dpkg --print-architecture)","os":"linux","created":"1970-01-01T00:00:00Z","config":{"Env":["PATH=/bin"],$3},"rootfs":{"type":"layers","diff_ids":["sha256:$diff"]}}
 JSON
   cat > "$work/manifest.json" <<JSON
-[{"Config":"config.json","RepoTags":["zonewright.dev/$1:1"],"Layers":["layer.tar"]}]
+[{"Config":"config.json","RepoTags":["zonewright.dev/$1:${4:-1}"],"Layers":["layer.tar"]}]
 JSON
-  tar $reproducible -C "$work" -cf "/usr/share/zonewright/images/$1.tar" config.json layer.tar manifest.json
+  tar $reproducible -C "$work" -cf "/usr/share/zonewright/images/$1${4:+-$4}.tar" config.json layer.tar manifest.json
 }
 
 install -d "$work/busybox/bin" "$work/busybox/etc" "$work/busybox/www"
@@ -51,6 +51,26 @@ done
 echo 'root:x:0:0:root:/:/bin/sh' > "$work/busybox/etc/passwd"
 pack pause busybox '"Cmd":["/bin/sleep","infinity"]'
 pack busybox busybox '"Cmd":["/bin/sh"]'
+
+# The tutorial's web server, for charts that cannot set a command. The version "broken" answers only /healthz without an error.
+cp -a "$work/busybox" "$work/hello"
+install -d "$work/hello/www/cgi-bin"
+echo ok > "$work/hello/www/healthz"
+cat > "$work/hello/bin/hello" <<'SCRIPT'
+#!/bin/sh
+trap 'exit 0' TERM
+VERSION=$1 httpd -f -p 80 -h /www &
+wait
+SCRIPT
+cat > "$work/hello/www/cgi-bin/index.cgi" <<'SCRIPT'
+#!/bin/sh
+[ "$VERSION" = broken ] && status='500 Internal Server Error' || status='200 OK'
+printf 'HTTP/1.0 %s\r\nContent-Type: text/plain\r\n\r\nHello from version %s\n' "$status" "$VERSION"
+SCRIPT
+chmod 0755 "$work/hello/bin/hello" "$work/hello/www/cgi-bin/index.cgi"
+for tag in 1 2 broken; do
+  pack hello hello "\"Cmd\":[\"/bin/hello\",\"$tag\"]" "$tag"
+done
 
 install -d "$work/coredns/bin"
 install -m 0755 /usr/local/bin/coredns "$work/coredns/bin/coredns"

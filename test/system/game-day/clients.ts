@@ -3,6 +3,7 @@ import { startHttpLoadGenerator } from '../../../sandbox/load/load.ts';
 import { lookup } from '../../zone/own-zone.ts';
 import { record } from './commands.ts';
 import { SERVICES } from './model.ts';
+import { INGRESS_HOST } from './releases.ts';
 
 /** Requests per second to each service. Those to `web` reuse their connections. */
 const RATE = 5;
@@ -39,8 +40,15 @@ export class Clients {
   /** Returns once the requests of the previous period have ended, so that a fault that follows cannot hit them. */
   async #begin(maxFailures, why) {
     const loads = SERVICES.map((service) => {
-      const url = `http://border.${this.#domain}/${service}/`;
-      return startHttpLoadGenerator({ url, rate: RATE, keepAlive: service === 'web', lookup: lookup() });
+      const border = `http://border.${this.#domain}/`;
+      const target =
+        service === 'api' ? { url: border, host: INGRESS_HOST } : { url: `${border}${service}/` };
+      return startHttpLoadGenerator({
+        ...target,
+        rate: RATE,
+        keepAlive: service === 'web',
+        lookup: lookup(),
+      });
     });
     const previous = this.#period;
     this.#period = { loads, maxFailures, why, versions: this.#versions, since: process.uptime() };

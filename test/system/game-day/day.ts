@@ -20,6 +20,7 @@ export class Day {
       { instanceType: 't3.large', count: 2, maxSurge: 2, spot: true },
       dedicatedPool('batch', { instanceType: 't3.small', max: 2 }),
     ],
+    ingress: {},
     backups: { every: '10m', keep: { last: 50 } },
   });
   clients = new Clients(this.zone.domain, (finding) => this.report(finding));

@@ -2,8 +2,11 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FOLDER, kubectlOnBorder, podsOf, record } from './commands.ts';
+import { ingress } from '../../ingress/fixture.ts';
 
 const IMAGE = 'zonewright.dev/busybox:1';
+/** The clients of `api` reach it through an Ingress with this host. */
+export const INGRESS_HOST = 'orders.example.test';
 const metricJson = (value) => JSON.stringify({ data: { resultType: 'scalar', result: [0, String(value)] } });
 
 /** Every instance answers `/` with its version, and Prometheus queries with the content of a file. */
@@ -125,6 +128,13 @@ function manifestsOf(release) {
     migration,
     { apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec },
     { apiVersion: 'policy/v1', kind: 'PodDisruptionBudget', metadata, spec: { selector, minAvailable: 1 } },
+    {
+      apiVersion: 'v1',
+      kind: 'Service',
+      metadata,
+      spec: { selector: labels, ports: [{ port: 80, targetPort: 8080 }] },
+    },
+    ingress(release.service, [[INGRESS_HOST, '/', 'Prefix', release.service]]),
   ];
 }
 
