@@ -5,7 +5,7 @@ import { temporalNow } from '../runtime/clock.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import type { InstancePod } from '../service/instance-pods.ts';
 import { isEvicted, judgePod, lastExitsOf, type SeenPods } from '../service/pod-health.ts';
-import { retryAtOnce } from '../service/soak.ts';
+import { retryAtOnce, type WatchResult } from '../service/soak.ts';
 import { pollCheck } from '../service/watch-changes.ts';
 import { ApplicationCluster, type ApplicationAccess } from './cluster.ts';
 import { isOutdated, listPodsOf } from './workloads.ts';
@@ -32,7 +32,7 @@ const hasEndedWell = (pod: InstancePod): boolean =>
 export function watchWorkload(
   access: ApplicationAccess,
   { application, workload, seconds = Infinity }: WorkloadWatch,
-): Promise<void> {
+): Promise<WatchResult> {
   const [cluster, { label }] = [new ApplicationCluster(access, application), workload];
   const progress = (lastHeartbeatDetails() as Progress | undefined) ?? { since: temporalNow(), seen: {} };
   return pollCheck(access, async () => {
@@ -55,5 +55,6 @@ export function watchWorkload(
     if (staying.length > 0 && !staying.some(({ isUp }) => isUp)) progress.since = temporalNow();
     sendHeartbeat(progress);
     if (temporalNow() < progress.since + seconds * 1_000) throw new NotYet(`watching ${label}`, DELAY_MS);
+    return Object.keys(progress.seen).length === 0 ? { hadNoPod: true as const } : {};
   }).catch(retryAtOnce);
 }

@@ -47,6 +47,8 @@ export interface WatchResult {
   readonly requests?: number;
   /** Set if the watch has ended early, because the new pods are too few for their share of the traffic. */
   readonly lacksCapacity?: true;
+  /** Set if a workload has started no pod of its new version, as with `OnDelete`. */
+  readonly hadNoPod?: true;
 }
 
 type CapacityCheck = (percent: number | undefined, healthyPods: number) => Promise<boolean>;

@@ -277,3 +277,15 @@ suite('objects', { concurrency: 4 }, () => {
     );
   });
 });
+
+test('the result says that the soak of a workload without pods has judged nothing', async () => {
+  const idle = { ...deployment('idle', { spec: { replicas: 0 } }), kind: 'StatefulSet' };
+  const objects = [deployment('unjudged'), idle, workload('StatefulSet', 'busy')];
+  const { checks } = await new TestApplication(lab, 'unjudged').apply(objects, {
+    options: { soakSeconds: 1 },
+  });
+  assert.deepEqual(
+    checks.filter(({ note }) => note).map(({ service }) => service),
+    ['StatefulSet unjudged/idle'],
+  );
+});

@@ -96,8 +96,9 @@ export class RolloutChecks {
       const watches = this.#workload.watches().filter(({ checks }) => some.includes(checks));
       const longest = Math.max(0, ...watches.map(secondsOf));
       const soaks = watches.map((one) => async () => {
-        await this.#watch(one, secondsOf(one));
-        if (secondsOf(one) >= one.checks.soakSeconds) this.#passWithShare(one.checks.service, 'soak');
+        const result = await this.#watch(one, secondsOf(one));
+        if (result?.hadNoPod) this.pass(one.checks.service, 'soak', 'it had no new pod to judge');
+        else if (secondsOf(one) >= one.checks.soakSeconds) this.#passWithShare(one.checks.service, 'soak');
       });
       // A workload with a shorter soak is watched until the others have finished theirs.
       const shorter = watches.filter((one) => secondsOf(one) < longest);
@@ -220,7 +221,7 @@ export class RolloutChecks {
   }
 
   /** Without `seconds`, the watch lasts until it is cancelled. */
-  async #watch(watch: Watch, seconds: number | undefined): Promise<void> {
+  async #watch(watch: Watch, seconds: number | undefined): Promise<WatchResult | void> {
     const { service } = watch.checks;
     const result = await (seconds === undefined ? this.#watchWithoutEnd(watch) : this.#soak(watch, seconds));
     if (result?.lacksCapacity) {
@@ -229,6 +230,7 @@ export class RolloutChecks {
     }
     if (seconds !== undefined && 'errors' in watch.input)
       this.#passed.set(keyOf(service, 'error guard'), { ...result });
+    return result;
   }
 
   #soak({ activity, input, pods }: Watch, seconds: number): Promise<WatchResult | void> {
