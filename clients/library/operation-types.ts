@@ -787,6 +787,17 @@ export interface ZoneFile<C extends Checking = 'compatible'> {
     | null
     | false
     | undefined;
+  /** Has the borders’ routers serve Kubernetes Ingresses. Turning it on or off replaces the directors and borders. Default: Ingresses are ignored. */
+  readonly ingress?:
+    | {
+        /** Further ingress classes to serve, such as "nginx". Default: none. */
+        readonly classes?: readonly (string | number | boolean)[] | null | undefined;
+        /** Hosts that the Ingresses of several namespaces may use. A wildcard covers one label, and "*" stands for the rules without a host. Default: none. */
+        readonly sharedHosts?: readonly (string | number | boolean)[] | null | undefined;
+      }
+    | true
+    | false
+    | undefined;
   /** Single sign-on for services with "enable_sso_proxy" and, with "apiServer", for Kubernetes. Requires "https". Default: off. */
   readonly signIn?:
     | {
@@ -1289,10 +1300,10 @@ export interface OperationResults {
       readonly requests?: number;
       /** How the check differed from its plan. */
       readonly note?: string;
-      /** A service, or another workload of its application, such as `StatefulSet shop/db`. */
+      /** A service, its application, or another workload of that, such as `StatefulSet shop/db`. */
       readonly service: string;
       /** The checks of a roll, as they appear in the JSON of its plan and its result. */
-      readonly check: 'canary' | 'error guard' | 'metric gate' | 'soak';
+      readonly check: 'canary' | 'error guard' | 'metric gate' | 'routes' | 'soak';
       /** Why the check does not run. */
       readonly skipped?: string;
     }[];
@@ -1313,10 +1324,10 @@ export interface OperationResults {
       readonly requests?: number;
       /** How the check differed from its plan. */
       readonly note?: string;
-      /** A service, or another workload of its application, such as `StatefulSet shop/db`. */
+      /** A service, its application, or another workload of that, such as `StatefulSet shop/db`. */
       readonly service: string;
       /** The checks of a roll, as they appear in the JSON of its plan and its result. */
-      readonly check: 'canary' | 'error guard' | 'metric gate' | 'soak';
+      readonly check: 'canary' | 'error guard' | 'metric gate' | 'routes' | 'soak';
       /** Why the check does not run. */
       readonly skipped?: string;
     }[];

@@ -13,7 +13,10 @@ import {
   type WrittenBackend,
 } from './objects.ts';
 
-export type Definitions = ReadonlyMap<string, Pick<RoutingDefinition, 'scheme' | 'publicNames' | 'signIn'>>;
+export type Definitions = ReadonlyMap<
+  string,
+  Pick<RoutingDefinition, 'scheme' | 'publicNames' | 'signIn' | 'proxy'>
+>;
 
 type ServicePort = Service['spec']['ports'][number];
 
@@ -98,6 +101,8 @@ export class BackendResolver {
     port: wanted,
   }: Pick<IngressBackend, 'namespace' | 'service' | 'port'>): Partial<IngressBackend> {
     if (name === '') return { problem: 'only a Service can be a backend' };
+    if (`${namespace}/${name}` === 'default/kubernetes')
+      return { problem: 'only "api" in the zone file can publish the API server' };
     const service = this.#services.get(`${namespace}/${name}`);
     if (service === undefined) return { problem: `Service "${name}" does not exist` };
     if (service.spec.type === 'ExternalName')

@@ -49,6 +49,8 @@ export class HostClaims {
 
   #reservation(host: string, namespace: string, isHeld: boolean): string | undefined {
     if (!isIngressHost(host)) return 'it is not a valid host name';
+    const fallback = host === ANY_HOST && [...this.#definitions].find(([, { proxy }]) => proxy?.isDefault);
+    if (fallback) return `service "${fallback[0]}" has "router.default", and gets those requests`;
     const [label = '', ...parents] = host.split('.');
     const isInZone = this.#settings.domains.includes(parents.join('.'));
     if (/(^|\.)zone\.local$/.test(host) || (isInZone && /^(border|director)(-\d+)?$/.test(label)))

@@ -1,6 +1,6 @@
 /** Reads a service's `strategy` from an annotation, so that a rendered chart needs no services file. */
 import { parse } from '../../domain/input/parse.ts';
-import { labelOf, refusal, type ManifestObject } from './read.ts';
+import { labelOf, refusal, type ManifestObject, withIssuesIn } from './read.ts';
 import { type ServiceStrategy, strategySchema } from '../../domain/services/spec/strategy.ts';
 import { mapAt } from '../../domain/applications/references.ts';
 import { printWarning } from '../../connections/deprecation.ts';
@@ -24,7 +24,6 @@ export function annotatedStrategyOf(deployment: ManifestObject): ServiceStrategy
   if (text === undefined) return {};
   if (typeof text !== 'string')
     throw refusal(deployment, STRATEGY_ANNOTATION, text, 'YAML as text; begin it with "|"');
-  const where = `annotation ${STRATEGY_ANNOTATION} in ${labelOf(deployment)}`;
   // The pod template goes into the workflow's history.
   if (hasUrlCredentials(text))
     throw refusal(
@@ -33,5 +32,9 @@ export function annotatedStrategyOf(deployment: ManifestObject): ServiceStrategy
       redactUrls(text),
       'a URL without credentials, and "gate.auth"',
     );
-  return parse(strategySchema, parseYaml(text, where, strategySchema) ?? {}, where);
+  return withIssuesIn(`${labelOf(deployment)}: ${STRATEGY_ANNOTATION}`, () => {
+    // The copy has no line numbers, which would count from the start of the annotation.
+    const written = structuredClone(parseYaml(text, 'the manifests', strategySchema) ?? {});
+    return parse(strategySchema, written, 'the manifests');
+  });
 }

@@ -48,13 +48,18 @@ export function parseIn<S extends z.ZodType>(
   schema: S,
   value: unknown = one.object,
 ): z.output<S> {
+  return withIssuesIn(labelOf(one), () => parse(schema, value, 'the manifests'));
+}
+
+/** Puts `place` before the path of each issue that `read` reports. */
+export function withIssuesIn<T>(place: string, read: () => T): T {
   try {
-    return parse(schema, value, 'the manifests');
+    return read();
   } catch (cause) {
     if (!(cause instanceof InvalidInput)) throw cause;
     throw new InvalidInput(
       cause.what,
-      cause.issues.map((issue) => ({ ...issue, path: `${labelOf(one)}: ${issue.path}` })),
+      cause.issues.map((issue) => ({ ...issue, path: `${place}: ${issue.path}` })),
       { cause },
     );
   }

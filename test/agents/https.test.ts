@@ -248,6 +248,42 @@ suite('HTTPS for public names', { timeout: deadlineMs(540) }, () => {
     );
   });
 
+  test('an Ingress can answer its own challenge, as that of cert-manager does', async (t) => {
+    const solver = await TestInstance.start('solver', '127.0.1.1');
+    t.after(() => solver.die());
+    const [host, path] = ['127.0.0.1', '/.well-known/acme-challenge/'];
+    const routes = [{ host, match: 'exact', path: `${path}theirs`, backend: 'solver' }];
+    const entries = {
+      'table/backends/solver': {
+        namespace: 'a',
+        service: 'solver',
+        port: 80,
+        policy: {},
+        versions: [],
+        endpoints: [solver.address],
+      },
+      'table/routes/a/solver': {
+        namespace: 'a',
+        name: 'solver',
+        hosts: [host],
+        routes,
+        certificates: [],
+        problems: [],
+      },
+      changed: 'added',
+    };
+    for (const [key, value] of Object.entries(entries))
+      await root.put(`/ingress/${key}`).value(JSON.stringify(value));
+    t.after(async () => {
+      await root.delete().prefix('/ingress/table/');
+      await root.put('/ingress/changed').value('removed');
+    });
+    const answer = async (token: string) =>
+      (await fetch(`http://${host}:${borders[0]!.httpPort}${path}${token}`)).text();
+    await until('the solver to answer', 30, async () => (await answer('theirs')).startsWith('solver\n'));
+    assert.match(await answer('ours'), /^ours\.[\w-]{43}$/);
+  });
+
   test('HTTP is redirected to HTTPS for names with a certificate, and services get forwarding headers', async () => {
     const echo = await startEcho();
     await define('echo');

@@ -105,6 +105,7 @@ export class TestBorder {
         haproxy: this.process,
         settings,
         https,
+        ingress: https && { folder: join(this.folder, 'ingress') },
         metrics,
       }),
     ]);

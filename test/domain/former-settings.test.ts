@@ -45,6 +45,8 @@ const CASES: readonly (readonly [string, Settings, Settings, readonly string[]])
     ['border-0', 'worker-0'],
   ],
   ['https off, with node routers', { router: 'every-node', https }, { router: 'every-node' }, ['border-0']],
+  ['ingress on', {}, { ingress: {} }, ['border-0', 'director-0']],
+  ['ingress classes', { ingress: {} }, { ingress: { classes: ['nginx'] } }, ['border-0']],
   ['signIn off', { https, signIn }, { https }, ['border-0']],
   ['resources', {}, { resources: [{ name: 'web', path: 'web.yaml' }] }, []],
 ];

@@ -249,6 +249,7 @@ suite('a drill', () => {
     api: { by: 'load-balancer', from: ['192.0.2.0/24'] },
     https: { ...HTTPS, domain: 'shop.example.com', challenge: 'dns' },
     signIn: SIGN_IN,
+    ingress: {},
     monitoring: true,
     alerts: [{ webhook: 'https://alerts.example.com/' }],
     awsRoles: true,
@@ -273,6 +274,7 @@ suite('a drill', () => {
       const actions = roles.flatMap(({ statements }) => statements.flatMap(({ Action }) => Action));
       return {
         isOpen: ingressRuleLines(zone).some((line) => line.includes('0.0.0.0/0')),
+        servesIngresses: JSON.stringify(zone.steps).includes('"ingress":true'),
         hasBalancer: zone.steps.some(({ kind }) => kind === 'load-balancer'),
         hasEgressRules: JSON.stringify(zone.steps).includes('network.egress'),
         hasRoutes: zone.steps.some(({ kind }) => kind === 'transit-attachment'),

@@ -9,7 +9,7 @@ import { obtainToolByName } from '../../toolchain/index.ts';
 import { fetchHttps } from '../agents/acme-fixture.ts';
 import { assertRequests } from '../request-loss.ts';
 import { good, root, USER_ENV } from '../system/cli.ts';
-import { inside, kubectl } from '../system/machines.ts';
+import { inside, kubectl, machinesOf } from '../system/machines.ts';
 import { eventually, until } from '../waiting.ts';
 import { InternetServices } from './internet-services.ts';
 import { StoryZone } from './stories.ts';
@@ -159,7 +159,7 @@ suite('an unchanged chart behind an Ingress', { timeout: 2_400_000 }, () => {
   });
 
   test('the routes survive a dead API server, even if the border loses its files', async (t) => {
-    const [director, machine] = [await zone.machine('director-0'), await border()];
+    const [[director], machine] = [(await machinesOf(zone.name, 'director-*')).values(), await border()];
     await inside(
       director,
       'sh',

@@ -15,11 +15,15 @@ import { adminKubeconfig, inside, kubectl, machinesOf, type Machine } from '../s
 import { good, json, root, run, sandbox, until } from '../system/cli.ts';
 import { lookup } from './own-zone.ts';
 import { sharedSandbox, ZONE_FILE } from './shared-zone.ts';
+import { asYaml, deployment, service } from '../services/manifest-fixtures.ts';
+import { ingress } from '../ingress/fixture.ts';
+import { assertRequests } from '../request-loss.ts';
 
 const [OLD, NEW] = ['zone07', 'zone08'];
 const UPGRADE = `upgrade-${OLD}`;
 /** Never due during the test. */
 const CRON = '30 2 29 2 *';
+const INGRESS_HOST = 'store.dev.zonewright.test';
 const SERVICE_URL = 'http://web.dev.zonewright.test/';
 
 suite('a zone upgrade', { timeout: 2_400_000 }, () => {
@@ -27,6 +31,7 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
   const files = { [OLD]: join(folder, 'old.yaml'), [NEW]: join(folder, 'new.yaml') };
   let border: Machine;
   let load: LoadGenerator;
+  let ingressLoad: LoadGenerator;
   const upgrade = (...more: string[]) =>
     run('zone', 'upgrade', OLD, '--file', files[NEW] ?? '', '--soak', '20s', ...more);
   const states = async () => {
@@ -58,6 +63,7 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
     const { sent, failed, errors } = load.report();
     assert.ok(sent > 100, `${sent} requests`);
     assert.deepEqual([failed, errors], [0, {}]);
+    assertRequests(ingressLoad.report(), { minSent: 50 });
   };
 
   before(async () => {
@@ -68,7 +74,8 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
         readFileSync(ZONE_FILE, 'utf8')
           .replace('../../examples', join(root, 'examples'))
           .replace('zone: 5', `zone: ${7 + at}`)
-          .replace('count: 2', 'count: 1'),
+          .replace('count: 2', 'count: 1')
+          .concat('\ningress: {}\n'),
       );
     if (!(OLD in (await states()))) await good('zone', 'create', files[OLD] ?? '', '--yes');
     const services = join(folder, 'services.yml');
@@ -78,7 +85,21 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
       text.replace('instances: 5', 'instances: 2').replace('available: 4', 'available: 1'),
     );
     await good('service', 'apply', services, '--zone', OLD, '--yes', '--soak', '1s');
+    const container = { image: 'zonewright.dev/hello:1', ports: [{ name: 'http', containerPort: 80 }] };
+    const shop = [
+      deployment('shop', { container }),
+      service('shop'),
+      ingress('shop', [[INGRESS_HOST, '/', 'Prefix', 'shop']]),
+    ];
+    writeFileSync(join(folder, 'shop.yaml'), asYaml(shop));
+    await good('service', 'apply', join(folder, 'shop.yaml'), '--zone', OLD, '--yes', '--soak', '1s');
     await good('zone', 'promote', OLD, '--yes');
+    ingressLoad = startHttpLoadGenerator({
+      url: `http://${INGRESS_HOST}/`,
+      rate: 10,
+      keepAlive: false,
+      lookup: lookup(),
+    });
     border = (await machinesOf(OLD)).get('border-0') ?? assert.fail('no border');
     await good('etcd', 'backup', OLD, '--cron', CRON, '--time-zone', 'Europe/Berlin', '--keep-monthly', '12');
     await good('zone', 'watch', OLD, '--after', '1h', '--most', '2');
@@ -88,7 +109,7 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
     load = startHttpLoadGenerator({ url: SERVICE_URL, rate: 10, keepAlive: false, lookup: lookup() });
   });
   after(async () => {
-    await load?.stop();
+    await Promise.all([load?.stop(), ingressLoad?.stop()]);
     rmSync(folder, { recursive: true });
   });
 

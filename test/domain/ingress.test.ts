@@ -1,0 +1,144 @@
+/** The rules for Ingresses that need no cluster. `test/ingress/` sends requests through the router. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { publicHostNames } from '../../domain/discovery/https.ts';
+import { ingressServerLister } from '../../domain/discovery/ingress-servers.ts';
+import { ingressHostsWithoutCertificate, NO_INGRESSES } from '../../domain/discovery/ingress-table.ts';
+import { readAnnotations } from '../../domain/ingress/annotations.ts';
+import { INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
+import { buildIngressTable } from '../../domain/ingress/routes.ts';
+
+/** From the documentation of each controller and tool. */
+const RESTRICTING = `nginx.ingress.kubernetes.io/auth-url nginx.ingress.kubernetes.io/canary nginx.ingress.kubernetes.io/use-regex
+  nginx.ingress.kubernetes.io/server-snippet nginx.org/basic-auth-secret ingress.kubernetes.io/auth-type haproxy.org/allow-list
+  traefik.ingress.kubernetes.io/router.middlewares alb.ingress.kubernetes.io/scheme konghq.com/plugins zalando.org/skipper-filter
+  ingress.pomerium.io/policy k8s.apisix.apache.org/allowlist-source-range unknown.example.com/oauth2-client`;
+const HARMLESS = `cert-manager.io/cluster-issuer kubernetes.io/tls-acme kubernetes.io/ingress.class meta.helm.sh/release-name
+  external-dns.alpha.kubernetes.io/ingress-hostname-source argocd.argoproj.io/tracking-id example.com/author description
+  acme.cert-manager.io/http01-ingress-class nginx.ingress.kubernetes.io/proxy-buffer-size`;
+
+test("only a controller's unknown annotations keep an Ingress from being served", () => {
+  const refused = `${RESTRICTING} ${HARMLESS}`
+    .split(/\s+/)
+    .filter((key) => readAnnotations({ [key]: 'x' }).problems.length > 0);
+  assert.deepEqual(refused, RESTRICTING.split(/\s+/));
+});
+
+test('an invalid value of any supported annotation is a problem, and sets nothing', () => {
+  const names =
+    'ssl-redirect force-ssl-redirect proxy-connect-timeout proxy-read-timeout proxy-body-size backend-protocol allowlist-source-range denylist-source-range';
+  for (const name of names.split(' '))
+    for (const value of [
+      '-1',
+      '1\n  bind :22',
+      '10.0.0.0/33',
+      '010.0.0.1',
+      '10.0.0.0/8 }',
+      'constructor',
+      '1e3',
+    ]) {
+      const { policy, problems } = readAnnotations({ [`nginx.ingress.kubernetes.io/${name}`]: value });
+      assert.deepEqual([policy, problems.length], [{}, 1], `${name}: ${value}`);
+    }
+});
+
+test('a list with only IPv6 ranges admits no client', () => {
+  assert.deepEqual(
+    readAnnotations({ 'ingress.kubernetes.io/allowlist-source-range': '2001:db8::/32' }).policy,
+    { allowedSources: [] },
+  );
+});
+
+const ingress = (namespace, hosts, { year = 2026, service = 'web', tls, status } = {}) =>
+  INGRESS_SOURCES.ingresses.schema.parse({
+    metadata: { namespace, name: 'web', creationTimestamp: `${year}-01-01T00:00:00Z` },
+    spec: {
+      tls,
+      rules: hosts.map((host) => ({
+        host,
+        http: {
+          paths: [{ pathType: 'Prefix', backend: { service: { name: service, port: { number: 443 } } } }],
+        },
+      })),
+    },
+    status,
+  });
+
+const tableOf = (ingresses, more = {}) =>
+  buildIngressTable({
+    settings: { classes: [], sharedHosts: [], domains: ['zone03.example.com'] },
+    objects: { ingresses, ingressclasses: [], services: [], endpointslices: [], pods: [] },
+    definitions: new Map(),
+    current: NO_INGRESSES,
+    ...more,
+  });
+
+test('after a restore, a host goes back to the Ingress that was served', () => {
+  const status = { loadBalancer: { ingress: [{ hostname: 'border.zone03.example.com' }] } };
+  const { ingresses } = tableOf([
+    ingress('red', ['a.test'], { year: 2020 }),
+    ingress('blue', ['a.test'], { status }),
+  ]);
+  assert.deepEqual([ingresses.get('blue/web').hosts, ingresses.get('red/web').hosts], [['a.test'], []]);
+});
+
+test('a service that is published later takes its name in the zone, but not in another domain', () => {
+  const all = [ingress('blue', ['api.example.org', 'api.zone03.example.com'])];
+  const definitions = new Map([['api', { scheme: 'http', publicNames: [] }]]);
+  assert.deepEqual(tableOf(all, { definitions, current: tableOf(all) }).ingresses.get('blue/web').hosts, [
+    'api.example.org',
+  ]);
+});
+
+test('a rule without a host says that the default service gets its requests', () => {
+  const definitions = new Map([['hello', { scheme: 'http', publicNames: [], proxy: { isDefault: true } }]]);
+  assert.match(
+    tableOf([ingress('blue', [undefined])], { definitions }).ingresses.get('blue/web').problems[0],
+    /"hello" has "router.default"/,
+  );
+});
+
+test('the API server is no backend', () => {
+  assert.match(
+    tableOf([ingress('default', ['a.test'], { service: 'kubernetes' })]).ingresses.get('default/web')
+      .problems[0],
+    /API server/,
+  );
+});
+
+test('a hand-written endpoint does not reach a pod that requires sign-in', () => {
+  const serversOf = ingressServerLister(
+    new Map([['wiki', { signIn: true, hosts: { 1: '10.64.0.5:8080' } }]]),
+  );
+  assert.deepEqual(
+    serversOf({ versions: [], endpoints: ['10.64.0.5:9090', '10.64.0.6:80'] }).map(({ address }) => address),
+    ['10.64.0.6:80'],
+  );
+});
+
+test('the zone orders certificates only for the hosts that have none', () => {
+  const tls = [
+    { hosts: ['own.test'], secretName: 'own' },
+    { hosts: ['missing.test'], secretName: 'missing' },
+  ];
+  const table = tableOf(
+    [
+      ingress(
+        'blue',
+        ['own.test', 'missing.test', '*.wild.test', 'single', undefined, 'a.zone03.example.com'],
+        { tls },
+      ),
+    ],
+    {
+      certificateIn: (name) => (name === 'blue/own' ? { digest: 'ab' } : undefined),
+    },
+  );
+  const ordered = (challenge) =>
+    publicHostNames(
+      new Map(),
+      { domain: 'zone03.example.com', publicDomain: 'zone03.example.com', challenge },
+      ingressHostsWithoutCertificate(table),
+    );
+  assert.deepEqual(ordered(), ['border.zone03.example.com', 'missing.test', 'a.zone03.example.com']);
+  assert.deepEqual(ordered('dns'), ['*.zone03.example.com', 'missing.test']);
+});
