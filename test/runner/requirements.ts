@@ -20,7 +20,7 @@ const UNIT_TESTS_WITH_ROOT =
   /^test\/(agents\/(alerts|api-proxy|control-plane|kept-logs|network-policy)|ingress\/\w+|clients\/slack\/(second-person|workflows))\.test\.ts$/;
 /** Files of the later stages that start no sandbox, or that skip the tests which do. */
 const OTHERS_WITHOUT_ROOT =
-  /^test\/(faults\/sweeps|sandbox\/(kernel-limits|load|metadata)|services\/(hollow|bad-releases)|system\/(bad-input|light-demo|temporal-cluster))\.test\.ts$/;
+  /^test\/(faults\/sweeps|releases\/same-script|sandbox\/(kernel-limits|load|metadata)|services\/(hollow|bad-releases)|system\/(bad-input|light-demo|temporal-cluster))\.test\.ts$/;
 
 const SANDBOX_TOOLS = [
   'debian-packages',
