@@ -72,7 +72,10 @@ export const outsideService = (name: string, port: number) => [
   },
 ];
 
-type SendOptions = RequestOptions & { readonly headers?: Record<string, string>; readonly body?: string };
+type SendOptions = Omit<RequestOptions, 'headers'> & {
+  readonly headers?: Record<string, string>;
+  readonly body?: string;
+};
 
 export class Cluster {
   readonly zone;

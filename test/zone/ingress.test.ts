@@ -159,7 +159,8 @@ suite('an unchanged chart behind an Ingress', { timeout: 2_400_000 }, () => {
   });
 
   test('the routes survive a dead API server, even if the border loses its files', async (t) => {
-    const [[director], machine] = [(await machinesOf(zone.name, 'director-*')).values(), await border()];
+    const [, director] = [...(await machinesOf(zone.name))].find(([name]) => name.startsWith('director'));
+    const machine = await border();
     await inside(
       director,
       'sh',

@@ -181,7 +181,7 @@ suite('a zone upgrade', { timeout: 2_400_000 }, () => {
   });
 
   test('leaves no schedule once the new zone is destroyed too', async () => {
-    await load.stop();
+    await Promise.all([load.stop(), ingressLoad.stop()]);
     await good('zone', 'promote', NEW, '--withdraw', '--yes');
     await good('zone', 'destroy', NEW, '--yes');
     assert.deepEqual(await schedules(), []);

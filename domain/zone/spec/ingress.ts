@@ -13,11 +13,9 @@ const section = z.strictObject({
     }),
   sharedHosts: z
     .array(
-      z
-        .string()
-        .refine(isIngressHost, {
-          error: 'a host name in lower case, a wildcard such as "*.example.com", or "*"',
-        }),
+      z.string().refine(isIngressHost, {
+        error: 'a host name in lower case, a wildcard such as "*.example.com", or "*"',
+      }),
     )
     .max(50)
     .optional()
