@@ -59,6 +59,7 @@ test('only root and the zone’s Temporal worker can read the instance credentia
     'border-agent',
     'failover',
     'haproxy',
+    'ingress',
     'journal-sender',
     'log-gate',
     'log-store',
