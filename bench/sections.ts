@@ -240,7 +240,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   application: {
     method:
-      'In the zone of [hollow-roll](#hollow-roll), the same Deployment, with the default strategy, a readiness probe, a `preStop` sleep of 5 s and a Service, is updated once as it is and once as a published application. Both times end when Kubernetes reports the rollout as complete. The time of the release includes its plan, and for 5 pods the default soak of 10 s; 500 pods get no soak. Requests and writes count until the old pods are gone. The readiness gate causes the further writes of a release.',
+      'In the zone of [hollow-roll](#hollow-roll), the same Deployment, with the default strategy, a readiness probe, a `preStop` sleep of 5 s and a Service, is updated once as it is and once as a published application. Both times end when Kubernetes reports the rollout as complete. The time of the release includes its plan, and for 5 pods the default soak of 10 s; 500 pods get no soak. Requests and writes count until the old pods are gone. The readiness gate causes the further writes of a release. With 500 pods both rollouts saturate the two cores, so their CPU time bounds the ratio. With 5 pods, the added time is that of the operation’s start and of the trial, which is one more round of starting pods.',
     tables: [
       {
         head: ['rollout', 'time', 'failed requests', 'writes to pods'],
@@ -283,7 +283,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   ingress: {
     method:
-      'The router and Traefik 3.7 serve the same Ingresses, each with its own Service, in the zone of [hollow-roll](#hollow-roll). Traefik has its defaults, but applies changes after 100 ms instead of 2 s. By turns, `wrk` sends plain HTTP to each over 32 keep-alive connections for 5 s. The backend, a second HAProxy, answers with two bytes, and all programs share the cores. The time for one more Ingress runs from its creation to its first answer, under 100 requests per second to another host.',
+      'The router and Traefik 3.7 serve the same Ingresses, each with its own Service, in the zone of [hollow-roll](#hollow-roll). Traefik has its defaults, but applies changes after 100 ms instead of 2 s. By turns, `wrk` sends plain HTTP to each over 32 keep-alive connections for 5 s. The backend, a second HAProxy, answers with two bytes, and all programs share the cores. Traefik reuses its connections to the backend; the router [does not](../services/routing.md#protocols-and-limits). The time for one more Ingress runs from its creation to its first answer, under 100 requests per second to another host.',
     tables: [
       {
         head: ['', 'zonewright', 'Traefik'],
