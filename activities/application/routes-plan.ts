@@ -163,14 +163,18 @@ export class RoutesPlan {
     return {
       ...(routes.length > 0 && { routes }),
       broken: judged.flatMap(({ broken }) => broken ?? []),
-      notes: [...problems, ...(await notesOnHosts(this.#cluster.access, entries))],
+      notes: [
+        ...problems,
+        ...judged.flatMap(({ note }) => note ?? []),
+        ...(await notesOnHosts(this.#cluster.access, entries)),
+      ],
     };
   }
 
   async #judge(
     entry: IngressEntry,
     deployments: readonly DeploymentChange[],
-  ): Promise<{ planned?: PlannedRoute; broken?: RoutesOutcome['broken'][number] }[]> {
+  ): Promise<{ planned?: PlannedRoute; note?: string; broken?: RoutesOutcome['broken'][number] }[]> {
     const ingress = namespacedName(entry);
     const working = new Set<string>();
     for (const route of this.#state.table.ingresses.get(ingress)?.routes ?? [])
@@ -188,10 +192,12 @@ export class RoutesPlan {
       const before = this.#stored.get(key);
       const mustWork = before ? await this.#works(before) : replacesWorking;
       const problem = await this.#problemOf(route);
-      if (problem !== undefined)
-        return mustWork && mayRefuse
-          ? { broken: { entry, reason: `${routeText(route)} would stop working: ${problem}` } }
-          : {};
+      if (problem !== undefined) {
+        if (mustWork && mayRefuse)
+          return { broken: { entry, reason: `${routeText(route)} would stop working: ${problem}` } };
+        const note = route.backend && `Ingress ${ingress}: ${routeText(route)} answers 503: ${problem}`;
+        return note ? { note, planned: { ingress, key, mustWork: false } } : {};
+      }
       const counts = this.#behind(route).map(
         (one) =>
           deployments.find(({ service }) => service === one.service)?.count ??

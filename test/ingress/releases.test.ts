@@ -38,7 +38,7 @@ const BAD = /the new instances failed .* of their requests/;
 
 inOwnNetwork(
   'a Deployment behind an Ingress is released like a published service',
-  { file: import.meta.filename, count: 15 },
+  { file: import.meta.filename, count: 16 },
   () => {
     let lab, cluster;
     before(async () => {
@@ -191,6 +191,20 @@ inOwnNetwork(
         const app = await installed('never', { targetPort: 9999 });
         const { checks } = await app.apply(chart('never', '2', { targetPort: 9999 }));
         assert.match(checks.at(-1).note, /cannot connect to .*:9999/);
+      });
+
+      test('the plan and the result of a first installation name a Service that selects no pod', async () => {
+        const [app, objects] = [
+          new TestApplication(lab, 'typo'),
+          chart('typo', '1', { selector: { app: 'tpyo' } }),
+        ];
+        assert.match(
+          (await app.plan(objects)).text,
+          /typo.test\/ answers 503: Service "typo" selects no pod/,
+        );
+        const { checks } = await app.apply(objects);
+        assert.equal(await cluster.outcome('typo.test'), 503);
+        assert.match(checks.at(-1).note, /typo.test\/ of Ingress typo\/typo does not answer/);
       });
 
       test('the plan names the routes, the DNS record and what is not served', async () => {
