@@ -2,9 +2,9 @@
 import { chromium, type Browser } from 'playwright-core';
 import { obtainToolByName } from '../../toolchain/index.ts';
 
-export const openBrowser = async (): Promise<Browser> =>
+export const openBrowser = async (program?: string): Promise<Browser> =>
   chromium.launch({
-    executablePath: await obtainToolByName('chromium'),
+    executablePath: program ?? (await obtainToolByName('chromium')),
     // Chromium's own sandbox does not work as root.
     args: ['--no-sandbox', '--disable-gpu', '--force-color-profile=srgb'],
   });

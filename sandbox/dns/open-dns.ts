@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Route53 } from '../aws/route53/service.ts';
 import { NameServers } from './name-servers.ts';
 import { startResolver } from './resolver.ts';
+import { RESOLVER_SERVICE_ADDRESS } from '../network/model.ts';
 
 export interface Dns {
   /** Delegates a domain from the root to the hosted zone of that name. */
@@ -18,6 +19,7 @@ export async function openDns(options: {
   readonly unbound: string;
   /** The address at which the host queries the resolver. */
   readonly resolver: string;
+  readonly resolverSettings?: readonly string[] | undefined;
   readonly route53: Route53;
   /** Domains that the root name server delegates from startup. */
   readonly domains: readonly string[];
@@ -26,13 +28,14 @@ export async function openDns(options: {
   const { namespace, coredns, route53, domains } = options;
   const servers = new NameServers({ folder: join(folder, 'zones'), namespace, coredns, route53, domains });
   await servers.start();
-  const resolver = await startResolver(
-    join(folder, 'resolver'),
+  const resolver = await startResolver({
+    folder: join(folder, 'resolver'),
     namespace,
-    options.unbound,
-    options.resolver,
+    unbound: options.unbound,
+    addresses: [RESOLVER_SERVICE_ADDRESS, options.resolver],
     route53,
-  ).catch(async (error: unknown) => {
+    settings: options.resolverSettings,
+  }).catch(async (error: unknown) => {
     await servers.close();
     throw error;
   });

@@ -1,29 +1,42 @@
-/**
- * Runs the recursive resolver for machines. It uses only the sandbox's root server and caches for at most two seconds, so
- * new delegations take effect almost immediately.
- */
+/** Runs a recursive resolver that uses only the sandbox's root server. */
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Route53 } from '../aws/route53/service.ts';
 import type { HostedZone } from '../aws/route53/store.ts';
 import { internetLinkAddresses } from '../network/names.ts';
-import { RESOLVER_SERVICE_ADDRESS, ROOT_NAME_SERVER_ADDRESS } from '../network/model.ts';
+import { ROOT_NAME_SERVER_ADDRESS } from '../network/model.ts';
 import { NetnsServerProcess } from './child.ts';
 
 const HINTS = `. 60 IN NS a.root.sandbox-dns.\na.root.sandbox-dns. 60 IN A ${ROOT_NAME_SERVER_ADDRESS}\n`;
 
-export async function startResolver(
-  folder: string,
-  namespace: string,
-  unbound: string,
-  address: string,
-  route53: Route53,
-): Promise<NetnsServerProcess> {
+/** With these, new delegations take effect almost immediately. */
+const SHORT_CACHE = [
+  'qname-minimisation: no',
+  'harden-below-nxdomain: no',
+  'aggressive-nsec: no',
+  'cache-max-ttl: 2',
+  'cache-max-negative-ttl: 1',
+  'infra-host-ttl: 2',
+];
+
+export interface ResolverOptions {
+  readonly folder: string;
+  readonly namespace: string;
+  readonly unbound: string;
+  readonly addresses: readonly string[];
+  /** The source of private hosted zones. */
+  readonly route53?: Route53;
+  /** Lines of Unbound's configuration. Default: those that shorten its cache times. */
+  readonly settings?: readonly string[] | undefined;
+}
+
+export async function startResolver(options: ResolverOptions): Promise<NetnsServerProcess> {
+  const { folder, namespace, unbound, route53 } = options;
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, 'root.hints'), HINTS);
   let views = '';
   const write = () => {
-    writeFileSync(join(folder, 'next.conf'), configuration(folder, address) + views);
+    writeFileSync(join(folder, 'next.conf'), configuration(options) + views);
     renameSync(join(folder, 'next.conf'), join(folder, 'unbound.conf'));
   };
   write();
@@ -35,7 +48,7 @@ export async function startResolver(
     ready: /start of service/,
   });
   await server.start();
-  route53.onChange(() => {
+  route53?.onChange(() => {
     const next = viewsOf([...route53.store.zones.values()]);
     if (next === views) return;
     views = next;
@@ -63,10 +76,9 @@ function viewsOf(zones: readonly HostedZone[]): string {
   return views.map((line) => `${line}\n`).join('');
 }
 
-function configuration(folder: string, address: string): string {
+function configuration({ folder, addresses, settings = SHORT_CACHE }: ResolverOptions): string {
   return `server:
-  interface: ${RESOLVER_SERVICE_ADDRESS}
-  interface: ${address}
+  ${[...addresses.map((address) => `interface: ${address}`), ...settings].join('\n  ')}
   access-control: 0.0.0.0/0 allow
   do-ip6: no
   do-daemonize: no
@@ -84,12 +96,6 @@ function configuration(folder: string, address: string): string {
   local-zone: "test." nodefault
   local-zone: "198.in-addr.arpa." nodefault
   unblock-lan-zones: yes
-  qname-minimisation: no
-  harden-below-nxdomain: no
-  aggressive-nsec: no
-  cache-max-ttl: 2
-  cache-max-negative-ttl: 1
-  infra-host-ttl: 2
   msg-cache-size: 1m
   rrset-cache-size: 1m
 remote-control:

@@ -40,7 +40,8 @@ function renderRoot({ zones, sets, domains }: ServedHostedZones): string {
   );
   const used = new Map([...sets, ...zones.map((zone) => zone.delegationSet)].map((set) => [set.id, set]));
   return [
-    '. 60 IN SOA a.root.sandbox-dns. hostmaster.sandbox-dns. 1 7200 900 1209600 1',
+    // As for .com, a resolver may remember for 15 minutes that a name does not exist.
+    '. 900 IN SOA a.root.sandbox-dns. hostmaster.sandbox-dns. 1 7200 900 1209600 900',
     '. 60 IN NS a.root.sandbox-dns.',
     `a.root.sandbox-dns. 60 IN A ${ROOT_NAME_SERVER_ADDRESS}`,
     ...[...used.values()].flatMap(({ nameServers, addresses }) =>

@@ -31,6 +31,15 @@ export function createCgroups(instanceId: string): readonly string[] {
   });
 }
 
+export function limitMemory(cgroups: readonly string[], mib: number): void {
+  const file = cgroups
+    .flatMap((folder) => [join(folder, 'memory.max'), join(folder, 'memory.limit_in_bytes')])
+    .find((path) => existsSync(path));
+  if (file === undefined)
+    throw new Error("Cannot limit a machine's memory: no cgroup has the memory controller");
+  writeFileSync(file, `${mib}M`);
+}
+
 /** Copies the parent's CPUs and memory nodes to a new cgroup v1 cpuset, which accepts no processes while empty. */
 function inheritCpus(root: string, folder: string): void {
   for (const file of ['cpuset.cpus', 'cpuset.mems']) {

@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process';
 import { rm, writeFile } from 'node:fs/promises';
 import { KeyedMutex } from '../mutex.ts';
 import type { Network } from '../network/model.ts';
-import { createCgroups, removeCgroups } from './cgroups.ts';
+import { createCgroups, removeCgroups, limitMemory } from './cgroups.ts';
 import { removeMachines } from './cleanup.ts';
 import { readConsole } from './console.ts';
 import { moveWritableDiskLayer, machineDiskPaths, prepareDisk } from './disk.ts';
@@ -21,6 +21,8 @@ export interface MachinesSettings {
   /** The sandbox's state folder. Machines are stored in its `machines/` subfolder. */
   readonly home: string;
   readonly network: Pick<Network, 'machineNamespace' | 'setLink' | 'renewMachine'>;
+  /** Limits each machine to the memory of its instance type. */
+  readonly limitsMemory?: boolean;
 }
 
 /** Creates the manager of the sandbox's machines, after removing any that an earlier run left in `home`. */
@@ -128,7 +130,9 @@ class SystemdMachines implements Machines {
     await prepareDisk(disk, spec);
     const namespace = await this.#prepareNetwork(spec.interfaceId);
     const volumes = await this.volumes.open(spec.instanceId);
-    const child = launchMachine(spec, disk, createCgroups(spec.instanceId), namespace, volumes);
+    const cgroups = createCgroups(spec.instanceId);
+    if (this.#settings.limitsMemory && spec.memoryMiB !== undefined) limitMemory(cgroups, spec.memoryMiB);
+    const child = launchMachine(spec, disk, cgroups, namespace, volumes);
     const machine = this.#watch(spec, child);
     const record = {
       instanceId: spec.instanceId,

@@ -9,6 +9,8 @@ export interface MachineSpec {
   readonly hostname: string;
   /** The interface in whose namespace (`Network.machineNamespace`) the machine runs. */
   readonly interfaceId: string;
+  /** The memory of its instance type. */
+  readonly memoryMiB?: number | undefined;
 }
 
 export type ExitReason = 'poweroff' | 'reboot' | 'killed';

@@ -6,8 +6,7 @@ import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { runHostCommand } from '../network/commands.ts';
 import { MachineError } from './errors.ts';
-import { SOURCE_IMAGE_LINKS, sourceImageFiles } from './source-image-files.ts';
-import type { SandboxEndpointsForMachines } from './source-image-files.ts';
+import { SOURCE_IMAGE_LINKS, type ImageFile } from './source-image-files.ts';
 
 /** Part of the cache key, along with the files and links. Increase it when `buildSourceImage` changes. */
 const VERSION = 1;
@@ -15,7 +14,9 @@ const VERSION = 1;
 /** Units that Debian's packages enable by default. An image recipe enables them itself if it needs them. */
 const DISABLED_UNITS: readonly string[] = ['containerd.service', 'haproxy.service'];
 
-export interface SourceImageOptions extends SandboxEndpointsForMachines {
+export interface SourceImageOptions {
+  /** Files that are added to the base system or replace files in it. */
+  readonly files: readonly ImageFile[];
   /** A pristine mmdebstrap archive. */
   readonly baseRootTar: string;
 }
@@ -57,7 +58,7 @@ async function buildSourceImage(options: SourceImageOptions & { readonly folder:
     '--xattrs',
     '--xattrs-include=*',
   ]);
-  for (const file of sourceImageFiles(options)) await putFile(folder, file.path, file.text, file.mode);
+  for (const file of options.files) await putFile(folder, file.path, file.text, file.mode);
   for (const [path, target] of Object.entries(SOURCE_IMAGE_LINKS)) await putLink(folder, path, target);
   for (const unit of DISABLED_UNITS)
     await rm(join(folder, 'etc/systemd/system/multi-user.target.wants', unit), { force: true });
@@ -68,7 +69,7 @@ async function buildSourceImage(options: SourceImageOptions & { readonly folder:
 async function sourceImageHash(options: SourceImageOptions): Promise<string> {
   const hash = createHash('sha256');
   await pipeline(createReadStream(options.baseRootTar, { highWaterMark: 1 << 20 }), hash, { end: false });
-  const recipe = [VERSION, sourceImageFiles(options), SOURCE_IMAGE_LINKS, DISABLED_UNITS];
+  const recipe = [VERSION, options.files, SOURCE_IMAGE_LINKS, DISABLED_UNITS];
   hash.update(JSON.stringify(recipe));
   return hash.digest('hex').slice(0, 16);
 }

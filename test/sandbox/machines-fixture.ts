@@ -22,6 +22,7 @@ import { openNetwork } from '../../sandbox/network/network.ts';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { settings } from './network-fixture.ts';
+import { sourceImageFiles } from '../../sandbox/machines/source-image-files.ts';
 
 export interface TestSandbox extends AsyncDisposable {
   readonly home: string;
@@ -81,7 +82,7 @@ export const sourceImage = async (): Promise<string> =>
   obtainSourceImage({
     baseRootTar: await obtainToolByName('base-root'),
     cache: cacheRoot(),
-    awsEndpoint: `http://${AWS_SERVICE_ADDRESS}`,
+    files: sourceImageFiles({ awsEndpoint: `http://${AWS_SERVICE_ADDRESS}` }),
   });
 
 function factsOf(nic: InterfaceModel, userData: string | undefined): InstanceMetadata {

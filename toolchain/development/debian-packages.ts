@@ -6,4 +6,8 @@ const FOR_TESTS = ['curl', 'openssl', 'python3', 'systemd'];
 export const debianPackagesForTests = hostPackages('test-packages', FOR_TESTS, '/usr/bin/curl');
 
 /** QEMU, with which tests boot machines that have their own kernel. */
-export const qemu = hostPackages('qemu', ['fdisk', 'qemu-system-x86'], '/usr/bin/qemu-system-x86_64');
+export const qemu = hostPackages(
+  'qemu',
+  ['dnsmasq-base', 'fdisk', 'qemu-system-x86'],
+  '/usr/bin/qemu-system-x86_64',
+);

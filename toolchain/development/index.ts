@@ -20,6 +20,7 @@ import { temporalTestServer } from './temporal-test-server.ts';
 import type { Tool } from '../tool.ts';
 import { zlint } from './zlint.ts';
 import { traefik, wrk } from './traefik.ts';
+import { stockRootFilesystem } from './stock-root.ts';
 
 export const DEVELOPMENT_TOOLS = {
   'temporal-test-server': temporalTestServer,
@@ -36,6 +37,7 @@ export const DEVELOPMENT_TOOLS = {
   ministack,
   'test-packages': debianPackagesForTests,
   'kernel-root': rootFilesystemWithKernel,
+  'stock-root': stockRootFilesystem,
   qemu,
   chromium,
   'compose-spec': composeSpec,

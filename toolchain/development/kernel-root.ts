@@ -4,7 +4,7 @@ import { BASE_PACKAGES, debianRootFilesystem } from '../base-root.ts';
  * The packages of Debian 12's EC2 image that affect booting, disks, mounts and the network: see
  * `config_space/12/package_config` in Debian's debian-cloud-images.
  */
-const EC2_IMAGE_PACKAGES = [
+export const EC2_IMAGE_PACKAGES = [
   // Its udev rules give each EBS volume a second name, such as /dev/sdf.
   'amazon-ec2-utils',
   'cloud-guest-utils',

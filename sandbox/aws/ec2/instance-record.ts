@@ -21,6 +21,7 @@ export interface InstanceRecord {
   /** The instance type. The records of release 0.4.0 lack it. */
   readonly type?: string;
   readonly vCpus: number;
+  readonly memoryMiB?: number;
   readonly tenancy: string;
   /** True for the instance of a one-time spot request. */
   readonly isSpot?: boolean;

@@ -145,6 +145,7 @@ export class Instances {
       layers: images.layerPaths(record.layers),
       hostname: `ip-${record.privateIp.replaceAll('.', '-')}`,
       interfaceId: record.interfaceId,
+      memoryMiB: record.memoryMiB,
     });
   }
 

@@ -11,7 +11,8 @@ import { renderXml } from './xml.ts';
 /** State of an in-flight request, filled in as it is handled. */
 export interface RequestState {
   readonly id: string;
-  readonly path: string;
+  /** For S3, it begins with the bucket even if the request names that in its host. */
+  path: string;
   readonly query: URLSearchParams;
   readonly startedAt: number;
   service: string;
@@ -41,7 +42,9 @@ export function parseAwsCall(
     (target || `${method} ${state.path}`);
   const { id, path, query } = state;
   const { service, region } = claim;
-  return { id, service, region, action, method, path, query, headers: request.headers, body, params };
+  // The emulator and CloudFormation need the proxy's own address, also for a request to one of AWS's host names.
+  const headers = { ...request.headers, host: `${request.socket.localAddress}:${request.socket.localPort}` };
+  return { id, service, region, action, method, path, query, headers, body, params };
 }
 
 export function sendResponse(answer: AwsResponse, call: Pick<AwsCall, 'id'>, response: ServerResponse): void {

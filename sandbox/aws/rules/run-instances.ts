@@ -83,7 +83,7 @@ async function launchOne(
   const nicGiven = params.has('NetworkInterface.1.NetworkInterfaceId');
   await (nicGiven ? placeByInterface(world, params) : placeInSubnet(world, params));
   await refuseForeignGroups(world, params);
-  const { type, vCpus, disks } = await checkInstanceType(world, params, image);
+  const { type, vCpus, memoryMiB, disks } = await checkInstanceType(world, params, image);
   const encrypted = rootDevice(params, image);
   const wantsPublic = original.params.get('NetworkInterface.1.AssociatePublicIpAddress') === 'true';
   const publicIp = wantsPublic ? await findUnusedElasticIp(world) : undefined;
@@ -107,6 +107,7 @@ async function launchOne(
     encrypted,
     type,
     vCpus,
+    memoryMiB,
     interfaceId,
     diskIds,
     isHollow: params.get('InstanceType') === world.instances.hollowType,
@@ -245,7 +246,7 @@ async function refuseForeignGroups(world: SimulatedAccount, params: URLSearchPar
  * Checks that the instance type matches the image's architecture, is offered in the availability zone and fits the quota.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/troubleshooting-launch.html
  *
- * @returns the type, and its number of vCPUs and instance store volumes
+ * @returns the type, its memory, and its number of vCPUs and instance store volumes
  * @throws {AwsError} if the type cannot be launched
  */
 async function checkInstanceType(world: SimulatedAccount, params: URLSearchParams, image: StoredImage) {
@@ -268,7 +269,8 @@ async function checkInstanceType(world: SimulatedAccount, params: URLSearchParam
   checkVCpuQuota(world.quotas, world.instances.all, launch);
   checkCapacity(world.capacity, launch);
   const [disks] = xmlItems(xmlChild(known, 'instanceStorageInfo'), 'disks');
-  return { type, vCpus, disks: Number(xmlText(disks, 'count') ?? 0) };
+  const memoryMiB = Number(xmlText(known, 'memoryInfo', 'sizeInMiB'));
+  return { type, vCpus, memoryMiB, disks: Number(xmlText(disks, 'count') ?? 0) };
 }
 
 /** The launch's availability zone: from the placement (set for an existing interface), or else from the subnet. */

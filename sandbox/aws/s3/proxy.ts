@@ -36,11 +36,15 @@ export async function handleS3Request(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
+  const signed = { ...state };
+  // https://docs.aws.amazon.com/AmazonS3/latest/userguide/VirtualHosting.html
+  const [, bucket] = /^(.+)\.s3\.[\w-]+\.amazonaws\.com$/.exec(request.headers.host ?? '') ?? [];
+  if (bucket !== undefined) state.path = `/${bucket}${state.path}`;
   const { path, query } = state;
   const method = request.method ?? 'GET';
   const operation = s3Operation(method, path, query, request.headers);
   state.action = operation.name;
-  const identity = verify(parts.identities, state, claim, request);
+  const identity = verify(parts.identities, signed, claim, request);
   state.identity = identity;
   if (handleForeignBucket(operation, request, response)) return;
   requireOwner(identity, request);

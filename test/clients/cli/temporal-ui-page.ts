@@ -15,8 +15,8 @@ export class TemporalUiPage {
     page.setDefaultTimeout(TIMEOUT_MS);
   }
 
-  static async open(t: TestContext): Promise<TemporalUiPage> {
-    const browser = await openBrowser();
+  static async open(t: TestContext, program?: string): Promise<TemporalUiPage> {
+    const browser = await openBrowser(program);
     t.after(() => browser.close());
     const page = await browser.newPage({ viewport: { width: 1440, height: 900 }, colorScheme: 'light' });
     return new TemporalUiPage(page);

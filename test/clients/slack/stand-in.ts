@@ -96,24 +96,32 @@ export class SlackStandIn {
   /** By trigger id. */
   readonly #interactions = new Map<string, Interaction>();
   readonly #server: Server;
+  readonly #publicUrl: string | undefined;
   #count = 0;
 
-  private constructor(server: Server) {
+  private constructor(server: Server, publicUrl?: string) {
+    this.#publicUrl = publicUrl;
     this.#server = server;
     this.socket = new SocketModeEndpoint(server);
   }
 
-  static async open(): Promise<SlackStandIn> {
+  /** @param publicUrl where a proxy in front of the stand-in answers */
+  static async open(host = '127.0.0.1', publicUrl?: string): Promise<SlackStandIn> {
     const server = createServer();
-    const slack = new SlackStandIn(server);
+    const slack = new SlackStandIn(server, publicUrl);
     server.on('request', (request, response) => void slack.#answer(request, response));
-    server.listen(0, '127.0.0.1');
+    server.listen(0, host);
     await once(server, 'listening');
     return slack;
   }
 
+  get address(): string {
+    const { address, port } = this.#server.address() as AddressInfo;
+    return `${address}:${port}`;
+  }
+
   get url(): string {
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+    return this.#publicUrl ?? `http://${this.address}`;
   }
 
   async close(): Promise<void> {

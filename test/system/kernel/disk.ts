@@ -37,11 +37,48 @@ export interface Disk {
 }
 
 export async function createDisk(folder: string, surroundings: SimulatedVpc): Promise<Disk> {
+  const environment = Object.entries(surroundings.environment).map(([name, value]) => `${name}=${value}\n`);
+  const disk = await unpackDebian(folder, 'kernel-root', { 'etc/environment': environment.join('') });
+  await installContainerRuntime(disk.root);
+  return { ...disk, image: await createPartitionedImage(folder, disk.root) };
+}
+
+/** A disk with the layers that bakes in containers have added to `stock-root`, top layer first. */
+export async function createDiskFromLayers(
+  folder: string,
+  layers: readonly string[],
+  files: Files,
+): Promise<Disk> {
+  const disk = await unpackDebian(folder, 'stock-root', files);
+  const merged = join(folder, 'merged');
+  mkdirSync(merged);
+  await runHostCommand('mount', [
+    '-t',
+    'overlay',
+    'overlay',
+    '-o',
+    `lowerdir=${[...layers, disk.root].join(':')}`,
+    merged,
+  ]);
+  const image = await createPartitionedImage(folder, merged).finally(() =>
+    runHostCommand('umount', ['--lazy', merged]),
+  );
+  truncateSync(image, 12 * GIB);
+  return { ...disk, image };
+}
+
+type Files = Readonly<Record<string, string>>;
+
+async function unpackDebian(
+  folder: string,
+  tool: 'kernel-root' | 'stock-root',
+  moreFiles: Files,
+): Promise<Omit<Disk, 'image'>> {
   const root = join(folder, 'root');
   mkdirSync(root);
   await runHostCommand('tar', [
     '-xf',
-    await obtainToolByName('kernel-root'),
+    await obtainToolByName(tool),
     '-C',
     root,
     '--numeric-owner',
@@ -50,11 +87,9 @@ export async function createDisk(folder: string, surroundings: SimulatedVpc): Pr
   ]);
   imitateEbs(root);
   await runHostCommand('chroot', [root, 'systemctl', 'enable', 'systemd-networkd.service']);
-  await installContainerRuntime(root);
-  const environment = Object.entries(surroundings.environment).map(([name, value]) => `${name}=${value}\n`);
   const files = {
     ...EC2_IMAGE_FILES,
-    'etc/environment': environment.join(''),
+    ...moreFiles,
     // Generating an RSA key is slow without acceleration.
     'etc/cloud/cloud.cfg.d/90-test.cfg': 'ssh_genkeytypes: [ed25519]\n',
   };
@@ -72,7 +107,7 @@ export async function createDisk(folder: string, surroundings: SimulatedVpc): Pr
   const volume = join(folder, 'volume');
   writeFileSync(volume, '');
   truncateSync(volume, GIB);
-  return { root, kernel, initrd, volume, image: await createPartitionedImage(folder, root) };
+  return { root, kernel, initrd, volume };
 }
 
 /** Creates a 4 GiB disk with a 3 GiB root partition, like an AMI on a volume that is larger than the image. */

@@ -27,24 +27,27 @@ export interface VirtualMachine {
   console(): string;
   isOff(): boolean;
   /** Hot-plugs the data volume, as AttachVolume does. */
-  attachVolume(): void;
+  attachVolume(file?: string): void;
   /** Presses the power button, as EC2 does to stop an instance, and waits until it is off. */
   stop(): Promise<void>;
   kill(): void;
 }
 
+const drive = (file: string): string => `if=none,id=d1,file=${file},format=raw,cache=unsafe,discard=unmap`;
 const VOLUME = `nvme,drive=d1,serial=${SERIALS.data},addr=7`;
 
 export async function startVm(
   folder: string,
   { image, volume, kernel, initrd }: Disk,
   { macAddress }: Instance,
-  { withVolume = false } = {},
+  { withVolume = false, namespace = '/proc/self/ns/net', memoryMiB = 2048 } = {},
 ): Promise<VirtualMachine> {
   const [log, monitor] = [join(folder, 'console'), join(folder, 'monitor')];
   const child: ChildProcess = spawn(
-    await obtainToolByName('qemu'),
+    'nsenter',
     [
+      `--net=${namespace}`,
+      await obtainToolByName('qemu'),
       '-machine',
       'pc',
       ...ACCELERATION,
@@ -53,7 +56,7 @@ export async function startVm(
       '-smp',
       '2',
       '-m',
-      '2048',
+      String(memoryMiB),
       '-nodefaults',
       '-display',
       'none',
@@ -75,9 +78,7 @@ export async function startVm(
       `if=none,id=d0,file=${image},format=raw,cache=unsafe,discard=unmap`,
       '-device',
       `nvme,drive=d0,serial=${SERIALS.root},addr=4`,
-      '-drive',
-      `if=none,id=d1,file=${volume},format=raw,cache=unsafe,discard=unmap`,
-      ...(withVolume ? ['-device', VOLUME] : []),
+      ...(withVolume ? ['-drive', drive(volume), '-device', VOLUME] : []),
       '-netdev',
       'tap,id=n0,ifname=tap0,script=no,downscript=no',
       '-device',
@@ -91,7 +92,10 @@ export async function startVm(
   return {
     console: () => readFileSync(log, 'utf8'),
     isOff: () => child.exitCode !== null,
-    attachVolume: () => void connect(monitor).end(`device_add ${VOLUME}\n`),
+    attachVolume: (file = volume) =>
+      void connect(monitor)
+        .resume()
+        .end(`drive_add 0 ${drive(file)}\ndevice_add ${VOLUME}\n`),
     async stop() {
       if (child.exitCode !== null) return;
       connect(monitor).end('system_powerdown\n');
