@@ -1,5 +1,5 @@
 # A run on a machine that tells what it does as it goes and leaves one result, whatever happens.
-import subprocess, sys, threading, traceback
+import pwd, subprocess, sys, threading, traceback
 
 LOG_LIMIT = 4 << 20
 
@@ -10,6 +10,12 @@ class Ended(RuntimeError):
     def __init__(self, command, code, printed):
         super().__init__('"%s" ended with %d' % (command, code))
         self.facts = {"command": command, "code": code, "said": [line.rstrip("\n") for line in printed[-20:]]}
+
+
+def login_environment():
+    """What a login sets, and neither a systemd unit nor "sudo -E" does."""
+    user = pwd.getpwuid(os.getuid())
+    return {"HOME": user.pw_dir, "USER": user.pw_name, "LOGNAME": user.pw_name, "SHELL": user.pw_shell}
 
 
 class Session:
@@ -35,7 +41,7 @@ class Session:
     def run(self, *command, cwd=None, timeout=None, check=True, env=None):
         """Runs a command, saying what it prints as it prints it; returns that."""
         self.say("+ " + " ".join(command))
-        env = {**(env or os.environ), **self.variables}
+        env = {**(env or os.environ), **login_environment(), **self.variables}
         process = subprocess.Popen(command, cwd=cwd, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                    stderr=subprocess.STDOUT, text=True, errors="replace")
         timer = threading.Timer(timeout, process.kill) if timeout else None
