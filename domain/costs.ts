@@ -77,6 +77,30 @@ const sumOf = (parts: readonly CostLineItem[]): number =>
 
 const hourly = (price: number | undefined) => (price === undefined ? undefined : price * HOURS_PER_MONTH);
 
+/** The sizes below `xlarge`, each half of the one before. */
+const SMALL_SIZES = ['large', 'medium', 'small', 'micro', 'nano'];
+
+/** The hourly price of a listed type, or else of its share of its family's `xlarge`. */
+export function instancePrice({ instances, families }: RegionPrices, type: string): number | undefined {
+  const [family = '', size = ''] = type.split('.');
+  const [isLarge, times] = /^(\d*)xlarge$/.exec(size) ?? [];
+  const share = isLarge
+    ? Number(times || 1)
+    : SMALL_SIZES.includes(size)
+      ? 0.5 ** (SMALL_SIZES.indexOf(size) + 1)
+      : undefined;
+  const xlarge = families?.[family];
+  return instances?.[type] ?? (share && xlarge && share * xlarge);
+}
+
+/** Only the names of instance types have a dot. */
+export const unpricedInstanceTypes = ({ unpriced }: Pick<Costs, 'unpriced'>): string[] =>
+  unpriced.filter((name) => name.includes('.'));
+
+/** Machines are most of a bill, so a sum without some of them is not shown as a total. */
+export const hasTotal = (costs: Costs): costs is Costs & { readonly monthly: number } =>
+  costs.monthly !== null && unpricedInstanceTypes(costs).length === 0;
+
 /** The resources of a step that are billed by time. All others are free or billed by usage. */
 function itemsOf({ kind, plan }: PricedResource, prices: RegionPrices): Item[] {
   switch (kind) {
@@ -85,7 +109,7 @@ function itemsOf({ kind, plan }: PricedResource, prices: RegionPrices): Item[] {
       const { instanceType, tenancy, root, spot, publicIp } = plan as PlanOf<'instance'>;
       const type = tenancy === undefined ? instanceType : `${instanceType} ${tenancy}`;
       return [
-        { what: spot ? SPOT_INSTANCE : 'instance', type, monthly: hourly(prices.instances?.[type]) },
+        { what: spot ? SPOT_INSTANCE : 'instance', type, monthly: hourly(instancePrice(prices, type)) },
         volumeItem(root?.volume ?? {}, prices),
         ...(publicIp ? [{ what: 'public IP', monthly: hourly(prices.publicAddress) }] : []),
       ];
@@ -137,6 +161,9 @@ const above = (amount = 0, rates: TieredRates): number =>
 /** A one-line summary: `about $126 a month: 3 instances $76, …`. */
 export function costsText({ monthly, region, asOf, parts, unpriced }: Costs): string {
   if (monthly === null) return `unknown: the price list of ${asOf} has no prices for ${region}`;
+  const types = unpricedInstanceTypes({ unpriced });
+  if (types.length > 0)
+    return `unknown: the price list of ${asOf} lacks ${types.join(' and ')} in ${region}; "prices" in the context can name another list`;
   const kinds = [...new Set(parts.map(({ what }) => what))].map((what) => {
     const own = parts.filter((part) => part.what === what);
     return { what, count: own.reduce((sum, { count }) => sum + count, 0), cost: sumOf(own) };
@@ -174,6 +201,10 @@ const region = z
     instances: z.record(z.string(), price).meta({
       description:
         'Hourly price by instance type. For dedicated instances, use a key like "m6i.large dedicated".',
+    }),
+    families: z.record(z.string(), price).meta({
+      description:
+        'Hourly price of the size xlarge, by instance family. A size that "instances" lacks costs in proportion.',
     }),
     volumes: z.strictObject({ gp3: volume, io2: volume }).partial(),
     natGateway: price.meta({ description: 'Hourly price of a NAT gateway.' }),

@@ -1,6 +1,13 @@
 /** What a new project will cost on AWS. */
 import { controlPlaneCosts } from '../../domain/control-plane/costs.ts';
-import { costsText, dollars, monthlyCosts, type Costs, type PriceList } from '../../domain/costs.ts';
+import {
+  costsText,
+  dollars,
+  monthlyCosts,
+  type Costs,
+  type PriceList,
+  hasTotal,
+} from '../../domain/costs.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
@@ -17,7 +24,7 @@ function zoneCosts(settings: ProjectSettings, prices: PriceList): Costs {
 /** For example `about $83 a month: the zone $61, the control plane $22`. */
 export function estimateText(settings: ProjectSettings, prices: PriceList): string {
   const zone = zoneCosts(settings, prices);
-  if (zone.monthly === null) return costsText(zone);
+  if (!hasTotal(zone)) return costsText(zone);
   if (settings.selfHosted)
     return `about ${dollars(zone.monthly)} a month for the zone${exclusions([zone])}, plus your machine for "serve"`;
   const controlPlane = controlPlaneCosts(settings.region, prices, undefined, settings.publicDomain);

@@ -1,5 +1,5 @@
 /** Renders the plan of a zone update as text and as data for its diagram. */
-import { monthlyCosts, type Costs, type PriceList } from '../../domain/costs.ts';
+import { monthlyCosts, type Costs, type PriceList, unpricedInstanceTypes } from '../../domain/costs.ts';
 import { createsEncryptingDirector } from '../../domain/image/encryption-support.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { addressOfMachineSlot } from '../../domain/zone/layout/addresses.ts';
@@ -143,7 +143,7 @@ export function costsBeforeAndAfterUpdate(
 }
 
 const approximateCost = ({ monthly, unpriced }: Costs): string =>
-  monthly === null
+  monthly === null || unpricedInstanceTypes({ unpriced }).length > 0
     ? 'unknown'
     : `about $${Math.round(monthly)}${unpriced.length > 0 ? ` without ${unpriced.join(' and ')}` : ''}`;
 

@@ -6,7 +6,7 @@ import { suite, test } from 'node:test';
 import { readPrices } from '../../planning/account/prices.ts';
 import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 import { controlPlaneCosts } from '../../domain/control-plane/costs.ts';
-import { costsText, monthlyCosts } from '../../domain/costs.ts';
+import { costsText, monthlyCosts, instancePrice } from '../../domain/costs.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { planOf } from './zone-fixtures.ts';
 
@@ -60,10 +60,10 @@ suite('a volume is priced by size, and by IOPS and throughput above the free bas
   }
 });
 
-test('a resource without a price is named and excluded from the total', () => {
-  const costs = costsOf({ workers: [{ instanceType: 'm7i.large', count: 1 }] });
-  assert.deepEqual([costs.monthly, costs.unpriced], [95.16, ['m7i.large']]); // 125.53 − 30.37
-  assert.match(costsText(costs), /, excluding m7i\.large \(not in the price list\); traffic/);
+test('a plan with a machine that has no price names it, and shows no total', () => {
+  const costs = costsOf({ workers: [{ instanceType: 'z1d.large', count: 1 }] });
+  assert.deepEqual([costs.monthly, costs.unpriced], [95.16, ['z1d.large']]); // 125.53 − 30.37
+  assert.match(costsText(costs), /^unknown: [^$]* lacks z1d\.large in us-east-1[^$]*$/);
 });
 
 test('the cost in a region without prices is unknown, not zero', () => {
@@ -83,12 +83,17 @@ test('the control plane is priced by region and instance type', () => {
   assert.equal(controlPlaneCosts('eu-central-1', prices).monthly, 24.76);
   // 730 × (0.0416 + 0.005) + 22 × 0.08 + 0.5 + 1
   assert.equal(controlPlaneCosts('us-east-1', prices, 't3.medium').monthly, 37.28);
-  assert.deepEqual(controlPlaneCosts('us-east-1', prices, 'm7i.large').unpriced, ['m7i.large']);
+  assert.deepEqual(controlPlaneCosts('us-east-1', prices, 'z1d.large').unpriced, ['z1d.large']);
 });
 
 test('every listed region has prices for the machines and the network that init writes', () => {
-  for (const [region, { instances, natGateway, publicAddress }] of Object.entries(prices.regions))
-    for (const price of [instances['t3.small'], instances['t3.medium'], natGateway, publicAddress])
+  for (const [region, own] of Object.entries(prices.regions))
+    for (const price of [
+      instancePrice(own, 't3.small'),
+      instancePrice(own, 't3.medium'),
+      own.natGateway,
+      own.publicAddress,
+    ])
       assert.ok(price > 0, region);
 });
 
@@ -108,4 +113,20 @@ test("the context's price list replaces the built-in one", async (t) => {
   assert.deepEqual([monthly, asOf, unpriced.length], [3, '2030-01-31', 7]);
   writeFileSync(path, 'asOf: yesterday\nregions: { us-east-1: { hostedZone: cheap } }\n');
   await assert.rejects(readPrices(path), /asOf.*a date.*\n.*hostedZone.*a price in US dollars/);
+});
+
+test("the sizes of common families cost what AWS's list says", () => {
+  const listed = {
+    't3a.nano': 0.0047,
+    'm7g.medium': 0.0408,
+    'm7i.large': 0.1008,
+    'c5.9xlarge': 1.53,
+    'c7a.48xlarge': 9.85344,
+    'r6i.2xlarge': 0.504,
+    'g5.2xlarge': 1.212,
+  };
+  for (const [type, price] of Object.entries(listed))
+    assert.ok(Math.abs(instancePrice(prices.regions['us-east-1'], type) / price - 1) < 0.01, type);
+  for (const type of ['m7i.metal-24xl', 'm7i.large dedicated', 'g5.12xlarge'])
+    assert.equal(instancePrice(prices.regions['us-east-1'], type), undefined, type);
 });

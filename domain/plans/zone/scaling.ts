@@ -1,5 +1,14 @@
 /** What a plan says about the pools that scale: their sizes, and the range of the zone's price. */
-import { cents, dollars, HOURS_PER_MONTH, monthlyCosts, type Costs, type PriceList } from '../../costs.ts';
+import {
+  cents,
+  dollars,
+  HOURS_PER_MONTH,
+  monthlyCosts,
+  type Costs,
+  type PriceList,
+  instancePrice,
+  unpricedInstanceTypes,
+} from '../../costs.ts';
 import type { PlannedStep } from '../../plan.ts';
 import type { ZoneFacts } from '../../zone/layout/facts.ts';
 import { planMachineInSlot, zoneLayoutWithMachines } from '../../zone/layout/layout.ts';
@@ -66,7 +75,8 @@ function fallbackSurcharge(spec: ZoneSpec, { regions }: PriceList): number {
   return scalingPoolsOf(spec).reduce((sum, { pool, max }) => {
     const machine = planMachineInSlot(spec, 'worker', 0, pool);
     const hourly = instanceTypesOf(machine).map(
-      (type) => regions[spec.region]?.instances?.[machine.tenancy ? `${type} ${machine.tenancy}` : type] ?? 0,
+      (type) =>
+        instancePrice(regions[spec.region] ?? {}, machine.tenancy ? `${type} ${machine.tenancy}` : type) ?? 0,
     );
     return sum + max * (Math.max(...hourly) - hourly[0]!) * HOURS_PER_MONTH;
   }, 0);
@@ -101,11 +111,15 @@ export const scalingPoolText = ({ pool, instanceType, size, min, max }: ScalingP
 export function scalingLines(range: ScalingRange | undefined): string[] {
   if (range === undefined) return [];
   const { pools, monthly, unpriced } = range;
+  const types = unpricedInstanceTypes(range);
   const without =
     unpriced.length === 0 ? '' : `, excluding ${unpriced.join(' and ')} (not in the price list)`;
   return [
     ...pools.map(scalingPoolText),
-    ...(monthly
+    ...(monthly && types.length > 0
+      ? [`the cost at the maximum is unknown: the price list lacks ${types.join(' and ')}`]
+      : []),
+    ...(monthly && types.length === 0
       ? [`the zone costs from about ${dollars(monthly.min)} to ${dollars(monthly.max)} a month${without}`]
       : []),
     'approving the plan approves scaling up to the maximum, and down to the minimum',
