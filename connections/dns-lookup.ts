@@ -153,7 +153,7 @@ function queryOverTcp({ address, port }: Server, query: Packet): Promise<DnsMess
 
 function buildQuery({ name, type, recursive }: DnsQuestion): Packet {
   // dns-packet does not check label lengths, and would send a malformed query.
-  if (name.split('.').some((label) => label.length === 0 || label.length > 63))
+  if (name !== '' && name.split('.').some((label) => label.length === 0 || label.length > 63))
     throw new RangeError(`Cannot look up "${name}": expected labels of 1 to 63 characters`);
   return {
     type: 'query',

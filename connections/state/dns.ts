@@ -14,17 +14,44 @@ import { ingressText, zoneEndpoints } from '../../domain/zone/layout/endpoints.t
 import type { LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
 import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
 
-/** The domain or its closest ancestor that has working name servers; `undefined` if there is none. */
+/** After this time no further name server of a parent is tried. Some networks allow DNS only through their resolver. */
+const PARENT_TIMEOUT_MS = 2_500;
+
+/**
+ * The domain or its closest ancestor that has name servers; `undefined` if there is none. The domain may be about to be
+ * delegated, so its parent's servers are asked: a resolver would remember for up to an hour that it does not exist.
+ */
 export async function closestDomainWithNameServers(
   dns: Dns,
   domain: string,
   signal: AbortSignal,
 ): Promise<ServedDomain | undefined> {
-  for (let name = normalizeDnsName(domain); name !== ''; name = parentDomain(name)) {
-    const nameServers = await dns.resolve(name, 'NS', signal);
+  const name = normalizeDnsName(domain);
+  let found: ServedDomain;
+  try {
+    const parent = await closestByResolver(dns, parentDomain(name), signal);
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(PARENT_TIMEOUT_MS)]);
+    const { answers, authority, isAuthoritative } = await dns.askAuthority(
+      parent.nameServers,
+      name,
+      'NS',
+      limit,
+    );
+    const nameServers = [...new Set(dnsRecordValues([...answers, ...authority], 'NS', name))];
     if (nameServers.length > 0) return { name, nameServers };
+    // Some networks answer in the place of every name server.
+    found = isAuthoritative ? parent : await closestByResolver(dns, name, signal);
+  } catch {
+    found = await closestByResolver(dns, name, signal);
   }
-  return undefined;
+  return found.name === '' ? undefined : found;
+}
+
+/** The root's name is empty. */
+async function closestByResolver(dns: Dns, name: string, signal: AbortSignal): Promise<ServedDomain> {
+  if (name === '') return { name, nameServers: await dns.resolve(name, 'NS', signal).catch(() => []) };
+  const nameServers = await dns.resolve(name, 'NS', signal);
+  return nameServers.length > 0 ? { name, nameServers } : closestByResolver(dns, parentDomain(name), signal);
 }
 
 /** The name servers to which the parent delegates a domain; empty if it does not delegate it. */

@@ -1,10 +1,11 @@
 /** Checks that public DNS delegates the environment's domain to its Route 53 hosted zone. */
-import { Resolver } from 'node:dns/promises';
 import { GetHostedZoneCommand, ListHostedZonesByNameCommand } from '@aws-sdk/client-route-53';
 import type { AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { normalizeDnsName } from '../../domain/network/dns.ts';
 import type { InputIssue } from '../../domain/errors.ts';
+import { type DnsSettings, DnsLookup } from '../../connections/dns-lookup.ts';
+import { closestDomainWithNameServers } from '../../connections/state/dns.ts';
 
 /** Returns an issue if the domain has no hosted zone, or if its public NS records name other servers. */
 export async function dnsDelegationIssues(
@@ -17,21 +18,24 @@ export async function dnsDelegationIssues(
     return [{ path: 'environment.domain', value: domain, expected }];
   }
   const wanted = await nameServersIn(aws.route53, Id);
-  const resolved = await nameServersOf(domain, dns?.resolvers);
-  if (resolved.join() === wanted.join()) return [];
+  const resolved = await nameServersOf(domain, dns);
+  // One server is enough for resolvers, and hosted zones with the same name share none.
+  if (resolved.some((server) => wanted.includes(server))) return [];
   const expected = `NS records of "${domain}" in its parent domain that point at ${wanted.join(', ')}`;
   return [{ path: 'delegation of environment.domain', value: resolved, expected }];
 }
 
-async function nameServersOf(domain: string, servers: readonly string[] | undefined): Promise<string[]> {
-  const resolver = new Resolver({ timeout: 2_000, tries: 2 });
-  if (servers !== undefined) resolver.setServers(servers);
+async function nameServersOf(domain: string, settings: DnsSettings | undefined): Promise<readonly string[]> {
   try {
-    return (await resolver.resolveNs(domain)).map(normalizeDnsName).toSorted();
+    const found = await closestDomainWithNameServers(
+      new DnsLookup(settings),
+      domain,
+      AbortSignal.timeout(30_000),
+    );
+    return found?.name === domain ? found.nameServers.toSorted() : [];
   } catch (error) {
-    // The domain does not exist, or the servers that it is delegated to do not serve it.
-    if (['ENOTFOUND', 'ENODATA', 'ESERVFAIL', 'EREFUSED'].includes((error as { code?: string }).code ?? ''))
-      return [];
+    // A resolver fails or refuses if the servers that the domain is delegated to do not serve it.
+    if (/answered with code/.test(String((error as Error).cause))) return [];
     throw error;
   }
 }

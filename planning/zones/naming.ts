@@ -72,7 +72,7 @@ export async function lookUpDelegation(
   delegationSet: DelegationSet | null,
 ): Promise<DelegationStatus> {
   const dns = new DnsLookup(settings);
-  const signal = AbortSignal.timeout(5_000);
+  const signal = AbortSignal.timeout(8_000);
   try {
     const parent = (await closestDomainWithNameServers(dns, parentDomain(domain), signal)) ?? null;
     const actual = parent === null ? [] : await delegatedNameServers(dns, parent, domain, signal);

@@ -300,7 +300,7 @@ async function parentZoneOf(
   const parent = await closestDomainWithNameServers(
     new DnsLookup(context.dns),
     domain,
-    AbortSignal.timeout(5_000),
+    AbortSignal.timeout(8_000),
   ).catch((error: unknown) => {
     if (error instanceof ZonewrightError) return undefined;
     throw error;
