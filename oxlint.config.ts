@@ -44,9 +44,9 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
     ],
   },
   agents: { imports: ['domain'], types: ['machine'] },
+  toolchain: { imports: ['connections/transfers.ts', 'domain'] },
   connections: { imports: ['domain'] },
   machine: { imports: ['domain'], packages: ['node:fs', 'zod', 'yaml'] },
-  toolchain: { imports: ['domain'] },
   domain: { imports: [], packages: ['zod', 'yaml', 'ipaddr.js', 'shlex', '@aws-crypto/sha256-js'] },
 };
 

@@ -12,6 +12,7 @@ import { awsConnectionOf, replicaConnectionOf, withReloadedCredentials, type Con
 import type { ReplicaSettings } from '../domain/context.ts';
 import type { WorkerRole } from '../domain/aws/worker-roles.ts';
 import { withS3Fallbacks } from './backups/s3-fallbacks.ts';
+import { TRANSFER_IDLE_MS } from '../domain/transfers.ts';
 
 export interface AwsClients {
   readonly ec2: EC2Client;
@@ -37,6 +38,7 @@ function withTimeouts(connection: Connection) {
       connectionTimeout: CONNECT_MS,
       requestTimeout: REQUEST_MS,
       throwOnRequestTimeout: true,
+      socketTimeout: TRANSFER_IDLE_MS,
     },
   };
 }

@@ -7,8 +7,13 @@ import { pipeline } from 'node:stream/promises';
 import { proxyFor } from '../domain/network/proxy.ts';
 import type { Platform } from './platform.ts';
 import { type BuildContext, ChecksumError, type ToolPackage } from './tool.ts';
+import { text as readText } from 'node:stream/consumers';
+import { TRANSFER_IDLE_MS, progressBar } from '../domain/transfers.ts';
+import { resumingDownload, retryTransfer } from '../connections/transfers.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
+/** Short, because a computer without the internet goes on to the tool's next source. */
+const FIRST_REQUEST_PAUSES_MS = [250, 1_000];
 
 /** One file of a release. */
 export interface Download {
@@ -81,7 +86,7 @@ export async function extractFilesFromTar(
 
 /** Downloads a file's published SHA-256. The checksum file holds one bare checksum, or `<checksum>  <name>` lines. */
 async function publishedChecksum(url: string, fileUrl: string, context: BuildContext): Promise<string> {
-  const text = await get(url, context, (response) => response.text());
+  const text = await get(url, context, readText);
   for (const line of text.trim().split('\n')) {
     const [checksum = '', name] = line.trim().split(/\s+\*?/);
     const isOurs = name === undefined || basename(name) === basename(fileUrl);
@@ -99,27 +104,20 @@ async function downloadFile(url: string, sha256: string, to: string, context: Bu
     },
   });
   mkdirSync(dirname(to), { recursive: true });
-  await get(url, context, ({ body }) => pipeline(Readable.from(body ?? []), hashing, createWriteStream(to)));
+  await get(url, context, (chunks) => pipeline(chunks, hashing, createWriteStream(to)));
   const actual = hash.digest('hex');
   if (actual !== sha256) throw new ChecksumError(`the SHA-256 of ${url} is ${actual}, expected ${sha256}`);
-}
-
-interface HttpResponse {
-  readonly body: AsyncIterable<Uint8Array> | null;
-  text(): Promise<string>;
 }
 
 function dispatcherOf({ Agent, Pool, ProxyAgent }: typeof import('undici')): import('undici').Dispatcher {
   const { HTTPS_PROXY, http_proxy, HTTP_PROXY } = process.env;
   // Unlike other clients, downloads of tools have always used `http_proxy` for HTTPS as well if there is no `https_proxy`.
   const env = { ...process.env, HTTPS_PROXY: HTTPS_PROXY || http_proxy || HTTP_PROXY };
-  const connectTimeout = CONNECT_TIMEOUT_MS;
+  const timeouts = { connectTimeout: CONNECT_TIMEOUT_MS, headersTimeout: TRANSFER_IDLE_MS };
   return new Agent({
     factory(origin) {
       const uri = proxyFor(origin, env);
-      return uri === undefined
-        ? new Pool(origin, { connectTimeout })
-        : new ProxyAgent({ uri, connectTimeout });
+      return uri === undefined ? new Pool(origin, timeouts) : new ProxyAgent({ uri, ...timeouts });
     },
   });
 }
@@ -127,18 +125,30 @@ function dispatcherOf({ Agent, Pool, ProxyAgent }: typeof import('undici')): imp
 async function get<T>(
   url: string,
   context: BuildContext,
-  read: (response: HttpResponse) => Promise<T>,
+  read: (chunks: AsyncIterable<Uint8Array>) => Promise<T>,
 ): Promise<T> {
   // undici provides proxy support, but does not load on Node 20, where the launcher runs this code to get a newer Node.
   const undici = Number.parseInt(process.versions.node) >= 22 ? await import('undici') : undefined;
   const dispatcher = undici && dispatcherOf(undici);
-  const signal = context.signal ?? null;
-  try {
+  const { signal } = context;
+  const request = async (offset: number): Promise<{ body: Readable; start: number; bytes: number }> => {
+    const headers = { 'accept-encoding': 'identity', ...(offset > 0 && { range: `bytes=${offset}-` }) };
+    const init = { headers, signal: signal ?? null };
     const response = await (undici && dispatcher
-      ? undici.fetch(url, { dispatcher, signal })
-      : fetch(url, { signal }));
-    if (!response.ok) throw new Error(`status ${response.status}`);
-    return await read(response);
+      ? undici.fetch(url, { ...init, dispatcher })
+      : fetch(url, init));
+    const { status, body } = response;
+    if (!response.ok || body === null) throw Object.assign(new Error(`status ${status}`), { status });
+    return {
+      body: Readable.fromWeb(body),
+      start: status === 206 ? offset : 0,
+      bytes: Number(response.headers.get('content-length')),
+    };
+  };
+  try {
+    const first = await retryTransfer(() => request(0), { signal, pausesMs: FIRST_REQUEST_PAUSES_MS });
+    const onBytes = progressBar(`downloading ${basename(url)}`, (line) => context.report(line));
+    return await read(resumingDownload({ ...first, resume: request }, { signal, onBytes }));
   } catch (error) {
     // `fetch` throws a generic error. The reason is in its cause.
     const { message, cause } = error as Error;

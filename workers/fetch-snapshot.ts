@@ -1,9 +1,8 @@
 /** Downloads the snapshot for `etcd open`: an S3 object, or a backup from the zone store. */
 import { createWriteStream } from 'node:fs';
 import { join } from 'node:path';
-import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { GetObjectCommand, S3Client } from '@aws-sdk/client-s3';
+import { S3Client } from '@aws-sdk/client-s3';
 import { readRecoverySet, type BackupFolderLocation } from '../activities/cloud/store/recovery-sets.ts';
 import { SnapshotRejected } from '../activities/etcd/scratch.ts';
 import { openKeyset, sealedKeySchema } from '../activities/pki/authority-store.ts';
@@ -23,6 +22,8 @@ import { requireDiskSpace } from '../activities/etcd/disk-space.ts';
 import { contextOfStoreOptions } from '../connections/store-options.ts';
 import { readAttachment } from '../connections/attachments.ts';
 import { plainSnapshotBytes } from '../domain/etcd/backup.ts';
+import { progressBar } from '../domain/transfers.ts';
+import { downloadObject } from '../connections/s3-transfers.ts';
 
 export interface LocalSnapshot {
   readonly path: string;
@@ -49,13 +50,12 @@ async function fetchObject(
   if (Key === undefined) throw new SnapshotRejected('expected s3://BUCKET/KEY');
   const s3 = connectS3(request);
   try {
-    const { Body, ContentLength = 0 } = await s3.send(new GetObjectCommand({ Bucket, Key }), {
-      abortSignal: signal,
-    });
+    const onBytes = progressBar('downloading', report);
+    const { Body, ContentLength = 0 } = await downloadObject(s3, { Bucket, Key }, { signal, onBytes });
     await requireDiskSpace(workDir, 2 * ContentLength);
     report(`downloading ${formatMegabytes(ContentLength)}`);
     const path = join(workDir, 'download');
-    await pipeline(Body as Readable, createWriteStream(path, { mode: 0o600 }), { signal });
+    await pipeline(Body, createWriteStream(path, { mode: 0o600 }), { signal });
     return { path };
   } catch (cause) {
     const kind = (cause as Error).name.startsWith('NoSuch') ? 'usage' : 'failed';
@@ -102,7 +102,11 @@ async function fetchBackup(
   report(`downloading ${backup} (${formatMegabytes(record.bytes)}, ${state})`);
   const path = join(workDir, 'download');
   return withAws(context, async (aws) => {
-    await downloadBackup(aws.s3, { bucket, record, file: path, keyFile }, signal);
+    await downloadBackup(
+      aws.s3,
+      { bucket, record, file: path, keyFile, onBytes: progressBar('downloading', report) },
+      signal,
+    );
     if (request.encryptionConfig !== undefined) return { path };
     try {
       return { path, encryptionConfiguration: await readZoneKeys(aws, { bucket, folder }, signal) };

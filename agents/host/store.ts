@@ -19,6 +19,7 @@ import { zoneStoreKeysOfMachine, type MachineConfig } from '../../domain/machine
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { refuseNewerObjectFormat } from '../../domain/store/formats.ts';
 import { machineCredentials } from './credentials.ts';
+import { TRANSFER_IDLE_MS } from '../../domain/transfers.ts';
 
 export interface DownloadedObject {
   /** SHA-256 of the object's contents, in hexadecimal. */
@@ -51,7 +52,8 @@ export async function openMachineStore({
   const { UserId } = await getCallerIdentity(sts);
   if (!UserId) throw new Error("Cannot determine this machine's zone store prefix: STS returned no user id");
   const forcePathStyle = process.env['AWS_ENDPOINT_URL'] !== undefined;
-  const s3 = new S3Client({ region, forcePathStyle, credentials: sts.config.credentials });
+  const requestHandler = { socketTimeout: TRANSFER_IDLE_MS };
+  const s3 = new S3Client({ region, forcePathStyle, requestHandler, credentials: sts.config.credentials });
   return {
     keys: zoneStoreKeysOfMachine(UserId, storePrefix),
     async put(key, text, condition) {

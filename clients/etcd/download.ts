@@ -12,6 +12,7 @@ import type { BackupState } from '../../domain/etcd/catalogue.ts';
 import { findZoneOfBackups, chooseBackupToRead } from '../../planning/etcd/backups.ts';
 import { readAttachment } from '../../connections/attachments.ts';
 import { contextOfStoreOptions } from '../../connections/store-options.ts';
+import { progressBar } from '../../domain/transfers.ts';
 
 export interface DownloadOptions extends StoreOptions {
   readonly keyFile?: string | undefined;
@@ -21,6 +22,7 @@ interface DownloadRequest extends DownloadOptions {
   readonly name: string;
   readonly selector: string;
   readonly file: string;
+  readonly progress: (line: string) => void;
 }
 
 export interface DownloadedBackup {
@@ -53,7 +55,13 @@ export async function downloadBackupToFile(request: DownloadRequest): Promise<Do
       expectation: 'a backup with a snapshot',
     });
   await withAws(context, ({ s3 }) =>
-    downloadAtomically(s3, { bucket: context.store.bucket, record, file, keyFile }),
+    downloadAtomically(s3, {
+      bucket: context.store.bucket,
+      record,
+      file,
+      keyFile,
+      onBytes: progressBar('downloading', request.progress),
+    }),
   );
   return {
     zone,

@@ -98,7 +98,7 @@ async function genesisRequest(
     withAws(context, async (aws) => {
       await creation.provide?.();
       const recipe = await findRecipe(aws, facts.bucket, { zone: layout.zone, imageId });
-      await downloadRecipe(aws, recipe, folder);
+      await downloadRecipe(aws, recipe, folder, sources.progress);
       const handle = await startOperation(client, request, ...starter);
       progress(`waiting for ${request.id} to create the zone's CA, whose certificate goes into the script`);
       const authority = await waitForKubernetesCa(aws, layout, handle);

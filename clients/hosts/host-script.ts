@@ -1,10 +1,8 @@
 /** The folder that a user carries to a host outside EC2: a script with a one-time token, and the image's recipe. */
-import { GetObjectCommand } from '@aws-sdk/client-s3';
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Readable } from 'node:stream';
 import type { AwsClients } from '../../connections/aws.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
@@ -19,6 +17,8 @@ import { certificateAuthoritiesFolder } from '../../domain/zone/steps/access-ste
 import { hostScriptName, RECIPE_ARCHIVE_NAME, renderJoinScript } from '../../machine/join-script.ts';
 import { findImage } from '../../planning/images/catalog.ts';
 import { readStoredArchiveChecksum } from '../../planning/recipes/upload.ts';
+import { progressBar } from '../../domain/transfers.ts';
+import { downloadObject } from '../../connections/s3-transfers.ts';
 
 export interface HostScriptOptions {
   readonly address?: string;
@@ -88,12 +88,12 @@ export async function downloadRecipe(
   aws: AwsClients,
   { bucket, key }: StoredRecipe,
   folder: string,
+  report: (line: string) => void,
 ): Promise<void> {
-  const { Body } = await aws.s3.send(new GetObjectCommand({ Bucket: bucket, Key: key }), {
-    requestTimeout: 0,
-  });
+  const onBytes = progressBar('downloading the recipe', report);
+  const { Body } = await downloadObject(aws.s3, { Bucket: bucket, Key: key }, { onBytes });
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  await writeFile(join(folder, RECIPE_ARCHIVE_NAME), Body as Readable);
+  await writeFile(join(folder, RECIPE_ARCHIVE_NAME), Body);
 }
 
 /** Completes the folder with the script and the checksums. */

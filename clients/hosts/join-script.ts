@@ -81,7 +81,7 @@ export async function prepareJoinScript(
             'Conflict',
             `Cannot write a join script for "${plan.zone}": its Kubernetes CA certificate is missing from the zone store`,
           );
-        await downloadRecipe(aws, recipe, folder);
+        await downloadRecipe(aws, recipe, folder, progress);
         await writeScript(folder, layout, plan.machine, { recipe, authority, token });
       });
       progress(`copy "${folder}" to the host, and run "./join" in it as root`);

@@ -17,15 +17,34 @@ export interface Confirmation {
  */
 export async function confirm(output: Output, { question, yes }: Confirmation): Promise<void> {
   if (yes === true) return;
-  if (output.json || !process.stdin.isTTY || !process.stderr.isTTY) {
+  if (!canAsk(output)) {
     throw new ClientError('usage', `Cannot ask "${question}" without a terminal`, {
       expectation: '--yes',
     });
   }
+  if (!(await ask(question))) throw new ClientError('refused', 'Nothing was changed');
+}
+
+export const canAsk = (output: Output): boolean =>
+  !output.json && process.stdin.isTTY && process.stderr.isTTY;
+
+/** Reads a line without showing it. */
+export async function askSecret(prompt: string): Promise<string> {
+  const terminal = createInterface({ input: process.stdin, terminal: true });
+  process.stderr.write(prompt);
+  try {
+    return await terminal.question('');
+  } finally {
+    terminal.close();
+    process.stderr.write('\n');
+  }
+}
+
+export async function ask(question: string): Promise<boolean> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   try {
     const answer = await terminal.question(`${printable(question)} [y/N] `);
-    if (!/^y(es)?$/i.test(answer.trim())) throw new ClientError('refused', 'Nothing was changed');
+    return /^y(es)?$/i.test(answer.trim());
   } finally {
     terminal.close();
   }

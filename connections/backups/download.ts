@@ -2,15 +2,16 @@
 import { createHash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { addAbortSignal, type Readable } from 'node:stream';
+import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { GetObjectCommand, type S3Client } from '@aws-sdk/client-s3';
+import type { S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { plainSnapshotBytes, type SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { decryptIfEncrypted, DecryptionFailed, NoMatchingKey } from './age.ts';
 import { readSnapshotKeys } from './snapshot-keys.ts';
 import { ByteReader } from './byte-reader.ts';
 import { decompressStream } from './zstd.ts';
+import { downloadObject } from '../s3-transfers.ts';
 
 /** A snapshot object in the zone store, with its expected size and checksum. */
 export type StoredSnapshot = Pick<
@@ -24,8 +25,8 @@ export interface SnapshotDownload {
   /** Where to write the plain snapshot. Only its owner can read it. */
   readonly file: string;
   readonly keyFile?: string | undefined;
-  /** Called with the number of bytes downloaded so far. */
-  readonly onBytes?: (total: number) => void;
+  /** Called with the number of bytes downloaded so far, and the size of the object. */
+  readonly onBytes?: (done: number, total: number) => void;
 }
 
 /** The size and checksum of the object as it is stored. */
@@ -86,7 +87,7 @@ export async function fetchSnapshot(
     for await (const chunk of body as AsyncIterable<Buffer>) {
       hash.update(chunk);
       bytes += chunk.length;
-      onBytes?.(bytes);
+      onBytes?.(bytes, record.bytes);
       yield chunk;
     }
   })();
@@ -150,10 +151,7 @@ async function openObject(
 ): Promise<Readable | undefined> {
   const version = versionId === 'null' ? {} : { VersionId: versionId };
   try {
-    const { Body } = await s3.send(new GetObjectCommand({ Bucket: bucket, Key: key, ...version }), {
-      abortSignal,
-    });
-    return addAbortSignal(abortSignal, Body as Readable);
+    return (await downloadObject(s3, { Bucket: bucket, Key: key, ...version }, { signal: abortSignal })).Body;
   } catch (error) {
     const { name } = error as Error;
     // S3 reports an unknown version as `InvalidArgument`.

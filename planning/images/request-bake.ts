@@ -21,6 +21,7 @@ import { listVerifiedImages, type BakedImage } from './catalog.ts';
 import { debianImagePattern, findSourceImage, type SourceImage } from './source-image.ts';
 import type { BakeNetwork } from '../../domain/zone/spec/bake-network.ts';
 import type { BakePlacement } from './bake-network.ts';
+import { progressBar } from '../../domain/transfers.ts';
 
 export interface BakeRequest {
   readonly workflowId: string;
@@ -175,7 +176,8 @@ export async function uploadBakeRecipe(
   onProgress: (what: string) => void = () => undefined,
 ): Promise<void> {
   onProgress(`uploading the recipe (${Math.ceil(packed.bytes / 1_000_000)} MB)`);
-  await withAws(context, ({ s3 }) => uploadRecipe(s3, context.store.bucket, packed));
+  const onBytes = progressBar('uploading the recipe', onProgress);
+  await withAws(context, ({ s3 }) => uploadRecipe(s3, context.store.bucket, packed, { onBytes }));
 }
 
 /**

@@ -1,9 +1,10 @@
-import { createReadStream } from 'node:fs';
-import { HeadObjectCommand, PutObjectCommand, S3ServiceException, type S3Client } from '@aws-sdk/client-s3';
+import { HeadObjectCommand, S3ServiceException, type S3Client } from '@aws-sdk/client-s3';
 import { recipeArchiveKey } from '../../domain/image/archive.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { FORMAT_METADATA, refuseNewerObjectFormat } from '../../domain/store/formats.ts';
 import type { PackedRecipe } from './pack.ts';
+import type { TransferOptions } from '../../connections/transfers.ts';
+import { uploadFile } from '../../connections/s3-transfers.ts';
 
 /** The location and checksum of an uploaded recipe. Small enough for a workflow history. */
 export interface UploadedRecipe {
@@ -22,10 +23,12 @@ export async function uploadRecipe(
   s3: Pick<S3Client, 'send'>,
   bucket: string,
   packed: Pick<PackedRecipe, 'digest' | 'archivePath' | 'archiveSha256' | 'bytes'>,
+  options: TransferOptions = {},
 ): Promise<UploadedRecipe> {
   const { digest, archiveSha256, bytes } = packed;
   const key = recipeArchiveKey(digest);
-  const stored = (await readStoredArchiveChecksum(s3, bucket, key)) ?? (await put(s3, bucket, key, packed));
+  const stored =
+    (await readStoredArchiveChecksum(s3, bucket, key)) ?? (await put(s3, bucket, key, packed, options));
   if (stored !== archiveSha256) {
     throw new ZonewrightError(
       'Conflict',
@@ -55,27 +58,22 @@ async function put(
   s3: Pick<S3Client, 'send'>,
   bucket: string,
   key: string,
-  { archivePath, archiveSha256, bytes }: Pick<PackedRecipe, 'archivePath' | 'archiveSha256' | 'bytes'>,
+  { archivePath: file, archiveSha256: sha256 }: Pick<PackedRecipe, 'archivePath' | 'archiveSha256'>,
+  options: TransferOptions,
 ): Promise<string> {
+  const object = {
+    Bucket: bucket,
+    Key: key,
+    ContentType: 'application/gzip',
+    Metadata: { ...FORMAT_METADATA, sha256 },
+  };
   try {
-    await s3.send(
-      new PutObjectCommand({
-        Bucket: bucket,
-        Key: key,
-        Body: createReadStream(archivePath),
-        ContentLength: bytes,
-        ContentType: 'application/gzip',
-        ChecksumSHA256: Buffer.from(archiveSha256, 'hex').toString('base64'),
-        Metadata: { ...FORMAT_METADATA, sha256: archiveSha256 },
-        IfNoneMatch: '*',
-      }),
-      // No timeout: an archive can be hundreds of megabytes.
-      { requestTimeout: 0 },
-    );
-    return archiveSha256;
+    await uploadFile(s3, { ...object, IfNoneMatch: '*', file, sha256 }, options);
+    return sha256;
   } catch (error) {
-    // Another client uploaded it concurrently, so return that object's checksum.
-    if (!(error instanceof S3ServiceException) || error.$metadata.httpStatusCode !== 412) throw error;
-    return (await readStoredArchiveChecksum(s3, bucket, key)) ?? 'nothing';
+    // Another client may have uploaded it meanwhile, or a request may have succeeded and lost its response.
+    const stored = await readStoredArchiveChecksum(s3, bucket, key).catch(() => undefined);
+    if (stored === undefined) throw error;
+    return stored;
   }
 }

@@ -28,7 +28,13 @@ async function download(
   options: DownloadOptions,
 ): Promise<void> {
   const { downloadBackupToFile } = await import('../../etcd/download.ts');
-  const result = await downloadBackupToFile({ ...options, name, selector, file });
+  const result = await downloadBackupToFile({
+    ...options,
+    name,
+    selector,
+    file,
+    progress: (line) => output.progress(line),
+  });
   const { backup, state, bytes, etcdVersion } = result;
   for (const warning of result.warnings) output.progress(`warning: ${warning}`);
   if (state !== 'proven') output.progress(`warning: ${backup} is ${state}`);

@@ -1,12 +1,12 @@
 /** Objects in the bucket that are compressed, and encrypted with a key of their own. KMS protects that key. */
 import { createReadStream, createWriteStream } from 'node:fs';
-import { rm, stat } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip, gunzipSync, gzipSync } from 'node:zlib';
 import { DecryptCommand, GenerateDataKeyCommand } from '@aws-sdk/client-kms';
-import { GetObjectCommand, NoSuchKey, PutObjectCommand } from '@aws-sdk/client-s3';
+import { NoSuchKey, PutObjectCommand } from '@aws-sdk/client-s3';
 import type { z } from 'zod';
 import type { AwsClients } from '../../../connections/aws.ts';
 import { decryptIfEncrypted, encryptStream } from '../../../connections/backups/age.ts';
@@ -19,13 +19,13 @@ import {
   type ObjectMetadata,
 } from '../../../domain/store/formats.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../../domain/store/keys.ts';
+import { downloadObject, uploadFile } from '../../../connections/s3-transfers.ts';
 
 export interface Bucket {
   readonly aws: Pick<AwsClients, 's3' | 'kms'>;
   readonly bucket: string;
 }
 
-const UPLOAD_TIMEOUT_MS = 5 * 60_000;
 const KEY_METADATA = 'data-key';
 const encryptionContext = (object: string): Record<string, string> => ({
   purpose: CONTROL_PLANE_KMS_PURPOSE,
@@ -51,12 +51,12 @@ async function newKey(
 
 /** Returns the compressed content, or undefined if the object does not exist. */
 async function decrypt({ aws, bucket }: Bucket, Key: string): Promise<AsyncIterable<Uint8Array> | undefined> {
-  const object = await aws.s3.send(new GetObjectCommand({ Bucket: bucket, Key })).catch((error: unknown) => {
+  const object = await downloadObject(aws.s3, { Bucket: bucket, Key }).catch((error: unknown) => {
     if (error instanceof NoSuchKey) return undefined;
     throw error;
   });
   if (object === undefined) return undefined;
-  const body = object.Body as Readable;
+  const body = object.Body;
   try {
     refuseNewerObjectFormat(object.Metadata, bucket, Key);
     const CiphertextBlob = Buffer.from(object.Metadata?.[KEY_METADATA] ?? '', 'base64');
@@ -101,13 +101,7 @@ export async function uploadSealedFile(store: Bucket, Key: string, file: string)
       (source) => encryptStream(source, key),
       createWriteStream(sealed),
     );
-    const { size: ContentLength } = await stat(sealed);
-    const Body = createReadStream(sealed);
-    await store.aws.s3
-      .send(new PutObjectCommand({ Bucket: store.bucket, Key, Body, ContentLength, Metadata }), {
-        requestTimeout: UPLOAD_TIMEOUT_MS,
-      })
-      .finally(() => Body.destroy());
+    await uploadFile(store.aws.s3, { Bucket: store.bucket, Key, Metadata, file: sealed });
   } finally {
     await rm(sealed, { force: true });
   }
