@@ -15,7 +15,7 @@ export const nodeEnvFile = (config: MachineConfig, facts: MachineMetadata): Mach
     ZW_INSTANCE_TYPE: facts.instanceType,
     ZW_NODE_NAME: nodeName({ instanceId: facts.instanceId, role: config.role }),
     ZW_PRIVATE_IP: facts.privateIp,
-    ...(facts.publicIp && { ZW_PUBLIC_IP: facts.publicIp }),
+    ...(config.role === 'border' && facts.publicIp && { ZW_PUBLIC_IP: facts.publicIp }),
     ZW_AVAILABILITY_ZONE: facts.availabilityZone,
     ZW_REGION: facts.region,
     ZW_PROVIDER_ID: providerId(facts),

@@ -26,6 +26,7 @@ import type { UnitFileReader } from './etcd-quota.ts';
 import { awsRolesWebhookFile } from './aws-roles.ts';
 import { INGRESS_KUBECONFIG } from '../../domain/machines/ingress.ts';
 import { ingressControllerFile } from './ingress.ts';
+import { internalServicesPolicy } from './internal-services.ts';
 
 /** Overrides that a source image provides for its platform, e.g. for machines that are containers. */
 const PROFILE = '/etc/zonewright/profile.d';
@@ -85,6 +86,8 @@ function directorFiles(input: ConfigFilesInput): readonly MachineFile[] {
     borderRolesFile(input.config),
     clusterDnsServiceFile(input.config),
     networkPolicyRbacFile(),
+    // A director has a public address only in a zone without NAT.
+    ...(input.facts.publicIp ? [internalServicesPolicy(input.facts.vpcCidrs)] : []),
     ...(input.config.cluster.ingressController ? [ingressControllerFile()] : []),
     kubeconfig(CONTROLLER_MANAGER_KUBECONFIG, local, profile(input, 'controller-manager')),
     kubeconfig('/etc/kubernetes/scheduler.kubeconfig', local, profile(input, 'scheduler')),

@@ -6,7 +6,7 @@ export interface MachineMetadata {
   readonly instanceId: string;
   readonly instanceType: string;
   readonly privateIp: string;
-  /** Only on a border that serves Ingresses. */
+  /** Only on a director, and on a border that serves Ingresses. */
   readonly publicIp?: string | undefined;
   readonly availabilityZone: string;
   readonly region: string;
@@ -25,11 +25,13 @@ export async function readMachineMetadata({
   host,
   region,
   ...config
-}: Pick<MachineConfig, 'host' | 'region'>): Promise<MachineMetadata> {
+}: Pick<MachineConfig, 'host' | 'region'> & Partial<Pick<MachineConfig, 'role'>>): Promise<MachineMetadata> {
   if (host === undefined)
     return {
       ...(await readInstanceFacts()),
-      ...('ingress' in config && { publicIp: await readIfPresent('/latest/meta-data/public-ipv4') }),
+      ...(('ingress' in config || config.role === 'director') && {
+        publicIp: await readIfPresent('/latest/meta-data/public-ipv4'),
+      }),
     };
   return {
     ...EXTERNAL_HOST_PLACEHOLDERS,
