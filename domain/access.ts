@@ -1,6 +1,7 @@
 /** User access to zones: identities, permission levels, and the short-lived certificates (a "pass") that users get. */
 import { z } from 'zod';
 import { sealedProofSchema } from './approvals/proof.ts';
+import { canonicalRoleArn, roleOfSession, isRoleArn } from './aws/identities.ts';
 
 /**
  * Permission levels, each named after the ClusterRole that it grants. `cluster-admin` also gets a shell on machines.
@@ -19,21 +20,28 @@ export const accessUsersSchema = z.record(
       .regex(/^arn:[\w-]+:(iam|sts)::\d{12}:[^*?\s]+$/, 'the ARN that "aws sts get-caller-identity" prints')
       .meta({
         description:
-          'The ARN of the user, as "aws sts get-caller-identity" prints it. Wildcards are not allowed.',
+          'The ARN of the user, as "aws sts get-caller-identity" prints it, or the ARN of an IAM role, whose sessions then count as one user. Wildcards are not allowed.',
       }),
-    may: z.enum(ACCESS_LEVELS).meta({
+    may: z.enum([...ACCESS_LEVELS, 'none']).meta({
       description:
-        'The Kubernetes ClusterRole that the user gets. Only "cluster-admin" can also open a shell on machines.',
+        'The Kubernetes ClusterRole that the user gets. Only "cluster-admin" can also open a shell on machines. With "none", as for a pipeline, the user may do only what a rule under "approvals" allows.',
     }),
   }),
 );
 export type AccessUsers = z.output<typeof accessUsersSchema>;
 
+export type PersonAccess = AccessUsers[string]['may'];
+
+/** An entry for a session comes before the entry for its role. */
 export function personWithArn(
   people: AccessUsers,
   aws: string,
-): { readonly person: string; readonly may: AccessLevel } | undefined {
-  const found = Object.entries(people).find(([, one]) => one.aws === aws);
+): { readonly person: string; readonly may: PersonAccess } | undefined {
+  const entries = Object.entries(people);
+  const role = canonicalRoleArn(roleOfSession(aws) ?? aws);
+  const found =
+    entries.find(([, one]) => one.aws === aws) ??
+    entries.find(([, one]) => isRoleArn(one.aws) && canonicalRoleArn(one.aws) === role);
   return found && { person: found[0], may: found[1].may };
 }
 
@@ -98,7 +106,7 @@ export interface Login {
   readonly expiresAt?: string;
   /** The user's name under `people`; null if the ARN is not listed. Absent if the pki workers could not be asked. */
   readonly person?: string | null;
-  /** The user's Kubernetes role in zones. */
+  /** The user's Kubernetes role in zones, if they have one. */
   readonly may?: AccessLevel;
   /** What the approval policy allows the user. Absent without a policy. */
   readonly permissions?: readonly string[];

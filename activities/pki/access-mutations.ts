@@ -59,7 +59,8 @@ export const accessMutations = (
     async ({ aws }: { readonly aws: string }): Promise<ActorDescription> => {
       const listed = personWithArn(people, aws);
       return {
-        ...listed,
+        ...(listed && { person: listed.person }),
+        ...(listed && listed.may !== 'none' && { may: listed.may }),
         ...(approvals && { permissions: describePermissions(approvals, listed?.person ?? aws) }),
         ...(await describeProofKey(clients, bucket)),
       };
@@ -80,6 +81,12 @@ export const accessMutations = (
         'GateFailed',
         `Cannot grant "${aws}" access to zone "${request.zone}": it is not listed under "people" in the context of the pki workers`,
       );
+    const { person, may } = listed;
+    if (may === 'none')
+      throw new ZonewrightError(
+        'GateFailed',
+        `Cannot grant ${person} access to zone "${request.zone}": the entry under "people" has "may: none"`,
+      );
     if (isConfinedUser(approvals, listed))
       throw new ZonewrightError(
         'GateFailed',
@@ -90,7 +97,8 @@ export const accessMutations = (
     const record: AccessAuditRecord = {
       format: 1,
       zone,
-      ...listed,
+      person,
+      may,
       aws,
       serial: deriveSerial(zone, publicKey, issuedAt.toISOString()),
       issuedAt: issuedAt.toISOString(),

@@ -118,7 +118,7 @@ export function loginText(
   lines.push(
     person === null
       ? `You are not listed under "people" in environment "${environment}", so you have no access to its zones`
-      : `You are "${person}" in environment "${environment}", with ${may} access to its zones`,
+      : `You are "${person}" in environment "${environment}", with ${may ?? 'no'} access to its zones`,
     ...(permissions?.map((line) => `You ${line}`) ?? [
       temporal.awsIdentity
         ? 'There is no approval policy: only cluster-admin users may start and approve operations'

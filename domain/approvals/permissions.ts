@@ -2,7 +2,7 @@
 import type { ApprovalPolicy, ApprovalRule } from './policy.ts';
 import { EVERY_ZONE, traitsOf, type OperationScope, type ReleaseScope } from './scope.ts';
 import type { OperationType } from '../operations.ts';
-import type { AccessLevel } from '../access.ts';
+import type { PersonAccess } from '../access.ts';
 
 export type Permission = 'start' | 'approve';
 
@@ -27,10 +27,13 @@ export function hasOnlyConfinedRules(policy: ApprovalPolicy, actor: string): boo
 }
 
 /** True for a user who has no business outside the services that their rules name, such as a pipeline. */
-export const isConfinedUser = (
+export function isConfinedUser(
   policy: ApprovalPolicy | undefined,
-  { person, may }: { readonly person: string; readonly may: AccessLevel },
-): boolean => policy !== undefined && may === 'view' && hasOnlyConfinedRules(policy, person);
+  { person, may }: { readonly person: string; readonly may: PersonAccess },
+): boolean {
+  if (may === 'none') return policy === undefined || rulesOf(policy, person).every(isConfinedRule);
+  return policy !== undefined && may === 'view' && hasOnlyConfinedRules(policy, person);
+}
 
 /** Says why a rule does not cover a release, or returns `undefined`. The reason completes "The release …". */
 export function whyNotCovered(rule: ApprovalRule, release: ReleaseScope | undefined): string | undefined {

@@ -64,8 +64,9 @@ export const approvalPolicySchema = z.strictObject({
   }),
   slack: z
     .strictObject({
-      bots: z.array(z.string()).min(1).meta({
-        description: 'The names under "people" of the Slack bots that may vouch for Slack users.',
+      bots: z.array(z.string()).default([]).meta({
+        description:
+          'The names under "people" of the Slack bots that may vouch for Slack users. Default: only the bot of an installed control plane.',
       }),
       users: z
         .record(z.string().regex(/^[UW][A-Z0-9]+$/, 'the id of a Slack user, e.g. "U012AB3CD"'), z.string())

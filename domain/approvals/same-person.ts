@@ -2,17 +2,21 @@
 import { canonicalJson } from '../hash.ts';
 import { userOf } from './permissions.ts';
 import type { ApprovalPolicy } from './policy.ts';
+import { roleOfSession } from '../aws/identities.ts';
 
-/** Returns `<account>/<role>` for the session of a role. Identity Center's roles are exempt: it sets session names itself. */
+/** Returns `<account>/<role>` for a role or its session. Identity Center's roles are exempt: it sets session names itself. */
 export function roleWithChosenSessionNames(arn: string): string | undefined {
-  const [, account, role] = /:(\d+):assumed-role\/(?!AWSReservedSSO_)([^/]+)\//.exec(arn) ?? [];
+  const [, account, role] =
+    /:(\d+):role\/(?:.*\/)?(?!AWSReservedSSO_)([^/]+)$/.exec(roleOfSession(arn) ?? arn) ?? [];
   return role && `${account}/${role}`;
 }
 
 /** True if a session of this role can sign as the actor. For a Slack user only the bots sign, and not the user's own role. */
 function canRoleSignFor({ slack, identities = {} }: ApprovalPolicy, role: string, actor: string): boolean {
   const signers = actor.startsWith('slack:') ? (slack?.bots ?? []) : [actor];
-  return signers.some((signer) => roleWithChosenSessionNames(identities[signer] ?? '') === role);
+  return signers.some(
+    (signer) => roleWithChosenSessionNames(identities[signer] ?? '')?.toLowerCase() === role.toLowerCase(),
+  );
 }
 
 /** The ARN of the person behind an actor. A Slack user who is tied to no person has none. */

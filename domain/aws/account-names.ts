@@ -1,7 +1,7 @@
 /** Names and ARNs of the IAM roles and policies that the CLI, the workers and the policies share. */
 import { partitionOf } from './partitions.ts';
 import type { WorkerRole } from './worker-roles.ts';
-import { parseArn } from './identifiers.ts';
+import { canonicalRoleArn, roleOfSession } from './identities.ts';
 
 export interface AccountRegion {
   readonly region: string;
@@ -35,12 +35,12 @@ export const workerRoleName = (host: WorkerRole, naming?: Naming): string =>
 export const workerRoleArn = (host: WorkerRole, place: AccountRegion): string =>
   `arn:${partitionOf(place.region)}:iam::${place.accountId}:role/${workerRoleName(host, place)}`;
 
+/** The role of the Slack bot on an installed control plane. It has the permissions of a user. */
+export const slackRoleName = (naming: Naming): string => iamName('zonewright-slack', naming);
+
+export const slackRoleArn = (place: AccountRegion): string =>
+  `arn:${partitionOf(place.region)}:iam::${place.accountId}:role/${slackRoleName(place)}`;
+
 /** Whether an ARN from GetCallerIdentity is a session of this role. A session's ARN omits the role's path. */
-export function isSessionOfRole(callerArn: string, roleArn: string): boolean {
-  const { partition, accountId } = parseArn(roleArn);
-  const name = roleArn.split('/').at(-1);
-  // IAM ignores the case of role names.
-  return callerArn
-    .toLowerCase()
-    .startsWith(`arn:${partition}:sts::${accountId}:assumed-role/${name}/`.toLowerCase());
-}
+export const isSessionOfRole = (callerArn: string, roleArn: string): boolean =>
+  canonicalRoleArn(roleOfSession(callerArn) ?? '') === canonicalRoleArn(roleArn);

@@ -22,6 +22,9 @@ export interface TokenAudience {
 export const loginSignedText = ({ address, bucket }: TokenAudience, challenge: string): string =>
   JSON.stringify(['zonewright login', address.toLowerCase(), bucket, challenge]);
 
+/** The gRPC method that returns the IP address from which it was called. */
+export const GET_CALLER_ADDRESS = '/zonewright.Users/GetCallerAddress';
+
 /** The gRPC method that fetches a URL of the Temporal UI. Its request is the path, and its response a `UiPage` in JSON. */
 export const GET_UI_PAGE = '/zonewright.Users/GetUiPage';
 

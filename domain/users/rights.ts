@@ -2,7 +2,6 @@
  * What the zone proxy lets a user do. It decides by an operation's type, zone and services. The Temporal workers check the
  * operation's input, and every approval.
  */
-import type { AccessLevel } from '../access.ts';
 import { mayApproveOwnPlan } from '../approvals/decisions.ts';
 import {
   isConfinedRule,
@@ -16,6 +15,7 @@ import type { ApprovalPolicy, ApprovalRule } from '../approvals/policy.ts';
 import { RELEASE_TYPES, traitsOf, type OperationScope, type RecordedRelease } from '../approvals/scope.ts';
 import type { QueryAudience } from './query-workflows.ts';
 import { baseIdOf, serviceOperationIds } from '../operations/service-ids.ts';
+import type { PersonAccess } from '../access.ts';
 
 export interface WorkflowFacts {
   readonly id: string;
@@ -53,13 +53,13 @@ export class UserRights {
   readonly person: string;
   /** True for a user such as a pipeline, whose rules all name applications or services. */
   readonly isConfined: boolean;
-  readonly #may: AccessLevel;
+  readonly #may: PersonAccess;
   readonly #policy: ApprovalPolicy | undefined;
   readonly #rules: readonly ApprovalRule[];
   /** True if only the workers restrict the user's operations. A Slack bot acts for users whom the proxy cannot see. */
   readonly #reachesAllOperations: boolean;
 
-  constructor(person: string, may: AccessLevel, policy: ApprovalPolicy | undefined) {
+  constructor(person: string, may: PersonAccess, policy: ApprovalPolicy | undefined) {
     this.person = person;
     this.#may = may;
     this.#policy = policy;
@@ -71,7 +71,7 @@ export class UserRights {
   /** Says why the user may not do something, such as `start DestroyZone`. */
   denial(action: string): string {
     return this.#policy === undefined
-      ? `${this.person} has ${this.#may} access, and without an approval policy only cluster-admin users may ${action}`
+      ? `${this.person} has ${this.#may === 'none' ? 'no' : this.#may} access, and without an approval policy only cluster-admin users may ${action}`
       : `the approval policy does not let ${this.person} ${action}`;
   }
 

@@ -99,7 +99,7 @@ export async function createPipeline(account: Account, { policy, trust }: { poli
   );
   const person = (event: GithubEvent) => ({
     aws: `arn:aws:sts::${account.accountId}:assumed-role/hello-pipeline/${event}`,
-    may: 'view',
+    may: 'none',
   });
   return {
     people: { pipeline: person('push'), 'pull-request': person('pull_request') },

@@ -7,7 +7,7 @@ import { REFUSAL_PREFIX } from '../../../connections/proxy-refusal.ts';
 import { personWithArn } from '../../../domain/access.ts';
 import { withEquivalentOperations } from '../../../domain/approvals/permissions.ts';
 import type { ContextFile } from '../../../domain/context.ts';
-import { GET_UI_PAGE } from '../../../domain/users/protocol.ts';
+import { GET_UI_PAGE, GET_CALLER_ADDRESS } from '../../../domain/users/protocol.ts';
 import { UserRights } from '../../../domain/users/rights.ts';
 import { writeLog } from '../../log.ts';
 import { ZoneCertificateProvider, type ServerIdentity } from '../door.ts';
@@ -17,6 +17,7 @@ import { Refusal } from './refusal.ts';
 import type { TokenVerifier } from './tokens.ts';
 import { fetchUiPage } from './ui.ts';
 import type { UserCall } from './user-call.ts';
+import { lastingIdentity } from '../../../domain/aws/identities.ts';
 
 export interface UserListenerOptions extends Upstream {
   /** The address to listen on, as `host:port`. */
@@ -67,6 +68,11 @@ export async function openUserListener(options: UserListenerOptions): Promise<Us
       return Buffer.from(JSON.stringify(page));
     }),
   );
+  serveMethod(server, GET_CALLER_ADDRESS, (incoming) =>
+    asUser(incoming, 'the request', options, async () =>
+      Buffer.from(incoming.getPeer().replaceAll(/^::ffff:|:\d+$/g, '')),
+    ),
+  );
   const certificates = new ZoneCertificateProvider(options.identity);
   const credentials = experimental.createCertificateProviderServerCredentials(certificates, null, false);
   await promisify(server.bindAsync.bind(server))(options.listen, credentials);
@@ -109,7 +115,14 @@ async function identify(
   const { people = {}, approvals } = context;
   const aws = await tokens.signerOf(incoming);
   const listed = personWithArn(people, aws);
-  if (listed === undefined) throw new Refusal(`"${aws}" is not listed under "people" in its context`);
+  if (listed === undefined) {
+    const lasting = lastingIdentity(aws);
+    const advice =
+      lasting === aws
+        ? ''
+        : `; the session's name will change, so list the role "${lasting}", or set role_session_name in the AWS profile`;
+    throw new Refusal(`"${aws}" is not listed under "people" in its context${advice}`);
+  }
   return new UserRights(listed.person, listed.may, approvals && withEquivalentOperations(approvals));
 }
 
