@@ -39,6 +39,9 @@ import { watchWorkload, type WorkloadWatch } from './workload-watch.ts';
 import { RoutesPlan } from './routes-plan.ts';
 import { type RoutesCheck, checkRoutes } from './routes-check.ts';
 import { INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
+import { claimsProblem } from './claims.ts';
+import type { ClusterClaims } from '../../domain/approvals/confined-objects.ts';
+import type { ReleaseReach } from '../../domain/approvals/scope.ts';
 
 export interface PlanInput {
   readonly request: ReleaseRequest;
@@ -69,6 +72,15 @@ export const applicationQueries = (access: ApplicationAccess) => ({
     watchDeployment(access, watch),
   ),
 
+  'application.claims': asActivity(
+    'check the release against the cluster',
+    async ({
+      application,
+      ...claims
+    }: ClusterClaims & { readonly application: string }): Promise<ReleaseReach> => ({
+      beyondService: await claimsProblem(new ApplicationCluster(access, application), claims),
+    }),
+  ),
   'application.routes': asActivity('check the routes of Ingresses', (check: RoutesCheck) =>
     checkRoutes(access, check),
   ),

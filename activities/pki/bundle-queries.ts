@@ -5,7 +5,7 @@ import { Context } from '@temporalio/activity';
 import { z } from 'zod';
 import { bundleReceiptKey } from '../../connections/state/bundle-receipts.ts';
 import type { BundledObject, PackedBundle } from '../../domain/applications/bundle.ts';
-import { reachOfObjects } from '../../domain/approvals/confined-objects.ts';
+import { reachOfObjects, type ClusterClaims, claimsOf } from '../../domain/approvals/confined-objects.ts';
 import { widestReach, type BundleUse } from '../../domain/approvals/confined-release.ts';
 import type { ReleaseReach } from '../../domain/approvals/scope.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
@@ -27,20 +27,28 @@ interface BundleInZone extends BundleUse {
 
 export const bundleQueries = (clients: Clients, { bucket }: { readonly bucket: string }) => ({
   /** Compares a bundle with the bundle that it replaces. Fails with `Declined` if the bundle is not meant for the zone. */
-  'manifests.inspect': asActivity('check the manifests', async (use: BundleInZone): Promise<ReleaseReach> => {
-    const { zone, bundle, replaces } = use;
-    const text = await openVerified(clients, bucket, bundle);
-    if (!(await isMeantForZone(clients, bucket, use, text)))
-      throw new ZonewrightError(
-        'Declined',
-        `Cannot use the manifests ${bundle.slice(0, 12)} in ${zone}: they were not uploaded for this zone; apply their file with zonewright 0.5.0 or later`,
-      );
-    if (replaces === undefined) return {};
-    const [committed, wanted] = [unpack(await openVerified(clients, bucket, replaces.bundle)), unpack(text)];
-    if (committed === undefined || wanted === undefined)
-      return { beyondService: 'has manifests that cannot be compared with the committed manifests' };
-    return widestReach(reachOfObjects(committed, wanted, replaces));
-  }),
+  'manifests.inspect': asActivity(
+    'check the manifests',
+    async (use: BundleInZone): Promise<ReleaseReach & { readonly claims?: ClusterClaims }> => {
+      const { zone, bundle, replaces } = use;
+      const text = await openVerified(clients, bucket, bundle);
+      if (!(await isMeantForZone(clients, bucket, use, text)))
+        throw new ZonewrightError(
+          'Declined',
+          `Cannot use the manifests ${bundle.slice(0, 12)} in ${zone}: they were not uploaded for this zone; apply their file with zonewright 0.5.0 or later`,
+        );
+      if (replaces === undefined) return {};
+      const [committed, wanted] = [
+        unpack(await openVerified(clients, bucket, replaces.bundle)),
+        unpack(text),
+      ];
+      if (committed === undefined || wanted === undefined)
+        return { beyondService: 'has manifests that cannot be compared with the committed manifests' };
+      const reach = widestReach(reachOfObjects(committed, wanted, replaces));
+      const claims = reach.beyondService === undefined && claimsOf(committed, wanted);
+      return { ...reach, ...(claims && { claims }) };
+    },
+  ),
 });
 
 /** Checks the digest, because the object could be replaced between this check and its delivery. */

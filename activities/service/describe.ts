@@ -23,6 +23,7 @@ import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 import { deploymentGenerations } from './describe-deployment.ts';
 import { RELEASES_APPLICATIONS } from '../../domain/applications/release.ts';
 import type { ServiceDescription } from '../../domain/services/state/description.ts';
+import { CHECKS_CLAIMS } from '../../domain/approvals/confined-objects.ts';
 
 /** @param listed the service's pods, if the caller has just listed them */
 export async function describeService(
@@ -72,7 +73,7 @@ export async function describeService(
     ...(frozenSince === undefined ? {} : { frozenSince }),
     known:
       routersWithoutSplits(routing).length === 0
-        ? [...known, SPLITS_TRAFFIC, RELEASES_APPLICATIONS]
+        ? [...known, SPLITS_TRAFFIC, RELEASES_APPLICATIONS, CHECKS_CLAIMS]
         : known.filter((path) => !needsCurrentRouters(path)),
     ...(selectors.some((one) => pods.some((pod) => selects(one, pod))) ? { hasKubernetesService: true } : {}),
   };

@@ -15,6 +15,13 @@ import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { readActiveZoneState, readServicesSpecOrThrow } from '../cloud/store/services.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { resourcesReceiptKey } from '../../connections/state/bundle-receipts.ts';
+import { zoneNumbersOfAccount } from '../../domain/zone/dns/delegation.ts';
+import { ZonewrightError } from '../../domain/errors.ts';
+import { readObject } from '../cloud/store/objects.ts';
+import { renderedResourcesKey } from '../../domain/zone/kubernetes/initial-resources.ts';
+import { zoneName } from '../../domain/zone/spec/zone-names.ts';
+import { readManifest } from '../cloud/store/zone-manifests.ts';
 
 /** The input of RollingServiceUpdate, ApplyServices or LookAtApplication. */
 export type ReleaseInput =
@@ -26,6 +33,19 @@ export const releaseScopeQueries = (
   { s3 }: { readonly s3: S3Client },
   { bucket }: { readonly bucket: string },
 ) => ({
+  /** Fails with `Declined` if an add-on's manifests were uploaded for other zones only. */
+  'resources.checkZones': asActivity(
+    'check the add-ons',
+    async ({
+      zones,
+      digests,
+    }: {
+      readonly zones: readonly string[];
+      readonly digests: readonly string[];
+    }): Promise<void> => {
+      for (const digest of digests) await assertResourcesMeantFor(s3, bucket, zones, digest);
+    },
+  ),
   'release.inspect': asActivity(
     'check the release',
     async (input: ReleaseInput): Promise<InspectedRelease> => {
@@ -45,6 +65,35 @@ export const releaseScopeQueries = (
     },
   ),
 });
+
+/** Clients before 0.6.0 write no receipt, so manifests without any receipt are accepted. */
+async function assertResourcesMeantFor(
+  s3: S3Client,
+  bucket: string,
+  zones: readonly string[],
+  digest: string,
+): Promise<void> {
+  const signal = Context.current().cancellationSignal;
+  const read = async (key: string): Promise<string | undefined> =>
+    (await readObject(s3, { bucket, key }, signal))?.text;
+  const text = (await read(renderedResourcesKey(digest))) ?? '';
+  for (const zone of zones)
+    if (
+      (await read(resourcesReceiptKey(zone, text))) ||
+      (await readManifest(s3, { bucket, zone }, signal))?.manifest.facts?.resources?.some(
+        (one) => one.digest === digest,
+      )
+    )
+      return;
+  const others = await Promise.all(
+    zoneNumbersOfAccount(undefined).map((number) => read(resourcesReceiptKey(zoneName(number), text))),
+  );
+  if (others.some(Boolean))
+    throw new ZonewrightError(
+      'Declined',
+      `Cannot use the manifests ${digest.slice(0, 12)} in ${zones.join(' or ')}: they were uploaded for another zone; apply the zone file with zonewright 0.6.0 or later`,
+    );
+}
 
 function inspectRoll(zone: ZoneState, input: InputOf<'RollingServiceUpdate'>): InspectedRelease {
   const { service, spec, ifCommitted, together = {}, applications = [] } = input;

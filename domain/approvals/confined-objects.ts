@@ -1,80 +1,41 @@
 /** Which changes to the Kubernetes objects of an application stay within that application. */
-import { VERSIONED_COPY_ANNOTATION, type BundledObject } from '../applications/bundle.ts';
-import { isRecord, podSpecIn, valueAt } from '../applications/references.ts';
-import { canonicalJson } from '../hash.ts';
+import { mapAt, valueAt, isRecord } from '../applications/references.ts';
+import { selectorMatches } from '../zone/kubernetes/disruption-budgets.ts';
+import { type BundledObject, isConfiguration } from '../applications/bundle.ts';
+import { leastProblem, podTemplateIn, settingsProblem, podTemplateProblem } from './protected-changes.ts';
+import { type ZoneRules, podIssues, podNeedsOf } from '../services/spec/zone-rules.ts';
 import { objectKey, podSpecSchema } from '../services/spec/deployment.ts';
-import { podIssues, podNeedsOf, type ZoneRules } from '../services/spec/zone-rules.ts';
+import { protectedObjectSettings, isChangeableKind } from './changeable-fields.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
+import { isEqualJson, canonicalJson } from '../hash.ts';
+import type { ListedObject } from '../resources/service-objects.ts';
 import type { ReleaseReach } from './scope.ts';
 
-/** Namespaced kinds that grant no permission, and claim neither a host name nor a volume. */
-const CHANGEABLE_KINDS = new Set([
-  'v1 ConfigMap',
-  'v1 Secret',
-  'v1 Service',
-  'apps/v1 Deployment',
-  'apps/v1 StatefulSet',
-  'autoscaling/v1 HorizontalPodAutoscaler',
-  'autoscaling/v2 HorizontalPodAutoscaler',
-  'batch/v1 CronJob',
-  'batch/v1 Job',
-  'policy/v1 PodDisruptionBudget',
-]);
+/** A chart writes its version and its `appVersion` into the labels of every object. */
+const VERSION_LABELS = ['app.kubernetes.io/version', 'helm.sh/chart', 'chart'];
 
-export const isChangeableKind = ({
-  apiVersion,
-  kind,
-}: Pick<KubernetesObject, 'apiVersion' | 'kind'>): boolean => CHANGEABLE_KINDS.has(`${apiVersion} ${kind}`);
-
-/** Fields of a `spec`, at any depth, that reach beyond the namespace. `host` is the target of a kubelet's probe. */
-const PRIVILEGED_FIELDS = new Set(
-  `appArmorProfile ephemeralContainers externalIPs externalName host hostIPC hostNetwork hostPID hostPort nodeName
-  priorityClassName privileged procMount resourceClaims runtimeClassName seLinuxOptions serviceAccount
-  serviceAccountName sysctls tolerations volumeClaimTemplates`.split(/\s+/),
-);
-const PLAIN_VOLUME_FIELD =
-  /^(name|configMap|downwardAPI|emptyDir|image|persistentVolumeClaim|projected|secret)$/;
-const PRIVILEGED_TYPE =
-  /^(NodePort|LoadBalancer|Unconfined|Localhost|kubernetes\.io\/service-account-token)$/;
-/** Labels and annotations on which node agents, webhooks or the kubelet act. */
-const RESERVED_KEY = /(zonewright\.dev|amazonaws\.com|apparmor\.security\.beta\.kubernetes\.io)\//;
-
-function isPrivileged(parent: string, key: string, value: unknown): boolean {
-  if (parent === 'volumes') return !PLAIN_VOLUME_FIELD.test(key);
-  if (parent === 'capabilities') return key === 'add';
-  if (parent === 'labels' || parent === 'annotations')
-    return RESERVED_KEY.test(key) && key !== VERSIONED_COPY_ANNOTATION;
-  if (key === 'type') return PRIVILEGED_TYPE.test(String(value));
-  return PRIVILEGED_FIELDS.has(key) && Boolean(value);
-}
-
-function privilegedFieldsIn(value: unknown, parent = ''): string[] {
-  if (Array.isArray(value)) return value.flatMap((item: unknown) => privilegedFieldsIn(item, parent));
-  if (!isRecord(value)) return [];
-  return Object.entries(value).flatMap(([key, item]) =>
-    isPrivileged(parent, key, item) ? `${key}: ${canonicalJson(item)}` : privilegedFieldsIn(item, key),
-  );
-}
-
-/** The settings of an object that give access to something outside its namespace. They hold no data of a Secret. */
-export function privilegesOf(object: KubernetesObject): string[] {
-  const { metadata, spec, type } = object;
-  const pod = podSpecSchema.safeParse(podSpecIn(object)).data;
-  const written = pod ? podNeedsOf(pod).hostPaths.filter(({ readOnly }) => !readOnly) : [];
-  return [
-    ...privilegedFieldsIn({ metadata, spec, type }),
-    ...written.map(({ path }) => `a writable mount of ${path}`),
-  ];
-}
-
-/** Copies a value without the images of its containers. */
-export function withoutImages<T>(value: T, parent = ''): T {
-  if (Array.isArray(value)) return value.map((item: unknown) => withoutImages(item, parent)) as T;
+function withoutFields<T>(value: T, isLeftOut: (path: string, key: string) => boolean, path = ''): T {
+  if (Array.isArray(value)) return value.map((item: unknown) => withoutFields(item, isLeftOut, path)) as T;
   if (!isRecord(value)) return value;
-  const isContainer = parent === 'containers' || parent === 'initContainers';
-  const kept = Object.entries(value).filter(([key]) => !(isContainer && key === 'image'));
-  return Object.fromEntries(kept.map(([key, item]) => [key, withoutImages(item, key)])) as T;
+  const kept = Object.entries(value).filter(([key]) => !isLeftOut(path, key));
+  return Object.fromEntries(
+    kept.map(([key, item]) => [key, withoutFields(item, isLeftOut, `${path}.${key}`)]),
+  ) as T;
 }
+
+/** A pod's checksum of a ConfigMap covers that object's labels too. */
+const isVersionLabel = (path: string, key: string): boolean =>
+  path.endsWith('.metadata.labels')
+    ? VERSION_LABELS.includes(key)
+    : path.endsWith('.template.metadata.annotations') && key.startsWith('checksum/');
+
+/** Copies a value without the images of its containers, and without the labels that name their version. */
+export const withoutImages = <T>(value: T): T =>
+  withoutFields(
+    value,
+    (path, key) =>
+      isVersionLabel(path, key) || (key === 'image' && /\.(containers|initContainers)$/.test(path)),
+  );
 
 export interface ApplicationBounds {
   /** The namespaces of the application's Deployments. */
@@ -84,12 +45,21 @@ export interface ApplicationBounds {
   readonly rules: ZoneRules;
 }
 
-const keyOf = ({ content, namespace }: BundledObject): string =>
-  objectKey({ ...content, name: content.metadata.name, namespace });
+const refOf = ({
+  content: { apiVersion, kind, metadata },
+  namespace,
+}: BundledObject): ClusterClaims['objects'][number] => ({ apiVersion, kind, name: metadata.name, namespace });
+const keyOf = (one: BundledObject): string => objectKey(refOf(one));
 
 /** Leaves out the digest, which the client wrote. */
 const textOf = ({ content, namespace, role }: BundledObject): string =>
-  canonicalJson([content, namespace, role]);
+  canonicalJson([withoutFields(content, isVersionLabel), namespace, role]);
+
+const workloadsIn = (objects: readonly BundledObject[], namespace: string): KubernetesObject[] =>
+  objects
+    .filter((one) => one.namespace === namespace)
+    .map(({ content }) => content)
+    .filter((object) => isChangeableKind(object) && podTemplateIn(object) !== undefined);
 
 /** Returns the reach of each object that `wanted` adds, changes or removes. */
 export function reachOfObjects(
@@ -99,31 +69,119 @@ export function reachOfObjects(
 ): ReleaseReach[] {
   const unchanged = new Set(committed.map(textOf));
   const imageless = new Set(committed.map((one) => textOf(withoutImages(one))));
-  const granted = new Set(
-    committed
-      .filter(({ content }) => isChangeableKind(content))
-      .flatMap(({ content, namespace }) => privilegesOf(content).map((one) => `${namespace} ${one}`)),
-  );
-  const reachOf = (one: BundledObject, verb: string, onlyImages: boolean): ReleaseReach => {
-    const { content, namespace } = one;
-    const change = `${verb} ${content.kind} "${content.metadata.name}"`;
-    const added = privilegesOf(content).find((privilege) => !granted.has(`${namespace} ${privilege}`));
-    const problem =
-      placeProblem(one, bounds, onlyImages) ??
-      (added && `with ${added}`) ??
-      podProblem(content, bounds.rules);
+  // A hook can have the name of another object.
+  const byKey = Map.groupBy(committed, keyOf);
+  const reachOf = (
+    one: BundledObject,
+    verb: string,
+    onlyImages: boolean,
+    problemOf: () => string | undefined,
+  ): ReleaseReach => {
+    const change = `${verb} ${one.content.kind} "${one.content.metadata.name}"`;
+    const problem = placeProblem(one, bounds, onlyImages) ?? problemOf();
     return {
       beyondImages: onlyImages ? undefined : change,
       beyondService: problem && `${change} ${problem}`,
     };
   };
+  const writeProblem = (one: BundledObject): string | undefined => {
+    const before = byKey.get(keyOf(one))?.map(({ content }) => content) ?? [];
+    const keepsSpec = before.some(({ spec }) => isEqualJson(spec, one.content['spec']));
+    return (
+      (before.length > 0
+        ? leastProblem(before.map((predecessor) => changeProblem(predecessor, one.content)))
+        : newObjectProblem(one.content, workloadsIn(committed, one.namespace))) ??
+      (keepsSpec ? undefined : targetProblem(one, wanted)) ??
+      podProblem(one.content, bounds.rules)
+    );
+  };
   const staying = new Set(wanted.map(keyOf));
   return [
     ...wanted
       .filter((one) => !unchanged.has(textOf(one)))
-      .map((one) => reachOf(one, 'writes', imageless.has(textOf(withoutImages(one))))),
-    ...committed.filter((one) => !staying.has(keyOf(one))).map((one) => reachOf(one, 'removes', false)),
+      .map((one) =>
+        reachOf(one, 'writes', imageless.has(textOf(withoutImages(one))), () => writeProblem(one)),
+      ),
+    ...committed
+      .filter((one) => !staying.has(keyOf(one)))
+      .map((one) => reachOf(one, 'removes', false, () => objectProblem(undefined, one.content))),
   ];
+}
+
+function objectProblem(before: KubernetesObject | undefined, after: KubernetesObject): string | undefined {
+  const problem = settingsProblem(
+    before ? protectedObjectSettings(withoutImages(before)) : [],
+    protectedObjectSettings(withoutImages(after)),
+  );
+  // A misspelt field of a Secret can hold its data.
+  return after.kind === 'Secret' ? problem?.replace(/(?<! type): .*/s, '') : problem;
+}
+
+function changeProblem(before: KubernetesObject, after: KubernetesObject): string | undefined {
+  const [was, template] = [podTemplateIn(before), podTemplateIn(after)];
+  return (
+    objectProblem(before, after) ??
+    ((was ?? template) === undefined ? undefined : podTemplateProblem(was, template))
+  );
+}
+
+/** The pods of a new workload, such as a migration, may have the access of one existing workload, with its hardening. */
+function newObjectProblem(
+  object: KubernetesObject,
+  workloads: readonly KubernetesObject[],
+): string | undefined {
+  const template = podTemplateIn(object);
+  const models =
+    workloads.length > 0
+      ? workloads.map(podTemplateIn)
+      : [{ spec: { containers: [{ name: '', image: '' }] } }];
+  return (
+    objectProblem(undefined, object) ??
+    (template === undefined
+      ? undefined
+      : leastProblem(models.map((model) => podTemplateProblem(model, template, true))))
+  );
+}
+
+const podLabelsOf = (workload: KubernetesObject): Record<string, string> =>
+  mapAt(podTemplateIn(workload), 'metadata.labels') as Record<string, string>;
+
+const scales = (autoscaler: KubernetesObject, { kind, metadata }: KubernetesObject): boolean =>
+  valueAt(autoscaler, 'spec.scaleTargetRef.kind') === kind &&
+  valueAt(autoscaler, 'spec.scaleTargetRef.name') === metadata.name;
+
+/** An autoscaler or a disruption budget must apply to the application's own pods, and must let their nodes be drained. */
+function targetProblem(
+  { content, namespace }: BundledObject,
+  wanted: readonly BundledObject[],
+): string | undefined {
+  const foreign = "for a workload that is not the application's";
+  if (content.kind === 'HorizontalPodAutoscaler')
+    return workloadsIn(wanted, namespace).some((one) => scales(content, one)) ? undefined : foreign;
+  if (content.kind !== 'PodDisruptionBudget') return undefined;
+  const selected = workloadsIn(wanted, namespace).filter((one) =>
+    selectorMatches(mapAt(content, 'spec.selector'), podLabelsOf(one)),
+  );
+  if (selected.length === 0) return foreign;
+  const podsOf = (workload: KubernetesObject): number =>
+    Number(
+      valueAt(
+        wanted.find((one) => scales(one.content, workload)),
+        'content.spec.minReplicas',
+      ) ??
+        valueAt(workload, 'spec.replicas') ??
+        1,
+    );
+  const pods = Math.max(
+    1,
+    selected.reduce((sum, one) => sum + podsOf(one), 0),
+  );
+  const count = (value: unknown): number =>
+    String(value).endsWith('%') ? Math.ceil((Number.parseFloat(String(value)) * pods) / 100) : Number(value);
+  const { maxUnavailable, minAvailable } = mapAt(content, 'spec');
+  return count(maxUnavailable ?? pods - count(minAvailable ?? 0)) > 0
+    ? undefined
+    : 'that allows no disruption, and so blocks drains';
 }
 
 function placeProblem(
@@ -140,10 +198,53 @@ function placeProblem(
 }
 
 function podProblem(object: KubernetesObject, rules: ZoneRules): string | undefined {
-  if ((valueAt(object, 'spec.template') ?? valueAt(object, 'spec.jobTemplate')) === undefined)
-    return undefined;
-  const pod = podSpecSchema.safeParse(podSpecIn(object)).data;
-  if (pod === undefined) return 'with a pod template that cannot be checked';
-  const [issue] = podIssues('pods', podNeedsOf(pod), rules);
+  const pod = podSpecSchema.safeParse(valueAt(podTemplateIn(object), 'spec')).data;
+  const [issue] = pod ? podIssues('pods', podNeedsOf(pod), rules) : [];
   return issue && `with ${canonicalJson(issue.value)}, but the zone expects ${issue.expected}`;
+}
+
+/** In a service's description, says that the border checks `ClusterClaims`. */
+export const CHECKS_CLAIMS = 'claims';
+
+/** What only the cluster can judge about a release. */
+export interface ClusterClaims {
+  /** The objects that are new in the manifests. Another installer may have objects of these names. */
+  readonly objects: readonly Pick<ListedObject, 'apiVersion' | 'kind' | 'name' | 'namespace'>[];
+  /** Pods with new labels. NetworkPolicies must treat them like the pods of one of the `models`. */
+  readonly pods: readonly {
+    readonly workload: string;
+    readonly namespace: string;
+    readonly labels: Readonly<Record<string, string>>;
+    readonly models: readonly Readonly<Record<string, string>>[];
+  }[];
+}
+
+const isVersionedCopy = ({ role, content }: BundledObject): boolean =>
+  role === 'copy' && isConfiguration(content) && /-[\da-f]{10}$/.test(content.metadata.name);
+
+/** Returns undefined for a release that adds no object and relabels no pod. */
+export function claimsOf(
+  committed: readonly BundledObject[],
+  wanted: readonly BundledObject[],
+): ClusterClaims | undefined {
+  const byKey = Map.groupBy(committed, keyOf);
+  const objects = wanted.filter((one) => !byKey.has(keyOf(one)) && !isVersionedCopy(one)).map(refOf);
+  const pods = wanted.flatMap((one) => {
+    const { content, namespace } = one;
+    if (workloadsIn([one], namespace).length === 0) return [];
+    const models = workloadsIn(byKey.get(keyOf(one)) ?? committed, namespace);
+    if (
+      models.some((model) =>
+        isEqualJson(podLabelsOf(withoutImages(model)), podLabelsOf(withoutImages(content))),
+      )
+    )
+      return [];
+    return {
+      workload: `${content.kind} "${content.metadata.name}"`,
+      namespace,
+      labels: podLabelsOf(content),
+      models: models.map(podLabelsOf),
+    };
+  });
+  return objects.length + pods.length > 0 ? { objects, pods } : undefined;
 }

@@ -11,15 +11,18 @@ import { valueDifferences } from '../services/spec/difference.ts';
 import type { ServiceSpec } from '../services/spec/service.ts';
 import { committedVersionOf } from '../services/state/committed.ts';
 import type { ZoneState } from '../services/state/zone-state.ts';
-import { isChangeableKind, privilegesOf, withoutImages, type ApplicationBounds } from './confined-objects.ts';
+import { withoutImages, type ApplicationBounds } from './confined-objects.ts';
 import type { ReleaseReach, ReleaseScope } from './scope.ts';
 import type { ListedObject } from '../resources/service-objects.ts';
+import { isChangeableKind } from './changeable-fields.ts';
+import { podTemplateProblem } from './protected-changes.ts';
 
 /** A bundle of Kubernetes manifests that a release names. Only the pki worker can open it. */
 export interface BundleUse {
   readonly bundle: string;
   /** Set if the bundle replaces the committed bundle of an application. */
-  readonly replaces?: (ApplicationBounds & { readonly bundle: string }) | undefined;
+  readonly replaces?:
+    (ApplicationBounds & { readonly bundle: string; readonly application?: string | undefined }) | undefined;
 }
 
 export interface InspectedRelease extends ReleaseScope {
@@ -125,7 +128,7 @@ function bundleUse(zone: ZoneState, application: string | undefined, bundle: str
   const namespaces = [...new Set(deployments.map(({ namespace }) => namespace))];
   const sharedNamespaces = namespaces.filter((namespace) => isSharedNamespace(zone, application, namespace));
   const rules = { images: zone.images, hostVolumes: zone.hostVolumes };
-  return { bundle, replaces: { bundle: latest.bundle, namespaces, sharedNamespaces, rules } };
+  return { bundle, replaces: { bundle: latest.bundle, application, namespaces, sharedNamespaces, rules } };
 }
 
 function reachOfSpec(zone: ZoneState, service: string, wanted: ServiceSpec | undefined): ReleaseReach {
@@ -158,7 +161,10 @@ function withoutVersions({ secrets, from, ...spec }: ServiceSpec): { readonly fr
   return withoutImages({
     ...spec,
     secrets: secrets?.map((one) => omit(one, ['version'])),
-    from: from && omit(from, hasComparableBundle(from) ? bundleKeys : []),
+    from:
+      from && hasComparableBundle(from)
+        ? { ...omit(from, bundleKeys), objects: from.objects.map((one) => omit(one, ['digest'])) }
+        : from,
   });
 }
 
@@ -177,9 +183,6 @@ function protectedSettings(spec: ServiceSpec): object {
   };
 }
 
-const templatePrivileges = ({ name, template }: ServiceDeployment): string[] =>
-  privilegesOf({ apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name }, spec: { template } });
-
 /** A service also lists the service account and the volume claims that only its pods use. */
 const isListable = (one: ListedObject): boolean =>
   isChangeableKind(one) || one.keep === true || (one.apiVersion === 'v1' && one.kind === 'ServiceAccount');
@@ -193,9 +196,8 @@ function deploymentProblem(
   // This mark decides with which bundle the next release is compared.
   if (wanted.isSuperseded && !committed.isSuperseded)
     return `marks the manifests of "${wanted.name}" as superseded`;
-  const granted = templatePrivileges(committed);
-  const added = templatePrivileges(wanted).find((privilege) => !granted.includes(privilege));
-  if (added !== undefined) return `writes Deployment "${wanted.name}" with ${added}`;
+  const problem = podTemplateProblem(committed.template, wanted.template);
+  if (problem !== undefined) return `writes Deployment "${wanted.name}" ${problem}`;
   const isShared = isSharedNamespace(zone, committed.application, committed.namespace);
   const known = new Set(committed.objects.map((one) => `${objectKey(one)} ${one.keep}`));
   const foreign = wanted.objects

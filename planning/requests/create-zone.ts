@@ -174,7 +174,7 @@ export async function createZoneRequest(
     provide: async () => {
       await withAws(context, async (aws) => {
         await uploadResourceSecrets(aws, context.store.bucket, zone, prepared.resources);
-        await uploadInitialResources(aws, context.store.bucket, prepared.resources);
+        await uploadInitialResources(aws, context.store.bucket, prepared.resources, zone);
       });
       await uploadRecipeForExternalHosts(context, spec, prepared.bake);
     },

@@ -176,7 +176,12 @@ async function planChange(
     provide: () =>
       withAws(context, async (aws) => {
         await uploadResourceSecrets(aws, context.store.bucket, manifest.zone, applied);
-        await uploadInitialResources(aws, context.store.bucket, [...new Set([...changed, ...steps])]);
+        await uploadInitialResources(
+          aws,
+          context.store.bucket,
+          [...new Set([...changed, ...steps])],
+          manifest.zone,
+        );
       }),
   };
 }

@@ -32,6 +32,7 @@ import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { renderChart, type HelmSettings } from './charts.ts';
 import { readKubernetesManifests } from '../kubernetes-manifests/files.ts';
+import { resourcesReceiptKey } from '../../connections/state/bundle-receipts.ts';
 
 export interface RenderedResourceEntry extends RenderedResources {
   /** The document that is uploaded to the zone store for the operation. */
@@ -220,16 +221,14 @@ export const uploadInitialResources = async (
   { s3 }: Pick<AwsClients, 's3'>,
   Bucket: string,
   rendered: readonly RenderedResourceEntry[],
+  zone: string,
 ): Promise<void> => {
-  const puts = rendered.map(({ digest, text }) =>
-    s3.send(
-      new PutObjectCommand({
-        Bucket,
-        Key: renderedResourcesKey(digest),
-        Body: text,
-        Metadata: FORMAT_METADATA,
-      }),
-    ),
+  const put = (Key: string, Body: string): Promise<unknown> =>
+    s3.send(new PutObjectCommand({ Bucket, Key, Body, Metadata: FORMAT_METADATA }));
+  await Promise.all(
+    rendered.flatMap(({ digest, text }) => [
+      put(renderedResourcesKey(digest), text),
+      put(resourcesReceiptKey(zone, text), '{}'),
+    ]),
   );
-  await Promise.all(puts);
 };

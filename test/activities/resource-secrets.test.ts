@@ -167,7 +167,7 @@ test('a Secret reaches Kubernetes without its value appearing in the zone store 
   const spec = withoutSecretValues({ ...zoneSpec(), resources: sourcesWith(PASSWORD) }, rendered);
   const facts = zoneFacts({ resources: initialResourcesForPlan(rendered, {}) });
   await uploadResourceSecrets(cloud.clients, bucket, zone, rendered);
-  await uploadInitialResources(cloud.clients, bucket, rendered);
+  await uploadInitialResources(cloud.clients, bucket, rendered, 'zone03');
   await changeManifest({ state: 'creating', facts });
 
   const reader = newReader();

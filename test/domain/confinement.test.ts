@@ -1,7 +1,7 @@
 /** Each setting that a confined rule allows or refuses, according to docs/services/pipelines.md. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { privilegesOf, reachOfObjects } from '../../domain/approvals/confined-objects.ts';
+import { reachOfObjects } from '../../domain/approvals/confined-objects.ts';
 import { inspectComparison, inspectRelease, widestReach } from '../../domain/approvals/confined-release.ts';
 
 const object = (apiVersion, kind, more = {}) => ({ apiVersion, kind, metadata: { name: 'x' }, ...more });
@@ -30,9 +30,14 @@ test('a release may add and remove the kinds that grant nothing', () => {
   };
   for (const [apiVersion, names] of Object.entries(kinds))
     for (const kind of names) {
-      const objects = [object(apiVersion, kind)];
-      assert.deepEqual(reach([], objects), { beyondImages: `writes ${kind} "x"`, beyondService: undefined });
-      assert.deepEqual(reach(objects, []), { beyondImages: `removes ${kind} "x"`, beyondService: undefined });
+      const own = [{ ...job(), metadata: { name: 'own' } }];
+      const spec = kind.endsWith('Autoscaler') ? { scaleTargetRef: { kind: 'Job', name: 'own' } } : undefined;
+      const objects = [...own, object(apiVersion, kind, { spec })];
+      assert.deepEqual(reach(own, objects), { beyondImages: `writes ${kind} "x"`, beyondService: undefined });
+      assert.deepEqual(reach(objects, own), {
+        beyondImages: `removes ${kind} "x"`,
+        beyondService: undefined,
+      });
     }
 });
 
@@ -62,7 +67,7 @@ for (const [setting, one] of Object.entries({
   'type: "Localhost"': secured({ seccompProfile: { type: 'Localhost' } }),
 }))
   test(`a release cannot add ${setting}`, () =>
-    assert.match(reach([], [one]).beyondService, new RegExp(`with ${setting}(:|$)`)));
+    assert.match(reach([], [one]).beyondService, new RegExp(`with [\\w.]*\\b${setting}([:. ]|$)`)));
 
 test('a release cannot add a label or annotation of zonewright, AWS or AppArmor', () => {
   for (const field of ['labels', 'annotations']) {
@@ -88,13 +93,75 @@ test('ordinary volumes and settings that restrict a pod are no privileges', () =
     'persistentVolumeClaim',
     'projected',
     'secret',
-  ].map((name) => ({ name, [name]: {} }));
+  ].map((name) => ({ name, [name]: name.endsWith('Claim') ? { claimName: 'x' } : {} }));
   for (const one of [
     job({ volumes }),
     secured({ privileged: false, capabilities: { drop: ['ALL'] } }),
     service({ type: 'ClusterIP' }),
   ])
-    assert.deepEqual(privilegesOf(one), []);
+    assert.equal(reach([], [one]).beyondService, undefined);
+});
+
+test("a pod's hardening can grow, and a new workload or container must have it too", () => {
+  const hardening = {
+    runAsNonRoot: true,
+    runAsUser: 1000,
+    capabilities: { drop: ['ALL'] },
+    seccompProfile: { type: 'RuntimeDefault' },
+  };
+  const hardened = secured(hardening);
+  const renamed = (one) => ({ ...one, metadata: { name: 'other' } });
+  assert.equal(reach([job()], [hardened]).beyondService, undefined);
+  assert.equal(
+    reach([hardened], [renamed(secured({ ...hardening, runAsUser: 2000 }))]).beyondService,
+    undefined,
+  );
+  for (const key of Object.keys(hardening)) {
+    const securityContext = { ...hardening, [key]: undefined };
+    for (const weaker of [
+      secured(securityContext),
+      renamed(secured(securityContext)),
+      job({}, { name: 'other', securityContext }),
+    ])
+      assert.match(reach([hardened], [weaker]).beyondService, new RegExp(`without securityContext.${key}`));
+  }
+  for (const one of [job(), renamed(job())])
+    assert.match(
+      reach([job({ serviceAccountName: 'shop' })], [one]).beyondService,
+      /without spec.serviceAccountName/,
+    );
+});
+
+test('an object cannot borrow what another object was granted', () => {
+  for (const [granted, plain] of [
+    [service({ type: 'LoadBalancer' }), []],
+    [job({ serviceAccountName: 'operator' }), [job()]],
+  ]) {
+    const other = { ...granted, metadata: { name: 'other' } };
+    assert.match(reach([other, ...plain], [other, granted]).beyondService, /"x" with spec/);
+  }
+});
+
+test('a disruption budget must let a node be drained', () => {
+  const web = object('apps/v1', 'Deployment', { spec: { replicas: 2, template: template() } });
+  const refusal = (spec) =>
+    reach([web], [web, object('policy/v1', 'PodDisruptionBudget', { spec })]).beyondService;
+  for (const spec of [
+    { maxUnavailable: 0 },
+    { maxUnavailable: '0%' },
+    { minAvailable: 2 },
+    { minAvailable: '51%' },
+  ])
+    assert.match(refusal(spec), /no disruption/);
+  for (const spec of [{ maxUnavailable: '1%' }, { minAvailable: 1 }, { minAvailable: '50%' }])
+    assert.equal(refusal(spec), undefined);
+});
+
+test("a refusal does not quote a Secret's data", () => {
+  assert.equal(
+    reach([], [object('v1', 'Secret', { stringdata: { password: 'secret' } })]).beyondService,
+    'writes Secret "x" with stringdata',
+  );
 });
 
 test('a host path that was granted for reading cannot be mounted for writing', () => {
@@ -109,7 +176,7 @@ test('a host path that was granted for reading cannot be mounted for writing', (
 test("a workload does not inherit the privileges of an administrator's DaemonSet", () => {
   const tolerant = job({ tolerations: [{ operator: 'Exists' }] });
   const daemons = { ...tolerant, apiVersion: 'apps/v1', kind: 'DaemonSet' };
-  assert.match(reach([daemons], [daemons, tolerant]).beyondService, /with tolerations/);
+  assert.match(reach([daemons], [daemons, tolerant]).beyondService, /with spec.tolerations/);
 });
 
 test('only the image of a container or an init container counts as an image', () => {
@@ -193,7 +260,7 @@ test('the manifests of a service of 0.4.0 must stay as they are', () => {
 test("a service's summary of its manifests cannot gain a privilege or change the bundle to compare with", () => {
   assert.match(
     release(deployed(), deployed({ template: template({ hostPID: true }) })).beyondService,
-    /with hostPID/,
+    /with spec.hostPID/,
   );
   const superseded = deployed({ isSuperseded: true });
   assert.match(release(deployed(), superseded).beyondService, /as superseded/);

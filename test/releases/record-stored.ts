@@ -333,6 +333,7 @@ async function recordResources({ cloud, bucket }: Recording): Promise<void> {
       cloud.clients,
       bucket,
       await renderInitialResources([source], folder, undefined as never),
+      'zone03',
     );
   } finally {
     await rm(folder, { recursive: true });

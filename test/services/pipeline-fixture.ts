@@ -161,6 +161,14 @@ export async function startTeam(defer) {
   const rules = pipelineApprovals(['bob'], 'zone03').rules.map((rule) =>
     rule.services ? { ...rule, applications: ['shop'] } : rule,
   );
+  rules.push({
+    who: ['pipeline'],
+    start: ['*'],
+    approve: ['*'],
+    zones: ['zone03'],
+    applications: ['chart'],
+    imagesOnly: true,
+  });
   rules.push({ who: ['lead'], approve: ['*'], services: ['hello'] });
   const people = { ...bob.people, lead: { ...lead.people.lead, may: 'view' }, ...pipeline.people };
   writeFileSync(join(contexts, 'server.yaml'), JSON.stringify({ ...context, people, approvals: { rules } }));

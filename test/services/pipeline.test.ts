@@ -1,6 +1,6 @@
 /** A colleague and a pipeline release through the zone proxy, with the IAM policies that the CLI prints. */
 import assert from 'node:assert/strict';
-import { randomUUID } from 'node:crypto';
+import { randomUUID, hash } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -18,8 +18,9 @@ import { bundleKey } from '../../domain/services/spec/deployment.ts';
 import { uploadSealed } from '../../planning/secrets/resource-secrets.ts';
 import { workflowCommands } from '../system/team.ts';
 import { runTool } from './applications.ts';
-import { application, asYaml, object, read } from './manifest-fixtures.ts';
+import { application, asYaml, object, read, job } from './manifest-fixtures.ts';
 import { bucket, RESOLVER, startTeam } from './pipeline-fixture.ts';
+import { uploadInitialResources } from '../../planning/zones/initial-resources.ts';
 
 const cleanUps = [];
 let team;
@@ -119,7 +120,70 @@ test('the pipeline reaches nothing else with the CLI', async () => {
     `${applyShop([...application('shop'), foreign])} --plan`,
     /in namespace "kube-system"/,
   );
-  await refused('push', 'zone kubeconfig zone03', /confines this user/);
+  await refused('push', 'zone kubeconfig zone03', /may: none/);
+});
+
+const kubectlApply = (...objects) =>
+  runTool(team.zone, 'kubectl', ['apply', '-n=shop', '-f', write('others.yaml', ...objects)]);
+
+test("the pipeline can add objects, but can neither take over another installer's nor leave a NetworkPolicy", async () => {
+  const plan = (added) => `${applyShop([...application('shop'), added])} --plan`;
+  const settings = object('ConfigMap', 'of-add-on', { data: { a: 'b' } });
+  const migration = (labels) =>
+    job('migrate', '1', { template: { ...job('migrate').spec.template, metadata: { labels } } });
+  for (const added of [settings, migration({})]) await team.good('push', plan(added));
+  const spec = { podSelector: { matchLabels: { app: 'shop' } }, policyTypes: ['Egress'] };
+  await kubectlApply(settings, object('NetworkPolicy', 'no-egress', { spec }, 'networking.k8s.io/v1'));
+  await refused('push', plan(settings), /does not belong to the application/);
+  await refused('push', plan(migration({})), /NetworkPolicy "no-egress"/);
+  await team.good('push', plan(migration({ app: 'shop', task: 'migrate' })));
+});
+
+test('the pipeline releases a new appVersion of the chart from "helm create"', async () => {
+  const chart = join(team.folder, 'shop');
+  await runTool(team.zone, 'helm', ['create', chart]);
+  const apply = async (user, version) => {
+    writeFileSync(
+      join(chart, 'Chart.yaml'),
+      `{ apiVersion: v2, name: shop, version: ${version}.0.0, appVersion: "${version}" }`,
+    );
+    const values = 'fullnameOverride=chart,image.repository=web,service.port=8080';
+    writeFileSync(
+      `${chart}.yaml`,
+      await runTool(team.zone, 'helm', ['template', 'chart', chart, `--set=${values}`]),
+    );
+    await team.good(user, `service apply ${chart}.yaml --namespace chart --soak 0s --yes`);
+  };
+  await apply('bob', 1);
+  await apply('push', 2);
+  assert.equal(await imagesOf('deployments', 'chart'), 'web:2');
+});
+
+test('an operation refuses add-ons that were uploaded for another zone', async () => {
+  const { clients } = team.cloud;
+  const text = '{"objects":[]}';
+  const digest = hash('sha256', text);
+  await uploadInitialResources(clients, bucket, [{ digest, text }], 'zone04');
+  const { environment, spec, facts } = JSON.parse(
+    await readObjectText(clients, bucket, 'zones/zone03/manifest.json'),
+  );
+  const rendered = [{ name: 'add-on', digest, kinds: {} }];
+  const input = {
+    actor: 'pipeline',
+    environment,
+    zone: 'zone03',
+    spec,
+    facts: { ...facts, resources: rendered },
+  };
+  const inputs = {
+    CreateZone: input,
+    UpgradeZone: input,
+    RecoverZone: { ...input, sourceZone: 'zone02', backup: 'backup-zone02.00000000' },
+  };
+  for (const [type, one] of Object.entries(inputs))
+    await refusedInput(type, one, /uploaded for another zone/);
+  await uploadInitialResources(clients, bucket, [{ digest, text }], 'zone03');
+  await refusedInput('CreateZone', input, /does not let pipeline start CreateZone/);
 });
 
 test('the workers refuse inputs that no client would write', async () => {

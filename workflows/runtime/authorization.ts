@@ -59,7 +59,7 @@ import type { OperationStatus } from './status.ts';
 import { isForSpotInterruption } from '../../domain/lock/urgency.ts';
 import type { ReleaseInput } from '../../activities/service/release-scope-queries.ts';
 import { isEqualJson } from '../../domain/hash.ts';
-import { checksBundles, findReleaseScope } from './release-scope.ts';
+import { checksBundles, findReleaseScope, checkResourcesInInput } from './release-scope.ts';
 import { samePersonRefusal } from './second-person.ts';
 import { isForAutoscaling } from '../../domain/autoscaling/watch.ts';
 
@@ -165,6 +165,8 @@ export class Authorization {
     const starter = await this.#status.whileWaiting(wait, () => identifyStarter(policy, raw));
     Object.assign(this.#input, verifiedSender(starter, this.#input));
     this.#status.setActors({ verified: true });
+    if (!isPermitted(policy, starter, 'start', { ...this.#scope, zones: [EVERY_ZONE] }))
+      await checkResourcesInInput(this.#scope.zones, this.#input);
     if (this.#needsConfinedRule(policy)) await this.#confine();
     else if (this.#mayAskConfinedApprover(policy) && patched(RECORDS_RELEASE))
       await this.#inspectForApprovers();

@@ -9,6 +9,8 @@ import type { ReleaseReach, ReleaseScope } from '../../domain/approvals/scope.ts
 import { scheduleReadOnlyActivity } from './activities.ts';
 import { CHECK_ACTIVITY_OPTIONS, identifyStarter, readApprovalPolicy } from './proofs.ts';
 import { createDeclinedFailure } from './questions.ts';
+import { zoneMigrationCommandLine } from '../../domain/zone/state/border-needs.ts';
+import { type ClusterClaims, CHECKS_CLAIMS } from '../../domain/approvals/confined-objects.ts';
 
 /** False in a run that began when any bundle was delivered to any zone. */
 export const checksBundles = (): boolean => patched('bundles-bound-to-zones');
@@ -24,9 +26,37 @@ export async function findReleaseScope(input: ReleaseInput, comparesObjects: boo
   const reaches: ReleaseReach[] = [reach];
   for (const { bundle, replaces } of bundles) {
     const use = { ...place, bundle, ...(comparesObjects && { replaces }) };
-    reaches.push(await scheduleReadOnlyActivity['manifests.inspect'](use, options));
+    const { claims, ...ofObjects } = await scheduleReadOnlyActivity['manifests.inspect'](use, options);
+    reaches.push(ofObjects);
+    // Older runs got no claims, so this needs no patch.
+    if (claims) reaches.push(await checkClaims(place, replaces?.application ?? '', claims));
   }
   return { services, ...widestReach(reaches) };
+}
+
+async function checkClaims(
+  { zone, services: [service = ''] }: { readonly zone: string; readonly services: readonly string[] },
+  application: string,
+  claims: ClusterClaims,
+): Promise<ReleaseReach> {
+  const options = { ...CHECK_ACTIVITY_OPTIONS, summary: 'checking the release against the cluster' };
+  const { known } = await scheduleReadOnlyActivity['service.look']({ service }, options, zone);
+  if (known?.includes(CHECKS_CLAIMS))
+    return scheduleReadOnlyActivity['application.claims']({ application, ...claims }, options, zone);
+  return {
+    beyondService: `adds objects or pod labels, which the borders can check only after "${zoneMigrationCommandLine(zone)}"`,
+  };
+}
+
+/** Refuses add-ons that were uploaded for another zone than those of the operation. */
+export async function checkResourcesInInput(zones: readonly string[], input: object): Promise<void> {
+  const { facts, resources } = input as { facts?: { resources?: unknown }; resources?: unknown };
+  const digests = [...new Set(JSON.stringify([facts?.resources, resources]).match(/(?<="digest":")[^"]+/g))];
+  if (digests.length === 0 || !patched('resources-bound-to-zones')) return;
+  await scheduleReadOnlyActivity['resources.checkZones'](
+    { zones, digests },
+    { ...CHECK_ACTIVITY_OPTIONS, summary: 'checking for which zone the add-ons were uploaded' },
+  );
 }
 
 /** A comparison delivers manifests to a zone and shows its live objects, so it has the limits of a release. */

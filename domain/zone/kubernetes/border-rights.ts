@@ -117,6 +117,7 @@ export const ADMIN_ACTIVITIES: readonly string[] = [
   'application.hooks',
   'application.plan',
   'application.ready',
+  'application.claims',
   'application.routes',
   'application.settle',
   'application.shareTraffic',

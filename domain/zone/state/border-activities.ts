@@ -89,7 +89,9 @@ const CHANGES: readonly Change[] = [
   },
   {
     release: '0.6.0',
-    added: names('application.routes application.shareTraffic application.watchWorkload ingress.preview'),
+    added: names(
+      'application.claims application.routes application.shareTraffic application.watchWorkload ingress.preview',
+    ),
   },
 ];
 

@@ -57,6 +57,7 @@ const APPLYING_MANIFESTS = [
   'application.hooks',
   'application.plan',
   'application.ready',
+  'application.claims',
   'application.routes',
   'application.settle',
   'application.shareTraffic',
