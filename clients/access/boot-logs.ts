@@ -65,18 +65,7 @@ export class BootLogs {
 
   /** The console output that EC2 has now. An unfinished last line is included only if `isFinal`. */
   async console({ instanceId }: BootedMachine, isFinal: boolean): Promise<string[]> {
-    const get = (Latest: boolean) =>
-      this.#aws.ec2.send(
-        new (loadEc2Sdk().GetConsoleOutputCommand)({ InstanceId: instanceId, ...(Latest && { Latest }) }),
-      );
-    // Only Nitro instances have the latest output. Others have what EC2 buffered at their last start or stop.
-    const answer = await get(true)
-      .catch((error: Error) => (error.name === 'UnsupportedOperation' ? get(false) : Promise.reject(error)))
-      .catch((error: Error) =>
-        error.name === 'InvalidInstanceID.NotFound' ? undefined : Promise.reject(error),
-      );
-    const text = Buffer.from(answer?.Output ?? '', 'base64').toString();
-    return consoleLines(isFinal ? text : text.slice(0, text.lastIndexOf('\n') + 1));
+    return readConsoleLines(this.#aws, instanceId, isFinal);
   }
 
   /** The console output that a rollback saved before it terminated the instance. */
@@ -202,3 +191,22 @@ const noJoinLog = ({ zone, machine, instanceId }: BootedMachine): ClientError =>
         : `try "zonewright node console ${zone} ${instanceId}"`
     }`,
   });
+
+export async function readConsoleLines(
+  { ec2 }: Pick<AwsClients, 'ec2'>,
+  instanceId: string,
+  isFinal: boolean,
+): Promise<string[]> {
+  const get = (Latest: boolean) =>
+    ec2.send(
+      new (loadEc2Sdk().GetConsoleOutputCommand)({ InstanceId: instanceId, ...(Latest && { Latest }) }),
+    );
+  // Only Nitro instances have the latest output. Others have what EC2 buffered at their last start or stop.
+  const answer = await get(true)
+    .catch((error: Error) => (error.name === 'UnsupportedOperation' ? get(false) : Promise.reject(error)))
+    .catch((error: Error) =>
+      error.name === 'InvalidInstanceID.NotFound' ? undefined : Promise.reject(error),
+    );
+  const text = Buffer.from(answer?.Output ?? '', 'base64').toString();
+  return consoleLines(isFinal ? text : text.slice(0, text.lastIndexOf('\n') + 1));
+}

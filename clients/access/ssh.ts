@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { join as shellJoin } from 'shlex';
 import { withAws } from '../../connections/aws.ts';
-import { loadContext } from '../../connections/contexts.ts';
+import { loadContext, type ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { findZone } from '../../planning/zones/find-zone.ts';
@@ -16,6 +16,7 @@ import {
 } from '../../planning/zones/machines.ts';
 import { requestZoneCredentials, type ZoneCredentials } from './credentials.ts';
 import { requireSsh } from './programs.ts';
+import { admitCommand, zoneFileName, admitsRange, ownAddressRange } from './own-address.ts';
 
 export interface SshAccess {
   readonly manifest: ZoneManifest;
@@ -42,7 +43,7 @@ export async function withSsh<T>(
 ): Promise<T> {
   const context = loadContext();
   const manifest = await findZone(zone, context);
-  assertSshOpen(manifest);
+  await checkOwnAddress(context, manifest);
   requireSsh();
   const name = node === undefined || node === 'border' ? undefined : findMachine(manifest, node).machine;
   const entry = await requestZoneCredentials(manifest.zone);
@@ -83,16 +84,21 @@ function firstRunning(machines: readonly MachineState[]): MachineState {
 export const quoteShellCommand = (words: readonly string[]): string => shellJoin([...words]);
 
 /** @throws {ClientError} if the zone allows SSH from no address range */
-function assertSshOpen({ domain, spec }: Pick<ZoneManifest, 'domain' | 'spec'>): void {
-  if (spec.border.sshFrom.length > 0) return;
-  throw new ClientError(
-    'refused',
-    `Cannot connect to "${domain}": SSH is closed because "border.sshFrom" is empty`,
-    {
-      expectation:
-        'your address range in "border.sshFrom" of the zone file, then "zonewright zone update <file>"',
-    },
-  );
+async function checkOwnAddress(context: ZonewrightContext, { domain, spec }: ZoneManifest): Promise<void> {
+  const { sshFrom } = spec.border;
+  const range = await ownAddressRange(context);
+  const advice = (): string => `to admit your address, run: ${admitCommand(zoneFileName(spec), range)}`;
+  if (sshFrom.length === 0)
+    throw new ClientError(
+      'refused',
+      `Cannot connect to "${domain}": SSH is closed because "border.sshFrom" is empty`,
+      {
+        expectation: `your address range in "border.sshFrom" of the zone file; ${advice()}`,
+      },
+    );
+  // The connection is still tried, because a VPN can give this computer another address toward the border.
+  if (range !== undefined && !admitsRange(sshFrom, range))
+    process.stderr.write(`warning: "border.sshFrom" of ${domain} lacks ${range}; ${advice()}\n`);
 }
 
 /** Renders the SSH client config for a zone's machines: https://man.openbsd.org/ssh_config */

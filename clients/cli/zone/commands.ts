@@ -1,6 +1,6 @@
 /** `zonewright zone`: the command group, and the commands that create, change and destroy zones. */
 import { formatTable } from '../../../planning/text/table.ts';
-import { commandAction, type Output } from '../../terminal/output.ts';
+import { commandAction, type Output, createOutput } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import type { HostScriptOptions } from '../../hosts/host-script.ts';
 import { addZoneLogsCommand } from '../logs/commands.ts';
@@ -24,6 +24,7 @@ import { addHealthCommands } from './health.ts';
 import type { ZoneShowOptions } from './show.ts';
 import { addWatchCommand } from './watch.ts';
 import { ClientError } from '../../../connections/errors.ts';
+import { Option, type Command } from 'commander';
 
 const FILE = 'zone file';
 const CREATE_TYPES = ['CreateZone', 'RecoverZone'] as const;
@@ -39,6 +40,15 @@ const create: InputAdapter = ({ fromBackup, mapRegistry }) => {
     expectation: '--from-backup',
   });
 };
+
+const beforeAction =
+  (name: 'applySshFrom' | 'offerOwnAddress') =>
+  async (command: Command): Promise<void> =>
+    (await import('./ssh-from.ts'))[name](
+      createOutput(command.opts()),
+      String(command.args[0]),
+      command.opts(),
+    );
 
 export function addZoneCommands(program: CliCommand): void {
   const zone = program.command('zone').description('create, inspect, access, upgrade and destroy zones');
@@ -64,6 +74,7 @@ export function addZoneCommands(program: CliCommand): void {
       .option(...FROM_BACKUP)
       .option(...MAP_REGISTRY)
       .addOption(bootLogOption())
+      .hook('preAction', beforeAction('offerOwnAddress'))
       .description('create a zone, baking its image first if necessary')
       .example('zone create zone.yaml')
       .example('zone create zone.yaml --from-backup zone03', 'Recover zone03 from its newest proven backup')
@@ -133,6 +144,13 @@ export function addZoneCommands(program: CliCommand): void {
         '--zone-proxy',
         "also connect the borders to the context's zone proxy (default: keep the current address and CA)",
       )
+      .addOption(
+        new Option(
+          '--ssh-from <cidr>',
+          'first add this address range to "border.sshFrom" in the file, for kubectl, logs and SSH',
+        ).conflicts(['plan', 'svg']),
+      )
+      .hook('preAction', beforeAction('applySshFrom'))
       .option('--reapply <name...>', 'apply these entries of "resources" even if they seem unchanged')
       .option(
         '--health-timeout <duration>',

@@ -1,0 +1,26 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { isScalar, isSeq, parseDocument } from 'yaml';
+import { ClientError } from '../../connections/errors.ts';
+
+/** Comments and other keys stay. @throws {ClientError} before anything is written, if another key refers to the list */
+export function setListInZoneFile(file: string, path: readonly string[], values: readonly string[]): void {
+  try {
+    const document = parseDocument(readFileSync(file, 'utf8'));
+    const list = document.getIn(path);
+    if (isSeq(list) && list.anchor === undefined)
+      list.items = values.map(
+        (value) => list.items.find((item) => isScalar(item) && item.value === value) ?? value,
+      );
+    else document.setIn(path, document.createNode(values, { flow: true }));
+    const text = file.endsWith('.json')
+      ? `${JSON.stringify(document, null, 2)}\n`
+      : document.toString({ lineWidth: 0, flowCollectionPadding: false });
+    writeFileSync(file, text);
+  } catch (cause) {
+    throw new ClientError('usage', `Cannot set "${path.join('.')}" to [${values.join(', ')}] in "${file}"`, {
+      cause,
+      expectation:
+        'a zone file that can be written, and that has no YAML anchor there; or make the change yourself',
+    });
+  }
+}
