@@ -6,7 +6,7 @@ import { ClientError } from '../../connections/errors.ts';
 import { outboundFetch } from '../../connections/proxy.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { tryReadOperationRecord } from '../runs/history.ts';
-import type { OperationCommand } from '../runs/operation-commands.ts';
+import type { OperationCommand, ReadCommand } from '../runs/operation-commands.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { OperationBoard, type OperationBoardOptions } from './board.ts';
 import { SlackChannel, slackRetryAfterSeconds } from './channel.ts';
@@ -20,8 +20,8 @@ import { createTransport, type Transport } from './transport.ts';
 export interface BotOptions {
   readonly session: TemporalSession;
   readonly settings: SlackSettings;
-  /** The CLI's commands that start or plan operations. */
-  readonly commands: readonly OperationCommand[];
+  /** The CLI's commands that work in Slack. */
+  readonly commands: readonly (OperationCommand | ReadCommand)[];
   /** Resolves the tools that recipes reference. */
   readonly tool: RequestDependencies['tool'];
   /** Logs a warning or error. Lines never contain secrets. */
@@ -153,7 +153,7 @@ export class SlackBot {
 }
 
 /** Verifies that the channel is readable, and returns the bot's id. */
-async function verifyChannelAccess(slack: webApi.WebClient, channel: string): Promise<string> {
+export async function verifyChannelAccess(slack: webApi.WebClient, channel: string): Promise<string> {
   try {
     const { bot_id: id = '' } = await slack.auth.test();
     await slack.conversations.history({ channel, limit: 1 });

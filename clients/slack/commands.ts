@@ -1,12 +1,12 @@
 /** Parses a slash command with the CLI's own definition of that command. This file holds all that differs in Slack. */
 import { Command, CommanderError, type Argument, type Option, type OptionValues } from 'commander';
 import { ClientError } from '../../connections/errors.ts';
-import type { OperationCommand } from '../runs/operation-commands.ts';
+import type { OperationCommand, CommandSyntax } from '../runs/operation-commands.ts';
 import { resolveFile, resolveRecipe, type BotFolders } from './files.ts';
 import { AMI_ID } from '../../domain/aws/identifiers.ts';
 
-export interface ParsedCommand {
-  readonly command: OperationCommand;
+export interface ParsedCommand<C extends CommandSyntax = OperationCommand> {
+  readonly command: C;
   readonly args: readonly unknown[];
   /** The option values, under their names in camel case. */
   readonly options: OptionValues;
@@ -18,8 +18,16 @@ const CLI_ONLY_COMMANDS: ReadonlyMap<string, string> = new Map([
   ['zone genesis-script', 'it writes a script with a secret join token to a local folder'],
 ]);
 
-/** Options that control the terminal's prompt and output. */
-const CLI_ONLY_OPTIONS: ReadonlySet<string> = new Set(['yes', 'wait', 'detach', 'json', 'svg', 'log']);
+/** Options that control the terminal's prompt and output, or that edit a file. */
+const CLI_ONLY_OPTIONS: ReadonlySet<string> = new Set([
+  'yes',
+  'wait',
+  'detach',
+  'json',
+  'svg',
+  'log',
+  'ssh-from',
+]);
 
 /** Options that replace a schedule or a zone's retention rules. */
 const SETTING_OPTION = /^(every|cron|keep-.*)$/;
@@ -27,17 +35,14 @@ const SETTING_OPTION = /^(every|cron|keep-.*)$/;
 /** Placeholders of values that are local paths, such as `<zone-file>`. */
 const PATH_PLACEHOLDER = /file|folder|path|dir/;
 
-export const slackCommands = (commands: readonly OperationCommand[]): OperationCommand[] =>
+export const slackCommands = <C extends CommandSyntax>(commands: readonly C[]): C[] =>
   commands.filter(({ name }) => !CLI_ONLY_COMMANDS.has(name));
 
-export const slackOptions = ({ options }: OperationCommand): Option[] =>
+export const slackOptions = ({ options }: CommandSyntax): Option[] =>
   options.filter((option) => !CLI_ONLY_OPTIONS.has(option.name()));
 
 /** Finds the command that the first words name. @throws {ClientError} if Slack has no such command */
-export function findCommand(
-  commands: readonly OperationCommand[],
-  words: readonly string[],
-): OperationCommand {
+export function findCommand<C extends CommandSyntax>(commands: readonly C[], words: readonly string[]): C {
   const command = commands.find(({ name }) => name.split(' ').every((word, at) => word === words[at]));
   if (command === undefined) {
     throw new ClientError('usage', `There is no command "${words.slice(0, 2).join(' ')}" in Slack`, {
@@ -52,7 +57,10 @@ export function findCommand(
 }
 
 /** Parses the words of a command. @throws {ClientError} for an unknown command, or an invalid argument or option */
-export function parseCommand(commands: readonly OperationCommand[], words: readonly string[]): ParsedCommand {
+export function parseCommand<C extends CommandSyntax>(
+  commands: readonly C[],
+  words: readonly string[],
+): ParsedCommand<C> {
   const command = findCommand(commands, words);
   const ignore = (): void => undefined;
   const parser = new Command(command.name)
@@ -77,7 +85,7 @@ export function parseCommand(commands: readonly OperationCommand[], words: reado
  * Rewrites the spellings that only Slack accepts: `node join <zone> <role>`, `--force true`, `--image a=x,b=y`, and
  * `--image x` before the arguments.
  */
-function inCliSyntax(command: OperationCommand, words: readonly string[]): string[] {
+function inCliSyntax(command: CommandSyntax, words: readonly string[]): string[] {
   const rest = [...words];
   const args: string[] = [];
   const options: string[] = [];
@@ -107,7 +115,7 @@ function inCliSyntax(command: OperationCommand, words: readonly string[]): strin
   return [...options, '--', ...args];
 }
 
-function findOption(command: OperationCommand, name: string): Option {
+function findOption(command: CommandSyntax, name: string): Option {
   const option = slackOptions(command).find((one) => one.name() === name);
   if (option !== undefined) return option;
   const isCliOnly = command.options.some((one) => one.name() === name);
@@ -169,8 +177,8 @@ export function argumentUsage(argument: Argument): string {
 }
 
 /** The command with its arguments, e.g. `/zonewright node remove <zone> <node>`. */
-export const commandSynopsis = (command: OperationCommand): string =>
+export const commandSynopsis = (command: CommandSyntax): string =>
   ['/zonewright', command.name, ...command.arguments.map(argumentUsage)].join(' ');
 
-const commandUsage = (command: OperationCommand): string =>
+const commandUsage = (command: CommandSyntax): string =>
   [commandSynopsis(command), ...slackOptions(command).map(({ flags }) => `[${flags}]`)].join(' ');

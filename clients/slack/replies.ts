@@ -1,11 +1,11 @@
 /** Ephemeral replies, which only the requesting user sees. */
 import { describeError } from '../terminal/failures.ts';
-import type { OperationCommand } from '../runs/operation-commands.ts';
 import type { OperationRequest } from '../../planning/request.ts';
 import { escapeMrkdwn, inlineCode } from '../mrkdwn.ts';
 import type { SlackMessage } from './channel.ts';
 import { argumentUsage, commandSynopsis, slackCommands, slackOptions } from './commands.ts';
 import { sectionBlock, truncateEscaped } from './text.ts';
+import type { CommandSyntax } from '../runs/operation-commands.ts';
 
 export const START_BUTTON_ACTION_ID = 'start';
 export const CANCEL_BUTTON_ACTION_ID = 'drop';
@@ -95,6 +95,20 @@ export function planMessage({ requests, notes, button }: PlanReply): SlackMessag
   return { text, blocks: [...shown.map(sectionBlock), ...buttons] };
 }
 
+/** Shows what a command has printed. */
+export function outputMessage(text: string): SlackMessage {
+  const pieces = codePieces(text || 'Nothing to show');
+  const shown = piecesThatFit(pieces);
+  const note =
+    shown.length < pieces.length
+      ? [':warning: The rest is too long for Slack. Run the command in the CLI.']
+      : [];
+  return {
+    text: truncateEscaped(escapeMrkdwn(text || 'Nothing to show'), 1_000),
+    blocks: [...shown, ...note].map(sectionBlock),
+  };
+}
+
 /** The first pieces that fit in one message, with room left for the buttons or a warning. */
 function piecesThatFit(pieces: readonly string[]): string[] {
   let length = TOO_LONG.length;
@@ -125,7 +139,7 @@ export function startButtons({ label, value }: StartButton, isDestructive = fals
 const helpLine = (term: string, description: string): string =>
   `${inlineCode(term)} ${escapeMrkdwn(description)}`;
 
-export const helpMessage = (commands: readonly OperationCommand[]): SlackMessage =>
+export const helpMessage = (commands: readonly CommandSyntax[]): SlackMessage =>
   plainSlackMessage(
     [
       helpLine('/zonewright list', 'list the open operations'),
@@ -135,7 +149,7 @@ export const helpMessage = (commands: readonly OperationCommand[]): SlackMessage
     ].join('\n'),
   );
 
-export const commandHelpMessage = (command: OperationCommand): SlackMessage =>
+export const commandHelpMessage = (command: CommandSyntax): SlackMessage =>
   plainSlackMessage(
     [
       helpLine(commandSynopsis(command), command.description),

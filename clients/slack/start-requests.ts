@@ -14,7 +14,7 @@ import { OperationHandle } from '../library/operation-handle.ts';
 import { requestIdOf, startRequest } from '../library/start-request.ts';
 import { escapeMrkdwn, inlineCode } from '../mrkdwn.ts';
 import { UnknownOperation } from '../../planning/runs/describe.ts';
-import type { OperationCommand } from '../runs/operation-commands.ts';
+import type { OperationCommand, ReadCommand } from '../runs/operation-commands.ts';
 import type { OperationRequest } from '../../planning/request.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { parseStartOptions, type Requester } from '../runs/start-options.ts';
@@ -41,6 +41,7 @@ import {
   startButtons,
 } from './replies.ts';
 import { encodeSlackPayload, slackUserIdentity } from './text.ts';
+import { answerReadCommand } from './read-requests.ts';
 
 export interface SlackSender {
   readonly user: string;
@@ -89,14 +90,14 @@ export class SlackRequestHandler {
   readonly #session: TemporalSession;
   readonly #permissions: SlackPermissions;
   readonly #policy: SlackPolicy;
-  readonly #commands: readonly OperationCommand[];
+  readonly #commands: readonly (OperationCommand | ReadCommand)[];
   readonly #tool: RequestDependencies['tool'];
 
   constructor(
     session: TemporalSession,
     permissions: SlackPermissions,
     policy: SlackPolicy,
-    commands: readonly OperationCommand[],
+    commands: readonly (OperationCommand | ReadCommand)[],
     tool: RequestDependencies['tool'],
   ) {
     this.#session = session;
@@ -115,7 +116,10 @@ export class SlackRequestHandler {
     if (verb === 'help' && rest.length === 0) return helpMessage(this.#commands);
     if (verb === 'help' || words.includes('--help'))
       return commandHelpMessage(findCommand(this.#commands, verb === 'help' ? rest : words));
-    return showPlan(await this.#plan(text, sender), sender);
+    const command = findCommand(this.#commands, words);
+    if ('prepare' in command) return showPlan(await this.#plan(text, sender), sender);
+    await this.#permissions.mustBeListed(sender.user);
+    return answerReadCommand(this.#session.context, sender.user, parseCommand([command], words));
   }
 
   /** Starts the plan that the user approved. If the plan has changed since, shows the new plan instead. */
@@ -135,7 +139,10 @@ export class SlackRequestHandler {
 
   async #plan(text: string, { user, name }: SlackSender): Promise<PlannedCommand> {
     const words = splitSlashCommand(text);
-    const parsed = parseCommand(this.#commands, words);
+    const parsed = parseCommand(
+      this.#commands.filter((one) => 'prepare' in one),
+      words,
+    );
     await this.#mayPlan(user, parsed);
     const { command, args, options } = withResolvedPaths(parsed, this.#policy);
     const fields = parseStartOptions((option) => optionText(parsed, option));

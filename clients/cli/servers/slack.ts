@@ -2,6 +2,7 @@
 import type { CliCommand } from '../shared/command.ts';
 import { operationCommands } from '../shared/operation-command.ts';
 import { commandAction } from '../../terminal/output.ts';
+import { readCommands } from '../shared/read-commands.ts';
 
 export function addSlackCommands(program: CliCommand): void {
   program
@@ -15,7 +16,10 @@ export function addSlackCommands(program: CliCommand): void {
         // oxlint-disable-next-line no-restricted-imports -- this is the bot's entry point
         const { serveSlack } = await import('../../slack/serve.ts');
         const { toolResolver } = await import('../shared/tools.ts');
-        await serveSlack((line) => output.progress(line), toolResolver(output), operationCommands(program));
+        await serveSlack((line) => output.progress(line), toolResolver(output), [
+          ...readCommands(program),
+          ...operationCommands(program),
+        ]);
       }),
     );
 }

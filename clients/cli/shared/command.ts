@@ -14,6 +14,13 @@ export class CliCommand extends Command {
   declare readonly commands: readonly CliCommand[];
   readonly #examples: CommandExample[] = [];
 
+  handler: object | undefined;
+
+  override action(handler: Parameters<Command['action']>[0]): this {
+    this.handler = handler;
+    return super.action(handler);
+  }
+
   override createCommand(name?: string): CliCommand {
     return new CliCommand(name);
   }
