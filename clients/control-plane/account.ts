@@ -43,16 +43,24 @@ const SETUP_ACTIONS = [
   's3:PutObject',
 ];
 
-/** @throws {ClientError} naming the actions that IAM's simulator denies */
-export async function assertAdministrator({ aws, context, caller }: ControlPlaneAccount): Promise<void> {
+/** Asks IAM's simulator about the actions that changing the control plane takes. */
+export function actionsDeniedToAdministrator({
+  aws,
+  context,
+  caller,
+}: ControlPlaneAccount): Promise<string[]> {
   const actions = new Set([...SETUP_ACTIONS, ...KINDS.flatMap((kind) => resources[kind].actions)]);
   if (context.environment.publicDomain === false) actions.delete('route53:CreateHostedZone');
-  const denied = await deniedToCaller(aws, context.aws.region, caller.arn, [...actions]).catch(
-    (error: unknown) => {
-      if (isAccessDenied(error)) return ['iam:GetRole or iam:SimulatePrincipalPolicy'];
-      throw error;
-    },
-  );
+  return deniedToCaller(aws, context.aws.region, caller.arn, [...actions]).catch((error: unknown) => {
+    if (isAccessDenied(error)) return ['iam:GetRole or iam:SimulatePrincipalPolicy'];
+    throw error;
+  });
+}
+
+/** @throws {ClientError} naming the actions that IAM's simulator denies */
+export async function assertAdministrator(account: ControlPlaneAccount): Promise<void> {
+  const { caller } = account;
+  const denied = await actionsDeniedToAdministrator(account);
   if (denied.length === 0) return;
   throw new ClientError(
     'refused',

@@ -7,9 +7,9 @@ import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { renderCloudConfig } from '../../machine/user-data.ts';
 import type { Installer } from './installer.ts';
-import { readReport } from './state/documents.ts';
 import { readStatus } from './status.ts';
 import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
+import { readMachineLog } from './machine-log.ts';
 
 const POLL_MS = 3_000;
 const GIVE_UP_MS = 10 * MINUTE;
@@ -98,9 +98,7 @@ async function waitUntilHealthy({ account, record, progress }: Installer): Promi
     shown = problems;
     const hasEnded = ['stopped', 'terminated'].includes(status.instanceState);
     if (!hasEnded && status.restarts < MAX_RESTARTS && performance.now() < deadline) continue;
-    const report = await readReport(account);
-    if (report?.machineNumber === record.machineNumber)
-      for (const line of report.log.slice(-LOG_LINES_IN_ERROR)) progress(line);
+    for (const line of (await readMachineLog(account, record)).slice(-LOG_LINES_IN_ERROR)) progress(line);
     throw new ClientError('failed', `The control plane is not healthy: ${problems}`);
   }
 }

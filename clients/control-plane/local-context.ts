@@ -12,9 +12,8 @@ import {
 import { join, dirname } from 'node:path';
 import { parseDocument, type Document } from 'yaml';
 import { contextPath, type ZonewrightContext } from '../../connections/contexts.ts';
-import type { ServerSettings } from '../../domain/control-plane/installation.ts';
+import { type ServerSettings, sharedContextOf } from '../../domain/control-plane/installation.ts';
 import { dataFolder } from '../serve/data-folder.ts';
-import { sharedContextOf } from './settings.ts';
 import { TEMPORAL_UI, zoneProxyAt } from './state/addresses.ts';
 
 const formerFile = (name: string): string => join(dataFolder(name), 'context-before-control-plane.yaml');

@@ -1,5 +1,11 @@
 /** Finds what is left of the control plane's machine, and checks that a new one fits into the account. */
-import { DescribeAddressesCommand, DescribeVolumesCommand, DescribeVpcsCommand } from '@aws-sdk/client-ec2';
+import {
+  DescribeAddressesCommand,
+  DescribeVolumesCommand,
+  DescribeVpcsCommand,
+  type Vpc,
+  type Address,
+} from '@aws-sdk/client-ec2';
 import { describeInstances } from '../../connections/ec2-readers.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { controlPlaneCosts } from '../../domain/control-plane/costs.ts';
@@ -9,7 +15,7 @@ import { CONTROL_PLANE_PORTS, CONTROL_PLANE_TAG } from '../../domain/control-pla
 import { volumeStep } from '../../domain/plans/control-plane/steps.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';
 import { chooseAvailabilityZones } from '../../planning/account/offers.ts';
-import { assertWithinQuotas, quotaIssues } from '../../planning/account/quotas.ts';
+import { assertWithinQuotas, type QuotaNeeds } from '../../planning/account/quotas.ts';
 import type { ControlPlaneAccount } from './installer.ts';
 import { findInterruptedBakes } from './server-image.ts';
 
@@ -35,13 +41,7 @@ export async function planPlacement(
   const [availabilityZone = ''] = await chooseAvailabilityZones(aws, 'the control plane', 'x86_64', [
     machine,
   ]);
-  const Filters = [{ Name: 'tag-key', Values: [CONTROL_PLANE_TAG] }];
-  const { Vpcs = [] } = await aws.ec2.send(new DescribeVpcsCommand({ Filters }));
-  const { Addresses = [] } = await aws.ec2.send(new DescribeAddressesCommand({ Filters }));
-  const instances = await describeInstances(aws, [
-    ...Filters,
-    { Name: 'instance-state-name', Values: ['pending', 'running'] },
-  ]);
+  const { Vpcs, Addresses } = await findOwnResources(account);
   if (found === undefined && Vpcs.length > 0)
     throw new ClientError(
       'refused',
@@ -50,17 +50,43 @@ export async function planPlacement(
         expectation: `a context with that control plane's bucket; if the bucket is lost, first delete the resources that have the tag "${CONTROL_PLANE_TAG}"`,
       },
     );
-  // What an interrupted bake holds is freed first.
-  const { length: bakes } = await findInterruptedBakes(account);
-  await assertWithinQuotas(aws, context, 'the control plane', {
-    vpcs: Vpcs.length + bakes > 0 ? 0 : 1,
-    addresses: Addresses.length > 0 ? 0 : 1,
-    instanceTypes: instances.length + bakes > 0 ? [] : [instanceType],
-  });
+  await assertWithinQuotas(
+    aws,
+    context,
+    'the control plane',
+    await controlPlaneQuotaNeeds(account, instanceType),
+  );
   return {
     availabilityZone,
     keepsVolume: await hasVolumeIn(account, availabilityZone),
     keepsAddress: Addresses.length > 0,
+  };
+}
+
+async function findOwnResources({
+  aws,
+}: ControlPlaneAccount): Promise<{ Vpcs: Vpc[]; Addresses: Address[]; instances: readonly object[] }> {
+  const Filters = [{ Name: 'tag-key', Values: [CONTROL_PLANE_TAG] }];
+  const { Vpcs = [] } = await aws.ec2.send(new DescribeVpcsCommand({ Filters }));
+  const { Addresses = [] } = await aws.ec2.send(new DescribeAddressesCommand({ Filters }));
+  const instances = await describeInstances(aws, [
+    ...Filters,
+    { Name: 'instance-state-name', Values: ['pending', 'running'] },
+  ]);
+  return { Vpcs, Addresses, instances };
+}
+
+export async function controlPlaneQuotaNeeds(
+  account: ControlPlaneAccount,
+  instanceType: string,
+): Promise<QuotaNeeds> {
+  const { Vpcs, Addresses, instances } = await findOwnResources(account);
+  // What an interrupted bake holds is freed first.
+  const { length: bakes } = await findInterruptedBakes(account);
+  return {
+    vpcs: Vpcs.length + bakes > 0 ? 0 : 1,
+    addresses: Addresses.length > 0 ? 0 : 1,
+    instanceTypes: instances.length + bakes > 0 ? [] : [instanceType],
   };
 }
 
@@ -93,18 +119,4 @@ export async function machineLines(
     `data      ${keepsVolume ? 'the existing volume' : newVolume}`,
     `cost      ${costsText(controlPlaneCosts(context.aws.region, await readPrices(context.prices), instanceType, context.environment.publicDomain))}`,
   ];
-}
-
-/** A control plane costs money and is of no use until a zone fits beside it. */
-export async function firstZoneWarnings(
-  { aws, context }: ControlPlaneAccount,
-  instanceType: string,
-): Promise<string[]> {
-  const needs = { vpcs: 2, addresses: 2, instanceTypes: [instanceType, 't3.small', 't3.small', 't3.small'] };
-  // As everywhere, quotas that cannot be read are left to EC2.
-  const issues = await quotaIssues(aws, context, needs).catch(() => []);
-  return issues.map(
-    ({ path, expected }) =>
-      `warning: the ${path} leaves no room for even a small zone, which needs ${expected}`,
-  );
 }

@@ -2,31 +2,21 @@
 import { randomUUID } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { contextPath, type ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { readFileUpToLimit } from '../../connections/read-limited.ts';
-import { personWithArn, type AccessUsers } from '../../domain/access.ts';
 import { permissionsBoundaryArn, workerRoleArn } from '../../domain/aws/account-names.ts';
 import { workerRolesFor } from '../../domain/aws/worker-roles.ts';
-import type { ContextFile } from '../../domain/context.ts';
-import { settingsKey, type ServerSettings } from '../../domain/control-plane/installation.ts';
-import { InvalidInput } from '../../domain/errors.ts';
+import {
+  settingsKey,
+  type ServerSettings,
+  type SharedContext,
+} from '../../domain/control-plane/installation.ts';
 import { payloadKmsKeysOf } from '../../domain/payload-encryption.ts';
 import { differenceText, valueDifferences } from '../../domain/services/spec/difference.ts';
 import type { ControlPlaneAccount } from './installer.ts';
 import { writeSealedDocument, type Bucket } from './state/sealed-objects.ts';
 import { USER_INPUT_LIMITS } from '../../domain/input/limits.ts';
-
-export type SharedContext = Omit<ContextFile, 'temporal' | 'zoneProxy'>;
-
-export const sharedContextOf = ({ context }: ServerSettings): SharedContext => context as SharedContext;
-
-/** Adds the caller to `people`, under the last part of their ARN, unless they are listed. */
-export function withCaller({ people = {} }: ZonewrightContext, arn: string): AccessUsers {
-  if (personWithArn(people, arn) !== undefined) return people;
-  const name = (arn.split(/[:/]/).at(-1) ?? '').replaceAll(/[^\w.@+-]/g, '-');
-  return { [name]: { aws: arn, may: 'cluster-admin' }, ...people };
-}
+import { assertListedAsAdministrator } from './first-user.ts';
 
 /**
  * Leaves out how this computer connects, and gives each server its least-privilege role.
@@ -37,13 +27,14 @@ export function serverContextOf(
   { context, caller }: Pick<ControlPlaneAccount, 'context' | 'caller'>,
   regionalNames: boolean,
 ): Pick<ServerSettings, 'context' | 'contextFiles'> {
-  const { name, temporal: _temporal, zoneProxy: _proxy, awsCredentials: _credentials, ...rest } = context;
-  if (personWithArn(rest.people ?? {}, caller.arn)?.may !== 'cluster-admin') {
-    const expected = `an entry for yourself: { aws: '${caller.arn}', may: cluster-admin }. "zonewright control-plane context" prints the control plane's present settings`;
-    throw new InvalidInput(contextPath(name), [
-      { path: 'people', value: Object.keys(rest.people ?? {}), expected },
-    ]);
-  }
+  const {
+    name: _name,
+    temporal: _temporal,
+    zoneProxy: _proxy,
+    awsCredentials: _credentials,
+    ...rest
+  } = context;
+  assertListedAsAdministrator(context, caller.arn);
   const { region } = rest.aws;
   const place = { region, accountId: caller.accountId, regionalNames };
   const roles = Object.fromEntries(
@@ -91,8 +82,16 @@ export function readServerFiles(folder: string): ServerSettings['files'] {
 /** One line for each difference. Files can hold secrets, so they are only named. */
 export function settingsDifferences(before: ServerSettings, after: ServerSettings): string[] {
   const filesOf = ({ files, contextFiles }: ServerSettings): object => ({ ...files, ...contextFiles });
+  const visible = ({ context, slack }: ServerSettings): object => ({
+    ...context,
+    ...(slack && { slack: slack.policy }),
+  });
+  const hasNewToken =
+    after.slack &&
+    (['botToken', 'appToken'] as const).some((token) => before.slack?.[token] !== after.slack?.[token]);
   return [
-    ...valueDifferences(before.context, after.context).map(differenceText),
+    ...valueDifferences(visible(before), visible(after)).map(differenceText),
+    ...(hasNewToken ? ['the Slack bot gets new tokens'] : []),
     ...valueDifferences(filesOf(before), filesOf(after)).map(
       (file) =>
         `file ${file.path}: ${'after' in file ? ('before' in file ? 'changed' : 'added') : 'removed'}`,

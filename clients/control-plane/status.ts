@@ -7,15 +7,16 @@ import {
   REPORT_INTERVAL_MS,
   type Installation,
   type MachineReport,
+  sharedContextOf,
 } from '../../domain/control-plane/installation.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { instanceStep } from '../../domain/plans/control-plane/steps.ts';
 import { describeActor } from '../access/credentials.ts';
 import type { ControlPlaneAccount } from './installer.ts';
 import { connectedContext } from './local-context.ts';
-import { sharedContextOf } from './settings.ts';
 import { readReport, readSettings } from './state/documents.ts';
 import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
+import { lastingIdentity } from '../../domain/aws/identities.ts';
 
 /** Allows for a long copy of the database, and for this computer's clock. */
 const OUTDATED_MS = 10 * REPORT_INTERVAL_MS;
@@ -35,10 +36,12 @@ export async function readStatus(
   const report =
     last?.machineNumber === record.machineNumber && last.settings === wanted.settings ? last : undefined;
   const inside = instanceState === 'running' ? problemsIn(report) : [`the instance is ${instanceState}`];
-  const problems = inside.length > 0 ? inside : await problemsFromOutside(account, record);
+  const { problems = [], warnings = [] } =
+    inside.length > 0 ? { problems: inside } : await checkFromOutside(account, record);
   return {
     healthy: problems.length === 0,
     problems,
+    warnings: [...(report?.warnings ?? []), ...warnings],
     address: record.address ?? null,
     release: wanted.release,
     imageId: wanted.imageId,
@@ -52,29 +55,31 @@ export async function readStatus(
   };
 }
 
+export const isReportOutdated = ({ at }: MachineReport): boolean => Date.now() - Date.parse(at) > OUTDATED_MS;
+
 function problemsIn(report: MachineReport | undefined): readonly string[] {
   if (report === undefined) return ['the machine has not reported yet'];
-  if (Date.now() - Date.parse(report.at) > OUTDATED_MS)
-    return [`the machine has not reported since ${report.at}`];
+  if (isReportOutdated(report)) return [`the machine has not reported since ${report.at}`];
   return report.problems;
 }
 
 /** Logs in and runs a workflow. An administrator who is not in `people` can only try the port. */
-async function problemsFromOutside(
+async function checkFromOutside(
   account: ControlPlaneAccount,
   { wanted, address = '' }: Installation,
-): Promise<string[]> {
+): Promise<{ problems?: string[]; warnings?: string[] }> {
   const settings = await readSettings(account, wanted);
   const context = connectedContext(account.context, settings, address);
   const { arn } = account.caller;
   try {
     await probe(context.temporal.address);
-    if (personWithArn(sharedContextOf(settings).people ?? {}, arn) === undefined) return [];
+    if (personWithArn(sharedContextOf(settings).people ?? {}, arn) === undefined)
+      return { warnings: [`you cannot log in: "${lastingIdentity(arn)}" is not listed under "people"`] };
     const client = await connectTemporal(context);
     await describeActor(client, arn).finally(() => client.connection.close());
-    return [];
+    return {};
   } catch (error) {
-    return [`this computer cannot use ${context.temporal.address}: ${reasonOf(error)}`];
+    return { problems: [`this computer cannot use ${context.temporal.address}: ${reasonOf(error)}`] };
   }
 }
 
@@ -85,6 +90,7 @@ export const statusText = (status: ControlPlaneStatus): string =>
     `release   ${status.release} (${status.imageId})`,
     `instance  ${status.instanceId ?? 'none'}, ${status.instanceType} in ${status.availabilityZone}`,
     `database  ${status.databaseCopiedAt === null ? 'not copied by this machine yet' : `copied to the bucket at ${status.databaseCopiedAt}`}`,
+    ...status.warnings.map((warning) => `warning: ${warning}`),
     ...(status.unfinished === null
       ? []
       : [

@@ -18,14 +18,17 @@ import { assertAdministrator, planAccountChange } from './account.ts';
 import { deployOnNewInstance, finish } from './deploy.ts';
 import type { ControlPlaneAccount, ControlPlaneChange, Installer } from './installer.ts';
 import { connectContextFile } from './local-context.ts';
-import { machineLines, planPlacement, type Placement, firstZoneWarnings } from './placement.ts';
+import { machineLines, planPlacement, type Placement } from './placement.ts';
 import { listServerImages, prepareServerImage } from './server-image.ts';
-import { readServerFiles, serverContextOf, storeSettings, withCaller } from './settings.ts';
+import { readServerFiles, serverContextOf, storeSettings } from './settings.ts';
 import { readSettings } from './state/documents.ts';
 import { readStatus } from './status.ts';
 import { planThisRelease } from './upgrade.ts';
 import { adoptZones, existingZones, zonesConnectedElsewhere } from './zones.ts';
 import type { UpResult } from '../../domain/control-plane/results.ts';
+import { planFirstUser } from './first-user.ts';
+import { checkFirstDay } from './first-day.ts';
+import { planAvailabilityZones } from './first-zone.ts';
 
 export interface UpOptions {
   readonly instanceType?: string;
@@ -43,7 +46,6 @@ export async function planUp(
     throw new ClientError('refused', 'Cannot start the control plane: it is half removed', {
       expectation: '"zonewright control-plane down" first',
     });
-  await assertAdministrator(installer.account);
   return found?.lastHealthy === undefined
     ? planInstallation(installer, options)
     : planRecovery(installer, found.lastHealthy, options);
@@ -58,8 +60,11 @@ async function planInstallation(
   if (found === undefined) await refuseSecondControlPlane(account, options);
   const files = options.files === undefined ? {} : readServerFiles(options.files);
   const { instanceType = CONTROL_PLANE_MACHINE.instanceType } = options;
+  const warnings = await checkFirstDay(account, instanceType);
   const placement = await planPlacement(account, instanceType, options.availabilityZone);
-  const context = { ...account.context, people: withCaller(account.context, caller.arn) };
+  const zoneFile = await planAvailabilityZones(account);
+  const user = await planFirstUser(account);
+  const context = { ...account.context, people: user.people };
   const setup = await planAccountChange(installer, context);
   // An interrupted installation may already have given its CA to a user or a zone.
   const ca = found ? (await readSettings(account, found.wanted)).ca : createProxyCa();
@@ -75,13 +80,15 @@ async function planInstallation(
       ...setup.plan,
       `image     release ${ZONEWRIGHT_VERSION}, baked from this installation`,
       ...(await machineLines(account, instanceType, placement)),
-      `users     ${Object.keys(context.people).join(', ')}`,
+      ...user.plan,
       `context   ${contextPath(context.name)} is pointed at the control plane`,
-      ...(found || options.takeOver ? [] : await firstZoneWarnings(account, instanceType)),
+      ...(zoneFile?.plan ?? []),
+      ...warnings,
     ],
     question: `Install the control plane in ${context.aws.region}?`,
     async apply() {
       const bake = await prepareServerImage(installer);
+      await zoneFile?.apply();
       await setup.apply();
       const wanted = {
         release: ZONEWRIGHT_VERSION,
@@ -151,6 +158,7 @@ async function planRecovery(
   options: UpOptions,
 ): Promise<ControlPlaneChange<UpResult>> {
   const { account, record } = installer;
+  await assertAdministrator(account);
   const { healthy, problems } = await readStatus(account, record);
   if (healthy && record.unfinished === undefined)
     throw new ClientError('refused', `The control plane is already up and healthy at ${record.address}`, {

@@ -2,42 +2,78 @@
 import { iamNamingOf } from '../../domain/aws/account-names.ts';
 import { deployInPlace, deployOrGoBack, needsUpError, requireLastHealthy } from './deploy.ts';
 import type { ControlPlaneChange, Installer } from './installer.ts';
-import {
-  readServerFiles,
-  serverContextOf,
-  settingsDifferences,
-  sharedContextOf,
-  storeSettings,
-} from './settings.ts';
+import { readServerFiles, serverContextOf, settingsDifferences, storeSettings } from './settings.ts';
 import { readSettings } from './state/documents.ts';
 import { readStatus } from './status.ts';
 import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
+import {
+  type ServerSettings,
+  sharedContextOf,
+  type SharedContext,
+} from '../../domain/control-plane/installation.ts';
+import { contextPath } from '../../connections/contexts.ts';
+import { personWithArn } from '../../domain/access.ts';
+import { rulesOf, isConfinedUser } from '../../domain/approvals/permissions.ts';
+import { InvalidInput } from '../../domain/errors.ts';
+import { sharedRoleWarnings } from './first-user.ts';
 
 export interface UpdateOptions {
   readonly files?: string;
 }
 
-export async function planUpdate(
+export const planUpdate = (
   installer: Installer,
   options: UpdateOptions,
+): Promise<ControlPlaneChange<ControlPlaneStatus>> =>
+  planNewSettings(installer, async (before) => ({
+    ...before,
+    ...serverContextOf(installer.account, iamNamingOf(sharedContextOf(before).aws).regionalNames === true),
+    files: options.files === undefined ? before.files : readServerFiles(options.files),
+  }));
+
+export async function planNewSettings(
+  installer: Installer,
+  change: (before: ServerSettings) => Promise<ServerSettings>,
 ): Promise<ControlPlaneChange<ControlPlaneStatus>> {
   const { account, record } = installer;
   const lastHealthy = requireLastHealthy(record, 'update');
   const before = await readSettings(account, lastHealthy);
-  const after = {
-    ...before,
-    ...serverContextOf(account, iamNamingOf(sharedContextOf(before).aws).regionalNames === true),
-    files: options.files === undefined ? before.files : readServerFiles(options.files),
-  };
+  const after = await change(before);
+  const [was, now] = [sharedContextOf(before), sharedContextOf(after)];
+  assertNoUserIsFreed(was, now, contextPath(account.context.name));
   const { instanceState } = await readStatus(account, record);
   if (instanceState !== 'running') throw needsUpError('update', `its instance is ${instanceState}`);
   const differences = settingsDifferences(before, after);
   return {
-    plan: differences.length === 0 ? ['the settings do not change'] : differences,
+    plan: [
+      ...(differences.length === 0 ? ['the settings do not change'] : differences),
+      ...sharedRoleWarnings(was.people ?? {}, now.people ?? {}),
+      ...(after.slack && now.approvals && !now.approvals.slack ? [UNTIED_SLACK_USERS] : []),
+    ],
     question: "Restart the control plane's servers with these settings?",
     async apply() {
       const wanted = { ...lastHealthy, settings: await storeSettings(account, after) };
       return deployOrGoBack(installer, deployInPlace, { unfinished: 'update', wanted }, lastHealthy);
     },
   };
+}
+
+const UNTIED_SLACK_USERS =
+  'warning: the approval policy lets no Slack user start an operation; tie them to people under "approvals.slack.users"';
+
+/** A user with `may: view` is confined only by their rules, and would see every zone once the last one is deleted. */
+export function assertNoUserIsFreed(
+  before: SharedContext,
+  { people = {}, approvals }: SharedContext,
+  file: string,
+): void {
+  const issues = Object.entries(people).flatMap(([person, { aws, may }]) => {
+    const was = personWithArn(before.people ?? {}, aws);
+    const hasRule = approvals !== undefined && rulesOf(approvals, person).length > 0;
+    if (may !== 'view' || hasRule || was?.may !== 'view' || !isConfinedUser(before.approvals, was)) return [];
+    const expected =
+      '"none", because without its rules this user could view every zone; a later update can set "view" again';
+    return { path: `people.${person}.may`, value: may, expected };
+  });
+  if (issues.length > 0) throw new InvalidInput(file, issues);
 }

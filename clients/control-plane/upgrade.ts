@@ -1,12 +1,11 @@
 /** `control-plane upgrade`: replaces the instance with one that runs this release. */
-import type { Deployment } from '../../domain/control-plane/installation.ts';
+import { type Deployment, sharedContextOf } from '../../domain/control-plane/installation.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { assertAdministrator, planAccountChange } from './account.ts';
 import { deployOnNewInstance, deployOrGoBack, needsUpError, requireLastHealthy } from './deploy.ts';
 import type { ControlPlaneChange, Installer } from './installer.ts';
 import { machineLines, planPlacement } from './placement.ts';
 import { prepareServerImage } from './server-image.ts';
-import { sharedContextOf } from './settings.ts';
 import { readSettings } from './state/documents.ts';
 import { readStatus } from './status.ts';
 import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';

@@ -3,13 +3,12 @@ import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { listFolders } from '../../connections/zone-store.ts';
-import { costsText, HOURS_PER_MONTH, monthlyCosts } from '../../domain/costs.ts';
+import { costsText, HOURS_PER_MONTH, monthlyCosts, hasTotal } from '../../domain/costs.ts';
 import { HOUR } from '../../domain/durations.ts';
 import { bakeId, bakeWorkflowId, SELF_TEST_RECIPE } from '../../domain/image/bake.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { formatPlanTime } from '../../domain/text/time.ts';
 import { zoneNumbersOfAccount } from '../../domain/zone/dns/delegation.ts';
-import { TESTED_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { listAvailabilityZones } from '../../planning/account/offers.ts';
 import { assertWithinQuotas, formatQuotaUsage, quotaNeedsOf } from '../../planning/account/quotas.ts';
@@ -25,6 +24,7 @@ import { assertPermissions } from './preflight.ts';
 import { anotherSelfTestError, readRecord, WIPE_COMMAND, type SelfTestRecord } from './record.ts';
 import { OPERATION_STAGES } from '../../domain/self-test/report.ts';
 import { zoneDomain } from '../../domain/zone/spec/spec.ts';
+import { selfTestZoneFile, withExtraDirector } from './zone.ts';
 
 export interface SelfTestPlan {
   readonly record: SelfTestRecord;
@@ -43,10 +43,10 @@ export async function planSelfTest(session: SelfTestSession, limitMs: number): P
   const name = zoneName(number);
   await assertPermissions(session, name);
   await assertNothingTagged(session, name);
-  const contents = zoneFile(context, number, await withAws(context, listAvailabilityZones));
+  const contents = selfTestZoneFile(context, number, await withAws(context, listAvailabilityZones));
   const prepared = await prepareNewZone(session, await readZoneSpec({ name: WHAT, contents }), WHAT);
   assertDelegable(prepared);
-  const steps = stepsAtPeak(prepared);
+  const steps = withExtraDirector(planPreparedZone(prepared, UNBAKED_IMAGE_ID).steps);
   const quotas = await withAws(context, (aws) => assertWithinQuotas(aws, context, WHAT, quotaNeedsOf(steps)));
   const expiresAt = new Date(Date.now() + limitMs).toISOString();
   const bake = await planOwnBake(session, prepared, expiresAt);
@@ -107,31 +107,6 @@ function assertDelegable({ facts, naming }: PricedZone): void {
   });
 }
 
-const zoneFile = (
-  { environment, aws }: ZonewrightContext,
-  zone: number,
-  availabilityZones: readonly string[],
-): object => ({
-  // The last address range, which the user's zones are least likely to have.
-  environment: { name: environment.name, domain: environment.domain, index: 127 },
-  zone,
-  region: aws.region,
-  availabilityZones: availabilityZones.slice(0, 3),
-  image: { recipe: 'builtin:zone' },
-  kubernetes: { version: TESTED_KUBERNETES_VERSION, podCidr: '10.64.0.0/16', serviceCidr: '10.96.0.0/16' },
-  network: { nat: 'single' },
-  ...(environment.publicDomain === false && { dns: { public: false } }),
-  border: { instanceType: 't3.small', publicPorts: [80] },
-  director: { instanceType: 't3.medium' },
-  workers: [{ instanceType: 't3.medium', count: 1 }],
-});
-
-/** The restore and the join each add one machine of the director's type for a while. */
-function stepsAtPeak(zone: PricedZone): PlannedStep[] {
-  const { steps } = planPreparedZone(zone, UNBAKED_IMAGE_ID);
-  return [...steps, ...steps.filter(({ kind, role }) => kind === 'instance' && role === 'director')];
-}
-
 /** Plans the bake as "zone create" would, if the account had no image. */
 async function planOwnBake(
   session: SelfTestSession,
@@ -159,7 +134,7 @@ function withOwnId(bake: BakeRequest, expiresAt: string): BakeRequest {
 /** The builder costs less than the zone, and is gone before it. */
 function priceLines({ spec, prices }: PricedZone, steps: readonly PlannedStep[], limitMs: number): string[] {
   const costs = monthlyCosts(steps, spec.region, prices);
-  if (costs.monthly === null) return [`price     ${costsText(costs)}`];
+  if (!hasTotal(costs)) return [`price     ${costsText(costs)}`];
   const hourly = costs.monthly / HOURS_PER_MONTH;
   const total = hourly * Math.ceil(limitMs / HOUR);
   const lasting = steps.filter(({ kind }) => kind !== 'instance');

@@ -163,7 +163,12 @@ export function auxiliaryProcesses({
     processes.push({
       name: 'slack',
       command: cli('slack', 'serve'),
-      env: environmentFor(context, true),
+      env: {
+        ...environmentFor(context, true),
+        AWS_PROFILE: env['ZONEWRIGHT_SLACK_AWS_PROFILE'] ?? env['AWS_PROFILE'],
+      },
+      // With a revoked token, frequent restarts would use up a small instance's CPU credits.
+      maxRestartDelayMs: 300_000,
       ready: /^the Slack bot is listening /,
     });
   return processes;

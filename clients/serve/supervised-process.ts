@@ -11,6 +11,8 @@ export interface ProcessDefinition {
   readonly env: NodeJS.ProcessEnv;
   /** A log line that the process prints when it is ready, or a probe. */
   readonly ready: RegExp | (() => Promise<boolean>);
+  /** Default: half a minute. */
+  readonly maxRestartDelayMs?: number;
 }
 
 export interface ProcessStatus {
@@ -80,7 +82,7 @@ export class SupervisedProcess {
   }
 
   async #supervise(): Promise<void> {
-    const { name } = this.#definition;
+    const { name, maxRestartDelayMs = MAX_RESTART_DELAY_MS } = this.#definition;
     const { signal } = this.#stopping;
     for (let delayMs = FIRST_RESTART_DELAY_MS; !signal.aborted;) {
       const began = performance.now();
@@ -95,7 +97,7 @@ export class SupervisedProcess {
       this.#log(`${name} ${this.#lastExit}`);
       if (!(await sleep(delayMs, true, { signal }).catch(() => false))) return;
       this.#log(`restarting ${name}`);
-      delayMs = Math.min(delayMs * 2, MAX_RESTART_DELAY_MS);
+      delayMs = Math.min(delayMs * 2, maxRestartDelayMs);
       this.#restarts += 1;
     }
   }

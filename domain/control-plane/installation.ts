@@ -1,5 +1,6 @@
 /** What the bucket holds about an installed control plane. Every command continues from here, on any computer. */
 import { z } from 'zod';
+import type { ContextFile } from '../context.ts';
 
 export const CONTROL_PLANE_FOLDER = 'control-plane/';
 /** The only folder to which the control plane's machine writes. */
@@ -62,8 +63,16 @@ export const serverSettingsSchema = z.object({
   /** The texts of the files that the context names, and of those from `--files`, by their names on the machine. */
   contextFiles: z.record(z.string(), z.string()),
   files: z.record(z.string(), z.string()),
+  /** Set if the machine runs the Slack bot. `policy` is the content of its policy file. */
+  slack: z
+    .object({ botToken: z.string(), appToken: z.string(), policy: z.record(z.string(), z.unknown()) })
+    .optional(),
 });
 export type ServerSettings = z.output<typeof serverSettingsSchema>;
+
+export type SharedContext = Omit<ContextFile, 'temporal' | 'zoneProxy'>;
+
+export const sharedContextOf = ({ context }: ServerSettings): SharedContext => context as SharedContext;
 
 /** The machine writes its report whenever its health changes, and at least this often. */
 export const REPORT_INTERVAL_MS = 60_000;
@@ -75,6 +84,7 @@ export const machineReportSchema = z.object({
   settings: z.string(),
   /** Empty if the control plane is healthy. */
   problems: z.array(z.string()),
+  warnings: z.array(z.string()).optional(),
   /** How often `serve` and its processes have exited since they were started with these settings. */
   restarts: z.number(),
   databaseCopiedAt: z.string().optional(),

@@ -3,6 +3,8 @@
 export interface ControlPlaneStatus {
   readonly healthy: boolean;
   readonly problems: readonly string[];
+  /** What needs attention but stops no operation, such as a revoked Slack token. */
+  readonly warnings: readonly string[];
   /** The Elastic IP address; null if the first `up` did not get that far. */
   readonly address: string | null;
   readonly release: string;

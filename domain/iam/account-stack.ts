@@ -3,7 +3,7 @@
  * environment's hosted zone, an IAM role and policy for each worker, and the roles of builders and the control plane.
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/
  */
-import { iamName, workerRoleName } from '../aws/account-names.ts';
+import { iamName, workerRoleName, slackRoleName } from '../aws/account-names.ts';
 import { ec2Principal, partitionOf } from '../aws/partitions.ts';
 import { iamPolicyNamesFor, workerRolesFor } from '../aws/worker-roles.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../store/keys.ts';
@@ -13,6 +13,7 @@ import { builderRoleName } from '../resources/builder-policy.ts';
 import { ALLOWED_NETWORKS_POLICY, allowedNetworksPolicy } from './allowed-networks.ts';
 import { CONTROL_PLANE_ROLE } from '../control-plane/machine.ts';
 import { controlPlanePolicy } from './control-plane-policy.ts';
+import { userPolicy } from './client-policies.ts';
 
 /** The CloudFormation stack's name. */
 export const STACK_NAME = 'zonewright';
@@ -250,6 +251,23 @@ function controlPlaneRole(spec: AccountSpec): Record<string, StackResource> {
         RoleName: name,
         AssumeRolePolicyDocument: { Version: '2012-10-17', Statement },
         Policies: [{ PolicyName: 'control-plane', PolicyDocument: controlPlanePolicy(spec) }],
+      },
+    },
+    SlackRole: {
+      Type: 'AWS::IAM::Role',
+      Properties: {
+        RoleName: slackRoleName(spec),
+        AssumeRolePolicyDocument: {
+          Version: '2012-10-17',
+          Statement: [
+            {
+              Effect: 'Allow',
+              Principal: { AWS: { 'Fn::GetAtt': ['ControlPlaneRole', 'Arn'] } },
+              Action: 'sts:AssumeRole',
+            },
+          ],
+        },
+        Policies: [{ PolicyName: 'user', PolicyDocument: userPolicy(spec) }],
       },
     },
     ControlPlaneProfile: {

@@ -1,5 +1,5 @@
 /** The IAM policy of the control plane's machine. Its servers assume the workers' roles for everything else. */
-import { workerRoleArn } from '../aws/account-names.ts';
+import { workerRoleArn, slackRoleArn } from '../aws/account-names.ts';
 import { partitionOf } from '../aws/partitions.ts';
 import { workerRolesFor } from '../aws/worker-roles.ts';
 import {
@@ -17,7 +17,7 @@ export function controlPlanePolicy(place: PolicyAccountContext): Policy {
   return {
     Version: '2012-10-17',
     Statement: [
-      { Effect: 'Allow', Action: ['sts:AssumeRole'], Resource: roles },
+      { Effect: 'Allow', Action: ['sts:AssumeRole'], Resource: [...roles, slackRoleArn(place)] },
       { Effect: 'Allow', Action: ['s3:ListBucket'], Resource: [store] },
       { Effect: 'Allow', Action: ['s3:GetObject'], Resource: [`${store}/${CONTROL_PLANE_FOLDER}*`] },
       { Effect: 'Allow', Action: ['s3:PutObject'], Resource: [`${store}/${MACHINE_OUTPUT_FOLDER}*`] },

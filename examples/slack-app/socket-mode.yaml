@@ -19,6 +19,7 @@ oauth_config:
       - chat:write # posts and updates the bot's messages
       - channels:history # finds them again after a restart, in a public channel
       - groups:history # the same in a private channel
+      - channels:join # joins its channel, if that is public
       - usergroups:read # reads the members of the user groups in the policy file
 settings:
   interactivity:

@@ -87,7 +87,7 @@ const issuesOf = (uses: readonly QuotaUsage[]): InputIssue[] =>
       expected: `a quota of at least ${used + needed}, because ${used} are already in use: request an increase in Service Quotas (${quotaCode}), or remove what is no longer needed`,
     }));
 
-async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<QuotaUsage[]> {
+export async function quotaUses(aws: Aws, place: Place, needs: QuotaNeeds): Promise<QuotaUsage[]> {
   const { DescribeAddressesCommand, paginateDescribeVpcs } = loadEc2Sdk();
   const vpcs = collectPages(paginateDescribeVpcs({ client: aws.ec2 }, {}), ({ Vpcs }) => Vpcs);
   const [{ length: vpcCount }, { Addresses = [] }, vCpus, gp3, io2] = await Promise.all([

@@ -92,10 +92,7 @@ test('without the permissions, the quota or the instance type, nothing is create
   const plan = await alice
     .run('zonewright control-plane up --plan')
     .finally(() => sandboxCall('quotas', { vCpus: 64 }));
-  assert.match(
-    plan,
-    /about \$\d+.* a month[^]*no room for even a small zone, which needs a quota of at least 8/,
-  );
+  assert.match(plan, /about \$\d+.* a month[^]*is 5: request 18 /);
   assert.match(await alice.run('zonewright control-plane upgrade --yes', 3), /Cannot find a control plane/);
   assert.deepEqual(await inventory(), before);
 });

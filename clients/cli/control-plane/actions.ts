@@ -13,7 +13,7 @@ import {
   type ControlPlaneAccount,
 } from '../../control-plane/installer.ts';
 import { remainsText } from '../../control-plane/remains.ts';
-import { readReport, readSettings } from '../../control-plane/state/documents.ts';
+import { readSettings } from '../../control-plane/state/documents.ts';
 import { readStatus, statusText } from '../../control-plane/status.ts';
 import { planUp, type UpOptions } from '../../control-plane/up.ts';
 import { planUpdate, type UpdateOptions } from '../../control-plane/update.ts';
@@ -25,6 +25,9 @@ import type { ControlPlaneStatus, UpResult } from '../../../domain/control-plane
 import { withLock } from '../../../toolchain/lock.ts';
 import { dataFolder } from '../../serve/data-folder.ts';
 import { busyError } from '../../control-plane/state/lock.ts';
+import type { ServerSettings } from '../../../domain/control-plane/installation.ts';
+import { planSlack } from '../../control-plane/slack.ts';
+import { readMachineLog } from '../../control-plane/machine-log.ts';
 
 interface ChangeOptions {
   readonly plan?: true;
@@ -88,6 +91,27 @@ export const up: Action<UpOptions> = (output, options) => {
 export const update: Action<UpdateOptions> = changing('update', planUpdate, printStatus);
 export const upgrade: Action<UpgradeOptions> = changing('upgrade', planUpgrade, printStatus);
 
+export const slack: Action<{ readonly off?: true; readonly channel?: string }> = async (output, options) => {
+  // oxlint-disable-next-line no-restricted-imports -- this command installs the bot
+  const { joinSlackChannel, readSlackInstallation } = await import('../../slack/installation.ts');
+  const plan = async (installer: Installer): Promise<ControlPlaneChange<ControlPlaneStatus>> => {
+    let wanted: ServerSettings['slack'];
+    const change = await planSlack(
+      installer,
+      async (present) =>
+        (wanted = options.off ? undefined : await readSlackInstallation(output, options, present)),
+    );
+    return {
+      ...change,
+      async apply() {
+        if (wanted) await joinSlackChannel(wanted);
+        return change.apply();
+      },
+    };
+  };
+  return changing('slack', plan, printStatus)(output, options);
+};
+
 export const down: Action = changing('down', planDown, (output, remains) => {
   output.result({ format: 'remains/1', remains }, remainsText(remains));
   return EXIT.done;
@@ -100,8 +124,7 @@ export const status: Action = (output) =>
 
 export const logs: Action = (output) =>
   withControlPlaneAccount(loadContext(), async (account) => {
-    requireInstallation(account);
-    return printText(output, (await readReport(account))?.log.join('\n') ?? '');
+    return printText(output, (await readMachineLog(account, requireInstallation(account))).join('\n'));
   });
 
 export const context: Action = (output) =>

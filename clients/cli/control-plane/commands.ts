@@ -3,6 +3,7 @@ import { CONTROL_PLANE_MACHINE } from '../../../domain/control-plane/machine.ts'
 import { commandAction } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import type * as actions from './actions.ts';
+import { Option } from 'commander';
 
 const FILES = 'a folder of files for the servers, such as notify.yaml and serve.env';
 
@@ -32,12 +33,32 @@ export function addControlPlaneCommands(program: CliCommand): void {
     .option('--files <folder>', FILES)
     .option('--take-over', 'adopt the zones of a control plane that you have stopped for good');
   command('status', 'check the control plane; exits with 3 if it is not healthy');
-  command('logs', "print the latest lines of the servers' log");
+  command(
+    'logs',
+    "print the latest lines of the servers' log, and the console of a machine that does not report",
+  );
   command('context', 'print the settings with which the control plane runs');
   change('update', 'give the control plane your context, and go back if that is not healthy').option(
     '--files <folder>',
     `${FILES} (default: the present files)`,
   );
+  change(
+    'slack',
+    'run the Slack bot on the control plane; asks for its tokens, or reads SLACK_BOT_TOKEN and SLACK_APP_TOKEN',
+  )
+    .option(
+      '--channel <id>',
+      "the channel for the bot's messages, by its id or link (default: the present one)",
+    )
+    .option(
+      '--users <id...>',
+      'the Slack users and user groups who may use the bot (default: the present ones)',
+    )
+    .addOption(
+      new Option('--policy <file>', 'a policy file, for finer permissions').conflicts(['channel', 'users']),
+    )
+    .addOption(new Option('--off', 'stop the bot').conflicts(['channel', 'users', 'policy']))
+    .example('control-plane slack --channel C012AB3CD --users U012AB3CD');
   change('upgrade', 'run this release on the control plane, and go back if that is not healthy')
     .option('--instance-type <type>', 'an x86_64 instance type (default: the present one)')
     .option('--security-updates', "bake the image again with the distribution's security updates");

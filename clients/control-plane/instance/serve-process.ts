@@ -5,10 +5,15 @@ import { parseEnv } from 'node:util';
 import { stringify } from 'yaml';
 import { modulePath } from '../../../bin/installation.ts';
 import { contextPath } from '../../../connections/contexts.ts';
-import type { MachineReport, ServerSettings } from '../../../domain/control-plane/installation.ts';
+import {
+  type MachineReport,
+  type ServerSettings,
+  sharedContextOf,
+} from '../../../domain/control-plane/installation.ts';
 import type { HealthReport } from '../../serve/health.ts';
 import type { ProcessDefinition, SupervisedProcess } from '../../serve/supervised-process.ts';
 import { TEMPORAL_UI, zoneProxyAt } from '../state/addresses.ts';
+import { slackWarnings, slackEnvironment, withSlackBot } from './slack.ts';
 
 export const CONTEXT_NAME = 'control-plane';
 const HEALTH_ADDRESS = '127.0.0.1:9466';
@@ -19,19 +24,19 @@ const { AWS_ENDPOINT_URL: endpoint } = process.env;
 /** Empty on EC2. The sandbox's machines have another address for AWS than the user's computer has. */
 export const AWS_ENDPOINT: { readonly endpoint?: string } = endpoint === undefined ? {} : { endpoint };
 
-function write(path: string, text: string): void {
+function write(path: string, text: string): string {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   writeFileSync(path, text, { mode: 0o600 });
+  return path;
 }
 
 /** Writes the files that `serve` reads, and returns its process. */
-export function prepareServe(
-  { context, namespace, ca, contextFiles, files }: ServerSettings,
-  address: string,
-): ProcessDefinition {
+export function prepareServe(settings: ServerSettings, address: string): ProcessDefinition {
+  const { namespace, ca, contextFiles, files, slack } = settings;
+  const context = slack ? withSlackBot(sharedContextOf(settings)) : sharedContextOf(settings);
   const zoneProxy = zoneProxyAt(address, CONTEXT_NAME);
   const temporal = { address: 'localhost:7233', namespace, embedded: true, ui: TEMPORAL_UI };
-  const aws = { ...(context['aws'] as object), ...AWS_ENDPOINT };
+  const aws = { ...context.aws, ...AWS_ENDPOINT };
   write(contextPath(CONTEXT_NAME), stringify({ ...context, aws, temporal, zoneProxy }));
   write(zoneProxy.caKeyFile, ca.keyPem);
   write(zoneProxy.caFile, ca.certificatePem);
@@ -41,7 +46,12 @@ export function prepareServe(
   return {
     name: 'serve',
     command: [process.execPath, modulePath('clients/cli/main.ts'), 'serve', `--health=${HEALTH_ADDRESS}`],
-    env: { ...parseEnv(files['serve.env'] ?? ''), ...process.env, ZONEWRIGHT_CONTEXT: CONTEXT_NAME },
+    env: {
+      ...parseEnv(files['serve.env'] ?? ''),
+      ...process.env,
+      ...slackEnvironment(settings, (name, text) => write(join(FILES_FOLDER, name), text)),
+      ZONEWRIGHT_CONTEXT: CONTEXT_NAME,
+    },
     ready: /^Serving context /,
   };
 }
@@ -49,12 +59,18 @@ export function prepareServe(
 /** Backups do not count here: they are overdue after every outage, and no other release would cure their problems. */
 export async function healthOf({
   status,
-}: SupervisedProcess): Promise<Pick<MachineReport, 'problems' | 'restarts'>> {
+}: SupervisedProcess): Promise<Pick<MachineReport, 'problems' | 'warnings' | 'restarts'>> {
   if (status.state !== 'ready')
     return { problems: [`serve ${status.lastExit ?? 'is starting'}`], restarts: status.restarts };
   const response = await fetch(`http://${HEALTH_ADDRESS}/healthz`, { signal: AbortSignal.timeout(15_000) });
-  const { temporal, credentials, processes } = (await response.json()) as HealthReport;
+  const { temporal, credentials, processes: all } = (await response.json()) as HealthReport;
+  // A revoked token must not fail an update or a recovery. They wait only for the bot's first attempt.
+  const slack = all.find(
+    ({ name, state, lastExit }) => name === 'slack' && (state === 'ready' || lastExit !== undefined),
+  );
+  const processes = all.filter((one) => one !== slack);
   return {
+    warnings: slack ? await slackWarnings(slack) : [],
     problems: [
       ...(temporal === 'reachable' ? [] : ['Temporal does not answer']),
       ...(credentials === 'rejected' ? ['AWS rejects the credentials'] : []),

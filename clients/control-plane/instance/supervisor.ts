@@ -23,7 +23,7 @@ const QUIET_MS = MINUTE;
 const LOG_LINES = 1_000;
 const LONGEST_LINE = 2_000;
 
-type Health = Pick<MachineReport, 'problems' | 'restarts'>;
+type Health = Pick<MachineReport, 'problems' | 'warnings' | 'restarts'>;
 
 export class Supervisor {
   readonly #store: Bucket;
@@ -49,7 +49,11 @@ export class Supervisor {
         return { problems: [reasonOf(error)], restarts: 0 };
       });
       if (health !== 'replaced')
-        await this.#report(health).catch((error: unknown) => this.#log(`cannot report: ${reasonOf(error)}`));
+        await this.#report(health).catch((error: unknown) => {
+          const line = `cannot report to the bucket: ${reasonOf(error)}`;
+          this.#log(line);
+          process.stderr.write(`${line}\n`);
+        });
     } while (await sleep(CHECK_MS, true, { signal }).catch(() => false));
     await this.#shutDown();
   }
@@ -61,12 +65,12 @@ export class Supervisor {
       await this.#shutDown();
       return 'replaced';
     }
-    const { problems, restarts } = await healthOf(
+    const { problems, ...others } = await healthOf(
       await this.#serveWith(installation.wanted, installation.address),
     );
     // Without a first healthy start, the database might be empty or half made.
     if (problems.length === 0 || this.#copiedAt !== undefined) await this.#copyIfDue();
-    return { problems: [...problems, ...this.#copyProblems], restarts };
+    return { problems: [...problems, ...this.#copyProblems], ...others };
   }
 
   async #serveWith(wanted: Deployment, address: string): Promise<SupervisedProcess> {
@@ -131,7 +135,7 @@ export class Supervisor {
   }
 
   readonly #log = (line: string): void => {
-    process.stderr.write(`${line}\n`);
+    process.stdout.write(`${line}\n`);
     this.#lines.push(`${new Date().toISOString()} ${line.slice(0, LONGEST_LINE)}`);
     if (this.#lines.length > LOG_LINES) this.#lines.shift();
   };

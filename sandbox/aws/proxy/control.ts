@@ -7,7 +7,7 @@ import type { CallLog } from './call-log.ts';
 import { faultSchema, type Faults } from './faults.ts';
 import { readMessageBody } from './forwarding.ts';
 import type { InventoryItem } from './inventory.ts';
-import type { Quotas } from './profiles.ts';
+import type { Quotas, AccountPlan } from './profiles.ts';
 import { capacitySchema, type Capacity } from '../ec2/capacity.ts';
 import { interruptionSchema, type Interruption } from '../rules/spot-interruptions.ts';
 
@@ -29,6 +29,7 @@ export interface ProxyControlApiDependencies {
   readonly hollow: UnbootedInstanceApi;
   /** The account's service quotas. */
   readonly quotas: Quotas;
+  readonly plan: AccountPlan;
   readonly capacity: Capacity;
 }
 
@@ -46,6 +47,7 @@ const quotasSchema = z
   })
   .partial();
 
+const planSchema = z.strictObject({ type: z.enum(['FREE', 'PAID']) });
 const hollowSchema = z.strictObject({ instanceType: z.string().optional() });
 
 const linksSchema = z.strictObject({ instances: z.array(z.string()), up: z.boolean() });
@@ -73,6 +75,8 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const body: unknown = JSON.parse((await readMessageBody(request)).toString());
     return Object.assign(quotas, quotasSchema.parse(body));
   },
+  'POST /_sandbox/plan': async ({ plan }, request) =>
+    Object.assign(plan, planSchema.parse(JSON.parse((await readMessageBody(request)).toString()))),
   'POST /_sandbox/capacity': async ({ capacity }, request) =>
     Object.assign(capacity, capacitySchema.parse(JSON.parse((await readMessageBody(request)).toString()))),
   'POST /_sandbox/links': async ({ setLink }, request) => {

@@ -10,6 +10,7 @@ export interface RenderedError {
 }
 
 const JSON_SERVICES = new Set([
+  'freetier',
   'kms',
   'ssm',
   'secretsmanager',

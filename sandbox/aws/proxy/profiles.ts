@@ -33,6 +33,10 @@ export interface Quotas {
   routes: number;
 }
 
+export interface AccountPlan {
+  type: 'FREE' | 'PAID';
+}
+
 /** A quota at or above this value is treated as unlimited, and usage is not counted. */
 export const UNLIMITED_QUOTA = 10_000;
 

@@ -8,7 +8,7 @@ import type { ImageStore } from '../ec2/images.ts';
 import type { Instances } from '../ec2/instances.ts';
 import type { NatGateways } from '../ec2/nat-gateways.ts';
 import type { NetworkMirror } from '../ec2/network-mirror.ts';
-import type { AwsDelays, AwsProfile, Quotas } from './profiles.ts';
+import type { AwsDelays, AwsProfile, Quotas, AccountPlan } from './profiles.ts';
 import type { Route53 } from '../route53/service.ts';
 import type { XmlObject } from './xml.ts';
 import type { LoadBalancerNodeStarter } from '../../balancer/model.ts';
@@ -21,6 +21,7 @@ export interface SimulatedAccount {
   readonly profile: AwsProfile;
   readonly delays: AwsDelays;
   readonly quotas: Quotas;
+  readonly plan: AccountPlan;
   readonly capacity: Capacity;
   readonly emulator: Emulator;
   readonly identities: Identities;

@@ -30,6 +30,7 @@ import { ebsVolumeEmulation } from './volumes.ts';
 import { vpcEndpointEmulation } from './vpc-endpoints.ts';
 import { vpcConnectionEmulation } from './vpc-connections.ts';
 import { spotRequestEmulation } from './spot-interruptions.ts';
+import { accountPlanEmulation } from './account-plan.ts';
 
 export const createAwsProxyMiddlewares = (world: SimulatedAccount): AwsBehaviorMiddleware[] => [
   apiThrottlingEmulation(world),
@@ -38,6 +39,7 @@ export const createAwsProxyMiddlewares = (world: SimulatedAccount): AwsBehaviorM
   instanceTypeOfferingEmulation(world),
   quotaEnforcementEmulation(world),
   serviceQuotasApiEmulation(world),
+  accountPlanEmulation(world),
   world.route53,
   clientTokenEmulation(world),
   instanceProfileEmulation(world),

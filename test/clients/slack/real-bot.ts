@@ -20,9 +20,10 @@ export const sectionsText = ({ blocks }: Reply): string =>
 
 export class RealBot {
   readonly slack: SlackStandIn;
-  readonly #process: BotProcess;
+  readonly #process: BotProcess | undefined;
 
-  private constructor(slack: SlackStandIn, process: BotProcess) {
+  /** @param process absent for a bot that runs on a machine */
+  constructor(slack: SlackStandIn, process?: BotProcess) {
     this.slack = slack;
     this.#process = process;
   }
@@ -77,8 +78,8 @@ export class RealBot {
   }
 
   async close(): Promise<void> {
-    const { child } = this.#process;
-    if (child.kill('SIGTERM')) await once(child, 'exit');
+    const child = this.#process?.child;
+    if (child?.kill('SIGTERM')) await once(child, 'exit');
     await this.slack.close();
   }
 
@@ -93,7 +94,7 @@ export class RealBot {
   async #until(what: string, condition: () => boolean): Promise<void> {
     await until(what, WAIT_SECONDS, () => Promise.resolve(condition()), 50).catch((cause: unknown) => {
       const channel = this.slack.messages.map(({ text }) => text).join('\n');
-      throw new Error(`Gave up on ${what}.\nchannel:\n${channel}\nlog:\n${this.#process.output()}`, {
+      throw new Error(`Gave up on ${what}.\nchannel:\n${channel}\nlog:\n${this.#process?.output()}`, {
         cause,
       });
     });

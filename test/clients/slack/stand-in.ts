@@ -90,6 +90,7 @@ export class SlackStandIn {
   readonly socket: SocketModeEndpoint;
   /** Where requests are delivered, unless the bot is connected in Socket Mode. */
   botUrl = '';
+  isInChannel = true;
   /** Added to the clock, to make triggers and response URLs expire. */
   skippedMs = 0;
   readonly #manifest = readManifest('http');
@@ -354,8 +355,12 @@ export class SlackStandIn {
         return { ok: true, message_ts: this.#next('') };
       case 'views.open':
         return this.#open(form);
+      case 'conversations.join':
+        if (form['channel'] !== CHANNEL) return { ok: false, error: 'channel_not_found' };
+        this.isInChannel = true;
+        return { ok: true, channel: { id: CHANNEL } };
       case 'conversations.history':
-        return this.#history(form);
+        return this.isInChannel ? this.#history(form) : { ok: false, error: 'not_in_channel' };
       case 'conversations.replies':
         return {
           ok: true,
