@@ -17,6 +17,7 @@ import { backdatedNotBefore, parseCertificate, type KeyPair } from './certificat
 import { encryptForMachine } from './seal-for-machine.ts';
 import { csrPublicKey, signCsr } from './sign-request.ts';
 import { signSshCertificate, sshPublicKey } from './ssh-certificate.ts';
+import { isExternalHostId } from '../../domain/hosts.ts';
 
 type Plan = PlanOf<'machine-certificates'>;
 type Keys = Pick<WorkerAwsClients, 's3' | 'kms'>;
@@ -226,10 +227,18 @@ async function readRequests(
   const versions = await listObjectVersions(s3, bucket, `${keys.prefix}csr/`, signal);
   const existing = new Set(versions.map(({ key }) => key));
   const missing = profiles.filter(({ id }) => !existing.has(keys.request(id))).map(({ id }) => id);
+  const advice =
+    existing.size === 0 && !isExternalHostId(instanceId)
+      ? `; if it never reports, see "zonewright node console ZONE ${instanceId}"`
+      : '';
   const notYet = (ids: readonly string[]) =>
-    new NotYet(`waiting for the signing requests ${ids.join(', ')} of instance "${instanceId}"`, pollMs, {
-      missing: ids,
-    });
+    new NotYet(
+      `waiting for the signing requests ${ids.join(', ')} of instance "${instanceId}"${advice}`,
+      pollMs,
+      {
+        missing: ids,
+      },
+    );
   if (missing.length > 0) throw notYet(missing);
   const read = await Promise.all(
     [...profiles, ...optional].map(async (profile) => {

@@ -1,13 +1,17 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { isScalar, isSeq, parseDocument } from 'yaml';
+import { isScalar, isSeq, parseDocument, isCollection } from 'yaml';
 import { ClientError } from '../../connections/errors.ts';
 
-/** Comments and other keys stay. @throws {ClientError} before anything is written, if another key refers to the list */
+/** Comments and other keys stay. @throws {ClientError} before anything is written, if the list has an anchor */
 export function setListInZoneFile(file: string, path: readonly string[], values: readonly string[]): void {
   try {
-    const document = parseDocument(readFileSync(file, 'utf8'));
+    const before = readFileSync(file, 'utf8');
+    const document = parseDocument(before);
+    const nodes = path.map((_, at) => document.getIn(path.slice(0, at + 1)));
+    if (nodes.some((node) => isCollection(node) && node.anchor !== undefined))
+      throw new Error('another key could refer to it');
     const list = document.getIn(path);
-    if (isSeq(list) && list.anchor === undefined)
+    if (isSeq(list))
       list.items = values.map(
         (value) => list.items.find((item) => isScalar(item) && item.value === value) ?? value,
       );
@@ -15,7 +19,7 @@ export function setListInZoneFile(file: string, path: readonly string[], values:
     const text = file.endsWith('.json')
       ? `${JSON.stringify(document, null, 2)}\n`
       : document.toString({ lineWidth: 0, flowCollectionPadding: false });
-    writeFileSync(file, text);
+    writeFileSync(file, before.includes('\r\n') ? text.replaceAll(/\r?\n/g, '\r\n') : text);
   } catch (cause) {
     throw new ClientError('usage', `Cannot set "${path.join('.')}" to [${values.join(', ')}] in "${file}"`, {
       cause,

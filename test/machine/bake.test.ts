@@ -15,7 +15,7 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { tmpdir, userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { parse } from 'yaml';
@@ -147,6 +147,14 @@ test('a source without apt fails before anything is installed', async () => {
   assert.deepEqual(await runUserData(bake('no-apt', await pack('true')), root, bin), ['systemctl poweroff']);
   assert.match((await bakeResult('no-apt')).error, /the source image has no apt-get: expected Debian/);
   assert.equal(existsSync(join(root, 'opt/web/run')), false);
+});
+
+test("a recipe's script has the variables of a login", async () => {
+  await runUserData(bake('login', await pack('echo "as $USER $LOGNAME in $HOME"')), makeRoot());
+  const { username, homedir } = userInfo();
+  assert.ok(
+    (await store.get(bakeLogKey('login', INSTANCE))).includes(`as ${username} ${username} in ${homedir}\n`),
+  );
 });
 
 test('a bake installs the recipe, cleans the machine and powers it off', async () => {

@@ -258,6 +258,10 @@ export const TARGETS: readonly Target[] = [
   },
 
   // What a user, a pipeline or a border may do.
+  ...['changeable-fields', 'protected-changes'].map((name) => ({
+    file: `domain/approvals/${name}.ts`,
+    tests: ['domain/confinement', 'domain/confined-releases', 'domain/confined-fields'],
+  })),
   { file: 'domain/approvals/confined-objects.ts', tests: ['domain/confined-releases', 'domain/confinement'] },
   {
     file: 'domain/approvals/confined-release.ts',

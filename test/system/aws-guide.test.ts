@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { Resolver } from 'node:dns/promises';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync, appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { CloudFormation } from '@aws-sdk/client-cloudformation';
@@ -169,6 +169,36 @@ test('kubectl and logs work after the one command that their refusal prints', as
   assert.match(await alice.run('zonewright service logs zone01 hello'), /listening on port 8080/);
 });
 
+/** Runs a command in a terminal, and types each answer when its prompt appears. */
+async function inTerminal(command, answers) {
+  const keys = join(alice.folder, 'keys');
+  writeFileSync(keys, '');
+  const running = alice.start(
+    `bash -c "exec script -qec '${command}' /dev/null < <(tail -f --pid=\\$\\$ keys)"`,
+  );
+  for (const [prompt, typed] of answers) {
+    await running.prints(prompt);
+    appendFileSync(keys, `${typed}\r`);
+  }
+  return running.ended;
+}
+
+test('at a terminal, the offered address and the Slack tokens can be typed', async () => {
+  const file = join(alice.folder, 'copy.yaml');
+  writeFileSync(file, readFileSync(join(alice.folder, 'zone.yaml'), 'utf8').replace(/^ +sshFrom:.*/m, ''));
+  await inTerminal('zonewright zone create copy.yaml', [[/Admit your address/, 'y']]);
+  assert.deepEqual(parse(readFileSync(file, 'utf8')).border.sshFrom, [`${OFFICE_ADDRESS}/32`]);
+  const { code, stdout } = await inTerminal(
+    `zonewright control-plane slack --channel ${CHANNEL} --users ${ON_CALL} --plan`,
+    [
+      [/xoxb-…/, slack.token],
+      [/xapp-…/, slack.appToken],
+    ],
+  );
+  assert.equal(code, 0, stdout);
+  assert.doesNotMatch(stdout, /stand-in-token/);
+});
+
 test('an internal load balancer cannot open its node port to the internet', async () => {
   const metadata = {
     name: 'inner',
@@ -236,7 +266,7 @@ test('a stuck release is found and rolled back in the Temporal UI', async (t) =>
   assert.match(await ui.readCurrentDetails(/^\s*blocked/), /hello:3. cannot be pulled/);
   await ui.sendSignal('roll-back');
   assert.match(
-    (await alice.start(`zonewright op show ${ROLL} --follow`).ended).stdout,
+    (await alice.start(`zonewright op show ${ROLL} --follow --json`).ended).stdout,
     /everything was undone/,
   );
 });

@@ -189,7 +189,15 @@ test('another computer brings it back in another availability zone, after the lo
   assert.match(await alice.run('zonewright control-plane status', 3), /the instance is terminated/);
   assert.match(await alice.run('zonewright control-plane upgrade --yes', 3), /control-plane up" first/);
 
-  const now = await bob.json(`${UP} --availability-zone ${state.region}c`);
+  const match = { service: 's3', action: 'PutObject', params: { key: '*/report.sealed' } };
+  await sandboxCall('faults', { match, effect: { kind: 'error', code: 'AccessDenied', status: 403 } });
+  const recovery = bob.json(`${UP} --availability-zone ${state.region}c`);
+  const isExplained = async () =>
+    /\[console of .*cannot report to the bucket/.test(await alice.run('zonewright control-plane logs'));
+  await until('the console to say why there is no report', 240, isExplained, 10_000).finally(() =>
+    fetch(`${state.awsEndpoint}/_sandbox/faults`, { method: 'DELETE' }),
+  );
+  const now = await recovery;
   assert.notEqual(now.availabilityZone, before.availabilityZone);
   // Reading the result needs the payload key, which this computer did not have.
   assert.match(await bob.run('zonewright context login'), /with cluster-admin access/);

@@ -1,0 +1,53 @@
+/** `zone update --ssh-from` edits the user's zone file. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { parse } from 'yaml';
+import { applySshFrom } from '../../../clients/cli/zone/ssh-from.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'zonewright-ssh-from-'));
+after(() => rmSync(folder, { recursive: true }));
+const EXAMPLE = readFileSync(new URL('../../../examples/zone.yaml', import.meta.url), 'utf8').replace(
+  /recipe: .*/,
+  'recipe: builtin:zone',
+);
+const LIST = /sshFrom: .*/;
+
+async function admit(text, sshFrom, name = 'zone.yaml') {
+  writeFileSync(join(folder, name), text);
+  await applySshFrom({ progress: () => undefined }, join(folder, name), { sshFrom });
+  return readFileSync(join(folder, name), 'utf8');
+}
+
+for (const [form, text] of Object.entries({
+  'a list on one line': EXAMPLE,
+  'a list with comments': EXAMPLE.replace(LIST, 'sshFrom:\n    - 198.18.0.0/15 # the office'),
+  'no list': EXAMPLE.replace(LIST, '# sshFrom: []'),
+  'an empty key': EXAMPLE.replace(LIST, 'sshFrom:'),
+  "Windows' line ends": EXAMPLE.replaceAll('\n', '\r\n'),
+}))
+  test(`a file with ${form} gains the address once, and keeps its values and comments`, async () => {
+    const [expected, edited] = [parse(text), await admit(text, '203.0.113.10')];
+    expected.border.sshFrom = [...(expected.border.sshFrom ?? []), '203.0.113.10/32'];
+    assert.deepEqual(parse(edited), expected);
+    assert.deepEqual(edited.match(/#[^\n]*/g), text.match(/#[^\n]*/g));
+    assert.equal(await admit(edited, '203.0.113.10/32'), edited);
+  });
+
+test('a JSON file stays JSON', async () => {
+  const edited = await admit(JSON.stringify(parse(EXAMPLE)), '203.0.113.0/24', 'zone.json');
+  assert.equal(JSON.parse(edited).border.sshFrom.at(-1), '203.0.113.0/24');
+});
+
+test('a bad range, or a section that another could repeat, leaves the file alone', async () => {
+  const anchored = EXAMPLE.replace(/^border:/m, 'border: &edge');
+  for (const [text, range, error] of [
+    [EXAMPLE, '203.0.113.10/24', /Invalid --ssh-from/],
+    [anchored, '203.0.113.10', /Cannot set "border.sshFrom"/],
+  ] as const) {
+    await assert.rejects(admit(text, range), error);
+    assert.equal(readFileSync(join(folder, 'zone.yaml'), 'utf8'), text);
+  }
+});
