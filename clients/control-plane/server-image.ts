@@ -19,6 +19,9 @@ import { dataFolder } from '../serve/data-folder.ts';
 import { openProgressScreen } from '../terminal/screen.ts';
 import type { ControlPlaneAccount, Installer } from './installer.ts';
 import { copyServerCode, serverPackages } from './server-files.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MINUTE } from '../../domain/durations.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
 
 const folder = join(import.meta.dirname, 'image');
 
@@ -39,7 +42,21 @@ export async function prepareServerImage(
   const others = toolResolver(installer);
   const resolveTool: ToolResolver = async (name, image) => own[name] ?? others(name, image);
   await packRecipe(folder, { resolveTool });
-  return (securityUpdates) => bake(installer, resolveTool, securityUpdates);
+  return (securityUpdates) => onceVerified(installer, () => bake(installer, resolveTool, securityUpdates));
+}
+
+const VERIFICATION = { pauseMs: 30_000, giveUpMs: 30 * MINUTE };
+
+/** AWS verifies an account's first launches in a region, which usually takes minutes. */
+async function onceVerified({ progress }: Installer, attempt: () => Promise<string>): Promise<string> {
+  for (const deadline = performance.now() + VERIFICATION.giveUpMs; ; await sleep(VERIFICATION.pauseMs)) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!reasonOf(error).includes('PendingVerification') || performance.now() > deadline) throw error;
+      progress('waiting: AWS is verifying the account before it launches an instance');
+    }
+  }
 }
 
 async function bake(

@@ -111,12 +111,12 @@ function createComputer({ home, state, PATH }, user, credentials, shell) {
   };
   const log = (text) => appendFileSync(join(home, 'log', 'commands.log'), text);
 
-  function start(command) {
+  function start(command, stdin = 'ignore') {
     log(`${new Date().toISOString()} ${user}$ ${command}\n`);
     const child = spawn(shell, ['-c', `exec ${command}`], {
       cwd: folder,
       env,
-      stdio: ['ignore', 'pipe', 'pipe'],
+      stdio: [stdin, 'pipe', 'pipe'],
       timeout: 45 * 60_000,
     });
     const printed = { stdout: '', stderr: '' };
@@ -141,7 +141,7 @@ function createComputer({ home, state, PATH }, user, credentials, shell) {
       assert.ok(has(pattern), `${command}\n${printed.stderr}`);
       return pattern.exec(printed.stderr + printed.stdout);
     }
-    return { ended, kill, prints };
+    return { ended, kill, prints, stdin: child.stdin };
   }
 
   /** Returns the standard output, or the standard error of a command that is expected to fail. */

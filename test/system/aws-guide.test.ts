@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { Resolver } from 'node:dns/promises';
-import { readFileSync, writeFileSync, appendFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { CloudFormation } from '@aws-sdk/client-cloudformation';
@@ -171,14 +171,10 @@ test('kubectl and logs work after the one command that their refusal prints', as
 
 /** Runs a command in a terminal, and types each answer when its prompt appears. */
 async function inTerminal(command, answers) {
-  const keys = join(alice.folder, 'keys');
-  writeFileSync(keys, '');
-  const running = alice.start(
-    `bash -c "exec script -qec '${command}' /dev/null < <(tail -f --pid=\\$\\$ keys)"`,
-  );
+  const running = alice.start(`script -qec '${command}' /dev/null`, 'pipe');
   for (const [prompt, typed] of answers) {
     await running.prints(prompt);
-    appendFileSync(keys, `${typed}\r`);
+    running.stdin.write(`${typed}\r`);
   }
   return running.ended;
 }

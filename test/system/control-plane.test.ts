@@ -98,11 +98,16 @@ test('without the permissions, the quota or the instance type, nothing is create
 });
 
 test('"up" is killed during its bake and during its launch, and then leaves one of everything', async () => {
+  await sandboxCall('faults', {
+    match: { service: 'ec2', action: 'RunInstances', times: 1 },
+    effect: { kind: 'error', code: 'PendingVerification' },
+  });
   const first = alice.start(UP);
   await first.prints(/packing/);
   assert.match(await alice.run(UP, 3), /process \d+ is changing it/);
   await first.prints(/uploading the recipe/);
   assert.match(await bob.run(UP, 3), /"control-plane up" of \S+ is changing it/);
+  await first.prints(/AWS is verifying the account before/);
   await until('a builder', 300, async () => (await ofKind('instance')).length > 0, 1_000);
   await first.kill('SIGKILL');
 
