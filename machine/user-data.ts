@@ -51,7 +51,7 @@ export function renderCloudConfig(
   return text;
 }
 
-/** Strips comments and docstrings from Python code and indents it by one space, to fit the user data limit. */
+/** Strips comments and docstrings from Python code, joins continued lines and indents it by one space, to fit the user data limit. */
 export function compactPython(...parts: readonly string[]): string {
   return parts
     .join('\n')
@@ -59,7 +59,8 @@ export function compactPython(...parts: readonly string[]): string {
     .filter((line) => !/^\s*(#.*|""".*""")?$/.test(line))
     .map((line) => line.replace(/^(?: {4})+/, (indent) => ' '.repeat(indent.length / 4)))
     .map((line) => `${line}\n`)
-    .join('');
+    .join('')
+    .replaceAll(/,\n +/g, ', ');
 }
 
 /**

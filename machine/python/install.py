@@ -1,6 +1,7 @@
 import glob, pathlib, shutil, tarfile
 
-ROOT = os.environ.get("ZONEWRIGHT_BAKE_ROOT", "")  # another root, for trying this without a machine
+# Tests set another root, to run this without a machine.
+ROOT = os.environ.get("ZONEWRIGHT_BAKE_ROOT", "")
 WORK = pathlib.Path(ROOT + "@INSTALL_FOLDER@")
 
 

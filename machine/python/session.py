@@ -12,18 +12,13 @@ class Ended(RuntimeError):
         self.facts = {"command": command, "code": code, "said": [line.rstrip("\n") for line in printed[-20:]]}
 
 
-def login_environment():
-    """What a login sets, and neither a systemd unit nor "sudo -E" does."""
-    user = pwd.getpwuid(os.getuid())
-    return {"HOME": user.pw_dir, "USER": user.pw_name, "LOGNAME": user.pw_name, "SHELL": user.pw_shell}
-
-
 class Session:
     """Everything printed goes to the console and, every two seconds, to the zone store."""
 
     def __init__(self, store, log_key, result_key):
         self.store, self.log_key, self.result_key = store, log_key, result_key
-        self.variables = {}  # for commands alone: the zone store and the metadata are asked as before
+        # Only commands get these variables; requests to the zone store and the metadata service do not.
+        self.variables = {}
         self.lines, self.size, self.dirty, self.ended = [], 0, False, threading.Event()
         self.lock, self.started = threading.Lock(), time.monotonic()
         self.sender = threading.Thread(target=self._send, daemon=True)
@@ -41,7 +36,10 @@ class Session:
     def run(self, *command, cwd=None, timeout=None, check=True, env=None):
         """Runs a command, saying what it prints as it prints it; returns that."""
         self.say("+ " + " ".join(command))
-        env = {**(env or os.environ), **login_environment(), **self.variables}
+        # A login sets these variables, but neither a systemd unit nor "sudo -E" does.
+        user = pwd.getpwuid(os.getuid())
+        env = dict(env or os.environ, HOME=user.pw_dir, USER=user.pw_name, LOGNAME=user.pw_name, SHELL=user.pw_shell,
+                   **self.variables)
         process = subprocess.Popen(command, cwd=cwd, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                    stderr=subprocess.STDOUT, text=True, errors="replace")
         timer = threading.Timer(timeout, process.kill) if timeout else None

@@ -42,6 +42,11 @@ test('user data of a builder fits with the longest names', () => {
   read(bakeUserData({ ...builder, bucket: 'b'.repeat(63), region: 'us-gov-northeast-1', attempt: hex('d') }));
 });
 
+test("user data of the self-test's builder fits with its deadline and the longest names", () => {
+  const names = { bakeId: 'a'.repeat(32), bucket: 'b'.repeat(63), region: 'us-gov-northeast-1' };
+  read(bakeUserData({ ...builder, ...names, upgrade: true, expiresAt: '2030-01-01T00:00:00Z' }));
+});
+
 test('the programs in user data are Python that compiles', () => {
   for (const userData of [bakeUserData(builder), bootTestUserData(place)]) {
     const program = read(userData).write_files.find(({ path }) => path.endsWith('.py'))?.content ?? '';
