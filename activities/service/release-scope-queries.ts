@@ -18,10 +18,11 @@ import { asActivity } from '../runtime/failures.ts';
 import { resourcesReceiptKey } from '../../connections/state/bundle-receipts.ts';
 import { zoneNumbersOfAccount } from '../../domain/zone/dns/delegation.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { readObject } from '../cloud/store/objects.ts';
+import { readObject, MAX_LARGE_OBJECT_BYTES } from '../cloud/store/objects.ts';
 import { renderedResourcesKey } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
 import { readManifest } from '../cloud/store/zone-manifests.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 
 /** The input of RollingServiceUpdate, ApplyServices or LookAtApplication. */
 export type ReleaseInput =
@@ -75,12 +76,12 @@ async function assertResourcesMeantFor(
 ): Promise<void> {
   const signal = Context.current().cancellationSignal;
   const read = async (key: string): Promise<string | undefined> =>
-    (await readObject(s3, { bucket, key }, signal))?.text;
+    (await readObject(s3, { bucket, key }, signal, MAX_LARGE_OBJECT_BYTES))?.text;
   const text = (await read(renderedResourcesKey(digest))) ?? '';
   for (const zone of zones)
     if (
       (await read(resourcesReceiptKey(zone, text))) ||
-      (await readManifest(s3, { bucket, zone }, signal))?.manifest.facts?.resources?.some(
+      (await readManifest(s3, { bucket, key: manifestKey(zone) }, signal))?.manifest.facts?.resources?.some(
         (one) => one.digest === digest,
       )
     )
