@@ -9,7 +9,7 @@ import { GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import { copyDatabase, restoreDatabaseIfMissing } from '../../clients/control-plane/instance/database.ts';
-import { serverContextOf, settingsDifferences, withCaller } from '../../clients/control-plane/settings.ts';
+import { serverContextOf, settingsDifferences } from '../../clients/control-plane/settings.ts';
 import { InstallationLock } from '../../clients/control-plane/state/lock.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
@@ -136,7 +136,10 @@ test("the settings carry the context's key files, but not the administrator's cr
   };
   assert.throws(() => serverContextOf({ context, caller }, false), /an entry for yourself/);
   const settings = serverContextOf(
-    { context: { ...context, people: withCaller(context, caller.arn) }, caller },
+    {
+      context: { ...context, people: { 'alice@example.com': { aws: caller.arn, may: 'cluster-admin' } } },
+      caller,
+    },
     false,
   );
   assert.deepEqual(Object.keys(settings.context.people), ['alice@example.com']);

@@ -133,9 +133,9 @@ test("a pod's hardening can grow, and a new workload or container must have it t
 });
 
 test('an object cannot borrow what another object was granted', () => {
-  for (const [granted, plain] of [
-    [service({ type: 'LoadBalancer' }), []],
-    [job({ serviceAccountName: 'operator' }), [job()]],
+  for (const [granted, ...plain] of [
+    [service({ type: 'LoadBalancer' })],
+    [job({ serviceAccountName: 'operator' }), job()],
   ]) {
     const other = { ...granted, metadata: { name: 'other' } };
     assert.match(reach([other, ...plain], [other, granted]).beyondService, /"x" with spec/);

@@ -33,7 +33,7 @@ export async function openOffice(scratch, { addresses: { index } }, replacedFile
     writeFileSync(join(scratch, name), text, { mode: 0o755 });
     return join(scratch, name);
   };
-  const mounts = Object.entries({
+  const mounts = Object.entries<string>({
     ...replacedFiles,
     '/etc/resolv.conf': write('resolv.conf', 'nameserver 127.0.0.53\n'),
     '/etc/hosts': write('hosts', '127.0.0.1 localhost\n'),
