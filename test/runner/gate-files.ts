@@ -205,7 +205,7 @@ export const GATE_FILES = {
     'test/faults/sweeps.test.ts': 6,
     'test/workflows/tables-on-server.test.ts': 6.2,
     'test/system/game-day.test.ts': 25,
-    'test/system/aws-guide.test.ts': 14,
+    'test/system/aws-guide.test.ts': 55,
     'test/system/control-plane.test.ts': 15.7,
     'test/system/no-domain.test.ts': 8,
     'test/system/own-machine.test.ts': 4.3,
