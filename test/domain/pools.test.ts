@@ -135,7 +135,7 @@ test('the plan shows the settings of a pool, and prices spot instances as on dem
   const plan = planZone(spec, zoneFacts(), nodeUserData);
   const costs = monthlyCosts(plan.steps, 'r', {
     asOf: '',
-    regions: { r: { instances: { 't3.medium': 0.1 } } },
+    regions: { r: { instances: { 't3.medium': 0.1, 't3.small': 0.05 } } },
   });
   assert.match(costsText(costs), /1 spot instance \$73.*priced as on demand/);
   assert.match(

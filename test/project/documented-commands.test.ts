@@ -72,6 +72,7 @@ function problemOfArguments(command: Command, words: readonly string[]): string 
     );
     if (option === undefined) return `"${command.name()}" has no option "${name}"`;
     if (!option.isBoolean() && value === undefined && !option.optional) rest.shift();
+    if (option.variadic) while (/^\w/.test(rest[0] ?? '')) rest.shift();
   }
   return undefined;
 }

@@ -79,10 +79,10 @@ test("every argument and option of a command reaches its operation's short input
         )
         .map((key) => `${command.name} ${key}`),
     );
-  // Their commands pass these on under another name.
+  // Their commands pass these on under another name, or in the zone file.
   assert.deepEqual(
     lost.toSorted((a, b) => a.localeCompare(b)),
-    ['image bake recipe-folder', 'pki rotate keys', 'service rm service'],
+    ['image bake recipe-folder', 'pki rotate keys', 'service rm service', 'zone update sshFrom'],
   );
 });
 

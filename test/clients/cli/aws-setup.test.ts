@@ -105,7 +105,7 @@ test(
   { skip },
   async () => {
     const planned = await setUp('--plan');
-    assert.equal(planned.changes.length, 22, planned.output);
+    assert.equal(planned.changes.length, 23, planned.output);
     assert.ok(planned.changes.some(({ type, name }) => type === 'S3 Bucket' && name === place.bucket));
     const applied = await setUp('--yes');
     assert.equal(applied.code, 0, applied.output);

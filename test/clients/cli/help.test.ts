@@ -1,11 +1,12 @@
 /** Checks the help texts: examples, argument descriptions, and the groups of the top-level help. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test, mock } from 'node:test';
 import { split } from 'shlex';
 import { buildProgram } from '../../../clients/cli/program.ts';
 import { flattenCommands } from '../../../clients/cli/run.ts';
 import type { CliCommand } from '../../../clients/cli/shared/command.ts';
 import { runInProcess } from './in-process.ts';
+import { Command } from 'commander';
 
 interface Entry {
   readonly path: readonly string[];
@@ -20,7 +21,12 @@ const entries = walk(buildProgram());
 
 /** Parses a command line with the real argument and option parsers, without running the command. */
 function parseOnly(args: string): void {
+  // A command's hooks are part of running it.
+  const hook = mock.method(Command.prototype, 'hook', function (this: Command) {
+    return this;
+  });
   const program = buildProgram();
+  hook.mock.restore();
   let parsed = false;
   for (const command of flattenCommands(program)) {
     command.configureOutput({ writeErr: () => undefined });

@@ -214,7 +214,7 @@ test('a pool that scales gives a range of prices, up to its most expensive type'
   const zone = file('scaling.yaml', ZONE.replace(/^workers:.*\n( .*\n)*/m, `workers: [${pool}]\n`));
   const prices = file(
     'prices.yaml',
-    'asOf: 2026-01-01\nregions: { us-east-1: { instances: { c5.large: 1, m5.large: 2 } } }',
+    'asOf: 2026-01-01\nregions: { us-east-1: { instances: { c5.large: 1, m5.large: 2, t3.small: 0, t3.medium: 0 } } }',
   );
   const { files, stdout } = await validate(zone, '--prices', prices);
   assert.deepEqual(files[0]?.scaling?.monthly, { min: 730, max: 7300 });

@@ -82,8 +82,9 @@ test('every operation command of the CLI is in Slack with its options, except th
       }
       const inSlack = slackOptions(parse(args.replace(/ --(detach|log)\b/, '')).command);
       const missing = command.options.filter((option) => !inSlack.includes(option)).map((one) => one.name());
+      // These need a terminal, or edit the user's file.
       assert.deepEqual(
-        missing.filter((name) => !/^(svg|log)$/.test(name)),
+        missing.filter((name) => !/^(svg|log|ssh-from)$/.test(name)),
         ['yes', 'wait', 'detach', 'json'],
         args,
       );
@@ -197,6 +198,7 @@ test('a value whose description mentions a file or folder is known to be a path 
       'migrate --image <image>',
       'node join --pool <number>',
       'node replace --pool <number>',
+      'zone update --ssh-from <cidr>',
       'zone upgrade --image <ami>',
     ],
     'give a path the placeholder <file> or <recipe-folder>, so that the bot confines it to its folders',
