@@ -177,8 +177,8 @@ test('an operation refuses add-ons that were uploaded for another zone', async (
   };
   const inputs = {
     CreateZone: input,
-    UpgradeZone: input,
-    RecoverZone: { ...input, sourceZone: 'zone02', backup: 'backup-zone02.00000000' },
+    UpgradeZone: { ...input, bucket },
+    RecoverZone: { ...input, bucket, sourceZone: 'zone02', backup: 'backup-zone02.00000000' },
   };
   for (const [type, one] of Object.entries(inputs))
     await refusedInput(type, one, /uploaded for another zone/);

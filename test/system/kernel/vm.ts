@@ -40,7 +40,7 @@ export async function startVm(
   folder: string,
   { image, volume, kernel, initrd }: Disk,
   { macAddress }: Instance,
-  { withVolume = false, namespace = '/proc/self/ns/net', memoryMiB = 2048 } = {},
+  { withVolume = false, namespace = '/proc/self/ns/net', memoryMiB = 2048, cpu = 'max,la57=off' } = {},
 ): Promise<VirtualMachine> {
   const [log, monitor] = [join(folder, 'console'), join(folder, 'monitor')];
   const child: ChildProcess = spawn(
@@ -52,7 +52,7 @@ export async function startVm(
       'pc',
       ...ACCELERATION,
       '-cpu',
-      'max,la57=off',
+      cpu,
       '-smp',
       '2',
       '-m',

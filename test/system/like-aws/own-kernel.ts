@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createDiskFromLayers } from '../kernel/disk.ts';
-import { startVm } from '../kernel/vm.ts';
+import { HAS_KVM, startVm } from '../kernel/vm.ts';
 import { OWN_KERNEL_FILE } from './settings.ts';
 import { internetFiles } from './source-image.ts';
 import { readSandboxState } from '../../../sandbox/state.ts';
@@ -75,7 +75,13 @@ export function withOwnKernels(containers, { home, network }) {
     const { macAddress, dhcp } = await connectGuest(namespace);
     guests.set(instanceId, {
       dhcp,
-      vm: await startVm(folder, disk, { macAddress }, { namespace, memoryMiB }),
+      // With all the CPU features that QEMU 7.2 emulates, V8 often aborts while Node loads the servers.
+      vm: await startVm(
+        folder,
+        disk,
+        { macAddress },
+        { namespace, memoryMiB, ...(!HAS_KVM && { cpu: 'Westmere' }) },
+      ),
     });
   }
 
