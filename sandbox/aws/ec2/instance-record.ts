@@ -23,6 +23,8 @@ export interface InstanceRecord {
   readonly vCpus: number;
   readonly memoryMiB?: number;
   readonly tenancy: string;
+  /** The time of its scheduled retirement. */
+  retiresAt?: number;
   /** True for the instance of a one-time spot request. */
   readonly isSpot?: boolean;
   /** Instance store volumes. Their data survives a reboot but not a stop. */

@@ -20,6 +20,13 @@ export async function requiredPermissions(
   if (call.service === 'iam') return iamPermissions(call, account);
   if (call.service === 'kms') return kmsPermissions(call, account);
   const action = `${call.service}:${call.action}`;
+  if (call.service === 'sns') return [{ action, resource: call.params.get('TopicArn') ?? '*' }];
+  if (call.service === 'monitoring') {
+    const { Namespace = '' } = JSON.parse(String(call.body)) as { Namespace?: string };
+    return [
+      { action: `cloudwatch:${call.action}`, resource: '*', context: { 'cloudwatch:namespace': Namespace } },
+    ];
+  }
   if (call.service === 'elasticloadbalancing')
     return [...elbPermissions(call, account), ...dependentPermissions(call, account)];
   if (call.service !== 'route53') return [{ action, resource: call.params.get('RoleArn') ?? '*' }];

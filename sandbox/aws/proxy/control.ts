@@ -10,6 +10,9 @@ import type { InventoryItem } from './inventory.ts';
 import type { Quotas, AccountPlan } from './profiles.ts';
 import { capacitySchema, type Capacity } from '../ec2/capacity.ts';
 import { interruptionSchema, type Interruption } from '../rules/spot-interruptions.ts';
+import { json } from 'node:stream/consumers';
+import type { EmailEmulation } from '../rules/email.ts';
+import type { AlarmEmulation } from '../rules/alarms.ts';
 
 export interface ProxyControlApiDependencies {
   readonly log: CallLog;
@@ -30,6 +33,10 @@ export interface ProxyControlApiDependencies {
   /** The account's service quotas. */
   readonly quotas: Quotas;
   readonly plan: AccountPlan;
+  readonly email: EmailEmulation;
+  readonly alarms: AlarmEmulation;
+  /** Schedules an instance's retirement, two weeks ahead. */
+  readonly retire: (instanceId: string) => void;
   readonly capacity: Capacity;
 }
 
@@ -86,6 +93,19 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
   'POST /_sandbox/interruptions': async ({ interrupt }, request) => {
     interrupt(interruptionSchema.parse(JSON.parse((await readMessageBody(request)).toString())));
+    return { ok: true };
+  },
+  'POST /_sandbox/retirements': async ({ retire }, request) => {
+    retire(z.string().parse(await json(request)));
+    return { ok: true };
+  },
+  'GET /_sandbox/email': ({ email }) => email.sent,
+  'POST /_sandbox/email/confirm': async ({ email }, request) => {
+    await email.confirm(z.email().parse(await json(request)));
+    return { ok: true };
+  },
+  'POST /_sandbox/alarms/skip-minutes': async ({ alarms }, request) => {
+    await alarms.evaluate(z.number().parse(await json(request)) * 60_000);
     return { ok: true };
   },
   'POST /_sandbox/hosts': async ({ bootHost }, request) =>

@@ -9,6 +9,7 @@ const VERSIONS: Readonly<Record<string, string>> = {
   ec2: '2016-11-15',
   elasticloadbalancing: '2015-12-01',
   iam: '2010-05-08',
+  sns: '2010-03-31',
   sts: '2011-06-15',
 };
 

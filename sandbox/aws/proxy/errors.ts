@@ -15,6 +15,7 @@ const JSON_SERVICES = new Set([
   'ssm',
   'secretsmanager',
   'logs',
+  'monitoring',
   'service-quotas',
   'servicequotas',
   'tagging',

@@ -32,6 +32,9 @@ import { EventualConsistencySimulator } from './stale-reads.ts';
 import type { SimulatedAccount } from './world.ts';
 import { xmlItems, xmlText } from './xml.ts';
 import { interruptSpotInstances } from '../rules/spot-interruptions.ts';
+import { DAY } from '../../../domain/durations.ts';
+import { EmailEmulation } from '../rules/email.ts';
+import { AlarmEmulation } from '../rules/alarms.ts';
 
 export interface AwsProxyOptions {
   readonly home: string;
@@ -80,10 +83,15 @@ export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> 
   );
   const access = new Authorizer({ ...world, unseenMs: world.delays.policyMs });
   const metadata = new SimulatedInstanceMetadataSource(world);
+  const email = new EmailEmulation(emulator);
+  const alarms = new AlarmEmulation(email);
   let register = (_domain: string): Promise<void> => Promise.resolve();
   const controlParts: ProxyControlApiDependencies = {
     log,
     faults,
+    email,
+    alarms,
+    retire: (id) => void (requireInstance(world, id).retiresAt = Date.now() + 14 * DAY),
     computer: addresses.computer,
     quotas: world.quotas,
     plan: world.plan,
@@ -108,6 +116,8 @@ export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> 
       options.watch ?? [],
       iamPolicySimulatorEmulation(world, access),
       cloudFormationEmulation({ region, credentials: options.admin }),
+      email,
+      alarms,
       createAwsProxyMiddlewares(world),
     ].flat(),
     s3: { identities, access, faults, server, settings, copyBytes: options.profile.copyBytes },

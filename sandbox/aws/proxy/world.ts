@@ -35,6 +35,6 @@ export interface SimulatedAccount {
   /** Serializes changes to EC2 records, so that code holding the lock sees a consistent view. */
   readonly ec2Lock: LimitFunction;
   readonly natGateways: NatGateways;
-  /** Runs a read-only EC2 call as the administrator, with the proxy's corrections applied to the response. */
+  /** Runs an EC2 call as the administrator, through the proxy's rules. For a change, the caller holds `ec2Lock`. */
   readonly read: (action: string, params?: Readonly<Record<string, string>>) => Promise<XmlObject>;
 }

@@ -33,6 +33,9 @@ const LIVE_ONLY_FILTERS = /^(vpc-id|subnet-id|private-ip-address|network-interfa
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/monitoring-system-instance-status-check.html */
 const UNREACHABLE = { status: 'impaired', details: { item: [{ name: 'reachability', status: 'failed' }] } };
 
+/** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_InstanceStatusEvent.html */
+const RETIREMENT = { code: 'instance-stop', description: 'The instance is running on degraded hardware' };
+
 export function describeInstancesEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
   return {
     name: 'describe-instances',
@@ -57,6 +60,10 @@ export function describeInstancesEmulation(world: SimulatedAccount): AwsBehavior
         for (const status of statuses) {
           const record = world.instances.get(String(status['instanceId']))!;
           status['instanceState'] = instanceStateXml(record);
+          if (record.retiresAt !== undefined)
+            status['eventsSet'] = {
+              item: [{ ...RETIREMENT, notBefore: new Date(record.retiresAt).toISOString() }],
+            };
           if (record.isCutOff && record.state === 'running') status['instanceStatus'] = UNREACHABLE;
         }
         const shown = statuses.filter(

@@ -31,6 +31,7 @@ import { vpcEndpointEmulation } from './vpc-endpoints.ts';
 import { vpcConnectionEmulation } from './vpc-connections.ts';
 import { spotRequestEmulation } from './spot-interruptions.ts';
 import { accountPlanEmulation } from './account-plan.ts';
+import { AutoScalingEmulation } from './auto-scaling.ts';
 
 export const createAwsProxyMiddlewares = (world: SimulatedAccount): AwsBehaviorMiddleware[] => [
   apiThrottlingEmulation(world),
@@ -42,6 +43,7 @@ export const createAwsProxyMiddlewares = (world: SimulatedAccount): AwsBehaviorM
   accountPlanEmulation(world),
   world.route53,
   clientTokenEmulation(world),
+  new AutoScalingEmulation(world),
   instanceProfileEmulation(world),
   runInstancesEmulation(world),
   describeInstancesEmulation(world),

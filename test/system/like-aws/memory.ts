@@ -9,11 +9,16 @@ const read = (file) => {
   }
 };
 
-/** The proportional set size of all its processes, which includes their programs but not the rest of the page cache. */
-function usedMiB(instanceId) {
+/** The machine's processes, or those whose command line matches. */
+export function pidsOf(instanceId, command = /./) {
   const files = globSync(`/sys/fs/cgroup/{memory/,}zonewright-${instanceId}/**/cgroup.procs`);
   const pids = new Set(files.flatMap((file) => read(file).match(/\d+/g) ?? []));
-  const kib = [...pids].map((pid) =>
+  return [...pids].map(Number).filter((pid) => command.test(read(`/proc/${pid}/cmdline`)));
+}
+
+/** The proportional set size of all its processes, which includes their programs but not the rest of the page cache. */
+function usedMiB(instanceId) {
+  const kib = pidsOf(instanceId).map((pid) =>
     Number(/^Pss: +(\d+)/m.exec(read(`/proc/${pid}/smaps_rollup`))?.[1] ?? 0),
   );
   return Math.round(kib.reduce((sum, one) => sum + one, 0) / 1024);

@@ -23,9 +23,19 @@ const { region } = SANDBOX_ENVIRONMENT;
 /** By the name with which requests are signed. https://docs.aws.amazon.com/general/latest/gr/aws-service-information.html */
 export const AWS_HOSTS = {
   ...Object.fromEntries(
-    ['cloudformation', 'ec2', 'elasticloadbalancing', 'kms', 's3', 'servicequotas', 'ssm', 'sts'].map(
-      (name) => [name, `${name}.${region}.amazonaws.com`],
-    ),
+    [
+      'autoscaling',
+      'monitoring',
+      'sns',
+      'cloudformation',
+      'ec2',
+      'elasticloadbalancing',
+      'kms',
+      's3',
+      'servicequotas',
+      'ssm',
+      'sts',
+    ].map((name) => [name, `${name}.${region}.amazonaws.com`]),
   ),
   iam: 'iam.amazonaws.com',
   route53: 'route53.amazonaws.com',
