@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { connect, createServer, type Server } from 'node:net';
 import { ClientError } from '../../connections/errors.ts';
 import { parseHostPort, type HostAndPort } from '../../domain/network/host-port.ts';
+import { connect as connectHttp2 } from 'node:http2';
 
 export interface ListenAddress {
   /** The flag or context key that sets the address. */
@@ -55,4 +56,24 @@ export function acceptsConnections({ host, port }: HostAndPort): Promise<boolean
       () => false,
     )
     .finally(() => socket.destroy());
+}
+
+/** The kernel accepts connections even for a frozen process, but only the process sends its HTTP/2 settings. */
+export function answersHttp2({
+  host,
+  port,
+}: {
+  readonly host: string;
+  readonly port: number;
+}): Promise<boolean> {
+  const session = connectHttp2(`http://${host.includes(':') ? `[${host}]` : host}:${port}`).on(
+    'error',
+    () => undefined,
+  );
+  return once(session, 'remoteSettings', { signal: AbortSignal.timeout(10_000) })
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => session.destroy());
 }

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { modulePath } from '../../bin/installation.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { acceptsConnections, parseAddress, type ListenAddress } from './addresses.ts';
+import { acceptsConnections, parseAddress, type ListenAddress, answersHttp2 } from './addresses.ts';
 import { dataFolder } from './data-folder.ts';
 import type { ProcessDefinition } from './supervised-process.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
@@ -101,6 +101,7 @@ export function embeddedTemporalProcess(
     ],
     env: { ...(isBackupOnlyContext(context) && SMALL_GO_HEAP), ...environmentFor(context) },
     ready: () => acceptsConnections(frontend),
+    isAlive: () => answersHttp2(frontend),
   };
 }
 

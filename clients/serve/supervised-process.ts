@@ -1,9 +1,11 @@
-/** Runs one server process: forwards its log, restarts it when it exits, and never lets it outlive this process. */
+/** Runs one server process: forwards its log, restarts it when it exits or hangs, and never lets it outlive this process. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError } from '../../connections/errors.ts';
+import { pathToFileURL } from 'node:url';
+import { modulePath } from '../../bin/installation.ts';
 
 export interface ProcessDefinition {
   readonly name: string;
@@ -11,6 +13,10 @@ export interface ProcessDefinition {
   readonly env: NodeJS.ProcessEnv;
   /** A log line that the process prints when it is ready, or a probe. */
   readonly ready: RegExp | (() => Promise<boolean>);
+  /** A probe for a program other than Node, whose event loop is watched instead. */
+  readonly isAlive?: () => Promise<boolean>;
+  /** A ready process that shows no sign of life for this long is killed. Default: 40. */
+  readonly hungAfterSeconds?: number;
   /** Default: half a minute. */
   readonly maxRestartDelayMs?: number;
 }
@@ -105,8 +111,17 @@ export class SupervisedProcess {
   /** Runs the process until it exits, and returns how it ended. */
   async #runOnce(): Promise<string> {
     const { name, command, env, ready } = this.#definition;
+    const [program = '', ...args] = command;
+    const isNode = program === process.execPath;
+    const preload = isNode
+      ? [`--import=${pathToFileURL(modulePath('clients/serve/heartbeat.ts')).href}`]
+      : [];
     // Its own process group also keeps Ctrl-C from reaching it, so that the processes can be stopped in order.
-    const child = spawn('/bin/sh', ['-c', WATCHED, name, ...command], { env, detached: true });
+    const child = spawn('/bin/sh', ['-c', WATCHED, name, program, ...preload, ...args], {
+      env: { ...env, ZONEWRIGHT_HEARTBEAT: '1' },
+      detached: true,
+      stdio: ['pipe', 'pipe', 'pipe', 'pipe', 'pipe'],
+    });
     this.#child = child;
     this.#state = 'starting';
     await once(child, 'spawn');
@@ -116,12 +131,28 @@ export class SupervisedProcess {
         if (ready instanceof RegExp && ready.test(line)) this.#markReady(child);
       });
     if (!(ready instanceof RegExp)) void this.#probeUntilReady(child, ready);
+    if (isNode || this.#definition.isAlive) this.#killIfHung(child);
     const closed = new Promise((resolve) => child.once('close', resolve));
     const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];
     child.stdin.destroy();
     // Wait for the last log lines, but not for a descendant that left the process group and holds the pipes open.
     await Promise.race([closed, sleep(1_000, undefined, { ref: false })]);
     return signal === null ? `exited with code ${code}` : `was killed by ${signal}`;
+  }
+
+  /** Counts ticks instead of reading a clock, so that a computer which has slept kills nothing. */
+  #killIfHung(child: ChildProcess): void {
+    const { name, isAlive, hungAfterSeconds = 40 } = this.#definition;
+    let silentSeconds = 0;
+    child.stdio[4]?.on('data', () => (silentSeconds = 0));
+    const timer = setInterval(async () => {
+      if (this.#state !== 'ready') return;
+      if (++silentSeconds === hungAfterSeconds) {
+        this.#log(`${name} has not responded for ${hungAfterSeconds} s`);
+        child.kill('SIGKILL');
+      } else if (await isAlive?.()) silentSeconds = 0;
+    }, 1_000).unref();
+    child.once('exit', () => clearInterval(timer));
   }
 
   async #probeUntilReady(child: ChildProcess, probe: () => Promise<boolean>): Promise<void> {

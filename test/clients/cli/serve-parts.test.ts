@@ -16,6 +16,7 @@ import { readServerIdentity } from '../../../workers/zone-proxy/identity.ts';
 import { until } from '../../waiting.ts';
 import { createTestUser } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 const CONTEXT = {
   aws: { region: 'eu-central-1' },
@@ -39,6 +40,27 @@ test('a process that exits is restarted, and its descendants are killed', async 
   const isBack = async () => supervised.status.restarts === 1 && supervised.status.state === 'ready';
   await until('the restart', 10, isBack, 20);
   assert.ok(!isAlive(descendant));
+});
+
+test('a Node process is restarted when its event loop hangs, and not while it is idle', async (t) => {
+  const script =
+    'process.on("SIGUSR2", () => { for (;;); }); setInterval(() => {}, 1e6); console.log("ready")';
+  const supervised = new SupervisedProcess(
+    {
+      name: 'toy',
+      command: [process.execPath, '-e', script],
+      env: process.env,
+      ready: /^ready/,
+      hungAfterSeconds: 4,
+    },
+    () => undefined,
+  );
+  t.after(() => supervised.stop(0));
+  await supervised.start();
+  await sleep(5_000);
+  assert.equal(supervised.status.lastExit, undefined);
+  process.kill(supervised.status.pid ?? assert.fail(), 'SIGUSR2');
+  await until('the restart', 20, async () => supervised.status.restarts === 1);
 });
 
 test('a process that ignores SIGTERM is killed, and is not restarted', async (t) => {
