@@ -63,9 +63,18 @@ export function kubeletConfig(
     tlsPrivateKeyFile: '/etc/kubernetes/pki/kubelet-server.key',
     ...(config.cluster.hardened && KUBELET_HARDENING),
   };
-  const merged = mergeTrees(merge(document, profile), extra);
+  const merged = withEarlyImageCollection(mergeTrees(merge(document, profile), extra));
   const file = { path: '/etc/kubernetes/kubelet.yaml', text: stringify(merged) };
   return { file, cgroupDriver: merged['cgroupDriver'] };
+}
+
+/**
+ * By default, images are collected from 85% of the disk, where evictions begin too. If either threshold is set, the other
+ * keeps the kubelet's default, because the kubelet does not start unless the low one is below the high one.
+ */
+function withEarlyImageCollection(settings: Tree): Tree {
+  const thresholds = { imageGCHighThresholdPercent: 70, imageGCLowThresholdPercent: 60 };
+  return Object.keys(thresholds).some((key) => key in settings) ? settings : { ...settings, ...thresholds };
 }
 
 /**

@@ -75,6 +75,8 @@ test('what zonewright sets is refused, except for defaults that nothing depends 
     'kubeReserved',
     'seccompDefault',
     'podPidsLimit',
+    'imageGCHighThresholdPercent',
+    'imageGCLowThresholdPercent',
   ]);
   const unit = readFileSync(
     join(import.meta.dirname, '../../examples/images/zone/units/kube-apiserver.service'),
@@ -149,4 +151,9 @@ test('an agent that reads only format 1 refuses the settings instead of ignoring
   const more = { kubelet: { maxPods: 60 } };
   assert.throws(() => refuseNewerFormat(configOf('worker', more), 'machine.json'), /upgrade zonewright/);
   assert.equal(configOf('director', more).format, undefined);
+});
+
+test('images are collected before evictions begin at 85%, unless a threshold is set', () => {
+  assert.ok(kubeletOf({}).imageGCHighThresholdPercent < 85);
+  assert.equal(kubeletOf({}, 'imageGCLowThresholdPercent: 75').imageGCHighThresholdPercent, undefined);
 });
