@@ -35,14 +35,22 @@ test('directors and worker nodes admit no address range except that of the pods'
   assert.deepEqual(new Set(ranges), new Set(['10.64.0.0/16']));
 });
 
+test('a director with an etcd volume launches with a new interface, so that it gets a public address', () => {
+  const { steps } = planOf({
+    network: { nat: 'none' },
+    director: { instanceType: 't3.small', etcdVolume: {} },
+  });
+  const { plan } = steps.find(({ step }) => step === 'machines/director-0/instance');
+  assert.deepEqual(
+    [plan.publicIp, plan.networkInterfaceId, plan.volumeId],
+    [true, undefined, output('machines/director-0/etcd-volume')],
+  );
+  assert.ok(steps.every(({ kind }) => kind !== 'network-interface'));
+});
+
 const groupFor = (cidr: string) => ({ securityGroups: { db: { ingress: [{ cidr, port: 5432 }] } } });
 
 for (const [what, changes, message] of [
-  [
-    'an etcd volume',
-    { director: { instanceType: 't3.small', etcdVolume: {} } },
-    /network\.nat: "none".*"director\.etcdVolume" needs a NAT gateway/,
-  ],
   [
     'a public range for the directors',
     { api: { by: 'dns', from: ['10.0.0.0/8', '0.0.0.0/0'] } },

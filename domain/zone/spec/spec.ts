@@ -352,7 +352,6 @@ const RULES: readonly (readonly [
   [['workers', 'network', 'kubernetes', 'availabilityZones'], poolProblems],
   [['environment', 'zone', 'network', 'kubernetes', 'hosts'], hostProblems],
   [['network', 'dns', 'hosts'], existingVpcProblems],
-  [['network', 'director'], etcdVolumeProblems],
   [['network', 'api'], publicIngressProblems],
   [['border', 'https'], httpsProblems],
   [['border', 'director'], etcdQuotaProblems],
@@ -410,13 +409,6 @@ function hostProblems({ environment, zone, network, kubernetes, hosts }: Fields)
       path: ['hosts', 'cidr'],
       message: `a range that does not overlap the zone's own ${own}`,
     }));
-}
-
-/** A director with an etcd volume reuses its network interface, for which a launch cannot request a public address. */
-function etcdVolumeProblems({ network, director }: Fields): CrossFieldError[] {
-  if (network.nat !== 'none' || director.etcdVolume === undefined) return [];
-  const message = '"single" or "per-availability-zone": "director.etcdVolume" needs a NAT gateway';
-  return [{ path: ['network', 'nat'], message }];
 }
 
 /** Behind a NAT gateway, a rule for 0.0.0.0/0 admits only connected networks. Without one, it admits the internet. */

@@ -84,7 +84,7 @@ function instance(layout: ZoneLayout, machine: MachinePlan, userDataOf: RenderUs
       ...pickInstanceOptions(machine),
       ...pickPoolSettings(machine),
       ...(machine.pool !== undefined && { pool: machine.pool }),
-      ...persistentVolumeAndEniSettings(machine),
+      ...persistentVolumeAndEniSettings(layout, machine),
       ...(machine.etcdQuotaGib === undefined ? {} : { etcdQuotaGib: machine.etcdQuotaGib }),
       subnetId: output(subnetStep(subnet)),
       privateIp,

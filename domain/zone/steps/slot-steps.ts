@@ -1,6 +1,6 @@
 import { output, type PlannedStep, type StepName } from '../../plan.ts';
 import type { MachinePlan, ZoneLayout } from '../layout/layout.ts';
-import { subnetStep } from './network-steps.ts';
+import { subnetStep, hasNatGateway } from './network-steps.ts';
 import { securityGroupStep } from './rules.ts';
 import type { Volume } from '../../volume.ts';
 
@@ -13,9 +13,9 @@ export const dataVolumeStep = (machine: string): StepName<'data-volume'> => `mac
  * Plans the resources that outlive a machine and pass to its replacement. A director with an etcd volume keeps that
  * volume and its network interface, so the replacement is the same etcd member. A worker node keeps its data volume.
  */
-export function persistentResourceSteps({ domain }: ZoneLayout, machine: MachinePlan): PlannedStep[] {
+export function persistentResourceSteps(layout: ZoneLayout, machine: MachinePlan): PlannedStep[] {
   const { name, role, subnet, privateIp, availabilityZone, etcdVolume, dataVolume } = machine;
-  const common = { name: `${domain}-${name}`, role };
+  const common = { name: `${layout.domain}-${name}`, role };
   const volumeAt = (step: StepName<'data-volume'>, of: string, volume: Volume): PlannedStep => ({
     ...common,
     step,
@@ -25,6 +25,8 @@ export function persistentResourceSteps({ domain }: ZoneLayout, machine: Machine
   });
   if (dataVolume !== undefined) return [volumeAt(dataVolumeStep(name), 'data', dataVolume)];
   if (etcdVolume === undefined) return [];
+  // A launch can request a public address only for a new interface. That interface gets the same private address.
+  if (!hasNatGateway(layout)) return [volumeAt(etcdVolumeStep(name), 'etcd', etcdVolume)];
   return [
     {
       ...common,
@@ -42,10 +44,13 @@ export function persistentResourceSteps({ domain }: ZoneLayout, machine: Machine
 }
 
 /** Returns the instance settings that attach the machine's persistent volume and network interface, if it has them. */
-export const persistentVolumeAndEniSettings = ({ name, etcdVolume, dataVolume }: MachinePlan) =>
+export const persistentVolumeAndEniSettings = (
+  layout: ZoneLayout,
+  { name, etcdVolume, dataVolume }: MachinePlan,
+) =>
   dataVolume
     ? { volumeId: output(dataVolumeStep(name)) }
     : etcdVolume && {
-        networkInterfaceId: output(networkInterfaceStep(name)),
+        ...(hasNatGateway(layout) && { networkInterfaceId: output(networkInterfaceStep(name)) }),
         volumeId: output(etcdVolumeStep(name)),
       };
