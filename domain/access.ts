@@ -141,6 +141,16 @@ export interface AccessAuditRecord extends Pick<UserAccessCertificates, 'person'
   readonly aws: string;
   readonly serial: string;
   readonly issuedAt: string;
+  /** Set if an administrator has signed the certificates: why the control plane could not. */
+  readonly emergency?: string;
+}
+
+export interface AccessGrant extends Pick<
+  AccessAuditRecord,
+  'zone' | 'person' | 'may' | 'aws' | 'emergency'
+> {
+  readonly publicKey: string;
+  readonly issuedAt: Date;
 }
 
 export const accessAuditRecordKey = (

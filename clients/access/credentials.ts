@@ -19,6 +19,8 @@ import {
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { runQueryWorkflow } from '../../planning/zones/inspect.ts';
+import { proxyRefusalIn } from '../../connections/proxy-refusal.ts';
+import { loadContext } from '../../connections/contexts.ts';
 
 export interface ZoneCredentials extends UserAccessCertificates {
   /** The user's private key in PEM format. */
@@ -36,6 +38,20 @@ export async function requestZoneCredentials(zone: string): Promise<ZoneCredenti
     publicKeyEncoding: { type: 'spki', format: 'pem' },
     privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
   });
+  const pass = await askControlPlane(zone, publicKey).catch(async (error: unknown) => {
+    if ((error instanceof ClientError && error.kind === 'refused') || proxyRefusalIn(error)) throw error;
+    const { signInEmergency } = await import('./emergency.ts');
+    const own = await signInEmergency(loadContext(), { zone, publicKey }, error);
+    if (own === undefined) throw error;
+    process.stderr.write(
+      'warning: the control plane does not answer, so this is emergency access; it is recorded in the bucket\n',
+    );
+    return own;
+  });
+  return { ...pass, privateKey };
+}
+
+async function askControlPlane(zone: string, publicKey: string): Promise<UserAccessCertificates> {
   const pass = await withTemporal(async ({ context, client }) => {
     const headers = await withAws(context, ({ sts }) => signIdentityProof(sts, { zone, publicKey }));
     const request: AccessRequest = { zone, publicKey, proof: await sealIfPossible(client, zone, headers) };
@@ -44,7 +60,7 @@ export async function requestZoneCredentials(zone: string): Promise<ZoneCredenti
     });
   });
   if (pass === undefined) throw noPollerError(TASK_QUEUES.pki);
-  return { ...pass, privateKey };
+  return pass;
 }
 
 function accessDeniedError(error: WorkflowFailedError): ClientError {

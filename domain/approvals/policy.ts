@@ -78,6 +78,10 @@ export const approvalPolicySchema = z.strictObject({
     })
     .exactOptional()
     .meta({ description: 'How Slack users are identified. Default: requests from Slack count as unsigned.' }),
+  emergencyAccess: z.boolean().exactOptional().meta({
+    description:
+      'Whether a cluster-admin with the AWS credentials of an administrator gets kubectl and SSH while the control plane does not answer. Default: true.',
+  }),
   unsigned: z.array(z.enum(UNSIGNED_ACTIONS)).default(['pause', 'abort', 'roll-back']).meta({
     description: 'What a signal or update without a proof may do, such as one sent from the Temporal UI.',
   }),

@@ -18,6 +18,7 @@ import {
 import { ADMIN, REGION, TRUSTS_ACCOUNT } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { handlerRunner, inActivity, uniqueOwner } from './run-handler.ts';
+import { signInEmergency } from '../../clients/access/emergency.ts';
 
 const ACCOUNT = '123456789012';
 const ADMIN_ARN = `arn:aws:iam::${ACCOUNT}:user/sandbox-admin`;
@@ -89,6 +90,30 @@ suite('user access to a zone', () => {
     assert.equal(format, 1);
     assert.deepEqual([person, aws, expiresAt], ['alice@example.com', ADMIN_ARN, pass.expiresAt]);
     assert.equal(serial, certificate.serialNumber.toLowerCase());
+  });
+
+  test('in an emergency only a cluster-admin signs, unless the policy forbids it, and that is recorded', async () => {
+    const context = {
+      name: 'prod',
+      temporal: {},
+      aws: { region: REGION, endpoint: cloud.front.url, credentials: ADMIN },
+      store: { bucket },
+      people: PEOPLE,
+    };
+    const sign = (more) => signInEmergency({ ...context, ...more }, subject, new Error('no answer'));
+    for (const may of ['edit', 'view', 'none'])
+      assert.equal(await sign({ people: { alice: { aws: ADMIN_ARN, may } } }), undefined);
+    assert.equal(await sign({ people: {} }), undefined);
+    // A user's own context does not count for an installed control plane.
+    assert.equal(await sign({ temporal: { awsIdentity: true } }), undefined);
+    await assert.rejects(sign({ approvals: { emergencyAccess: false } }), /emergencyAccess/);
+    const serial = new X509Certificate((await sign({})).certificate).serialNumber.toLowerCase();
+    const records = await listObjectVersions(cloud.clients.s3, bucket, 'zones/zone03/access/', signal);
+    const { key } = records.find((one) => one.key.includes(serial));
+    assert.equal(
+      JSON.parse((await readObject(cloud.clients.s3, { bucket, key }, signal)).text).emergency,
+      'no answer',
+    );
   });
 
   test('issues an SSH certificate that OpenSSH reads correctly', async () => {
