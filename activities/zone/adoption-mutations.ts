@@ -1,6 +1,11 @@
 import { DeleteObjectCommand } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
-import { ScheduleAlreadyRunning, WorkflowNotFoundError, type Client } from '@temporalio/client';
+import {
+  ScheduleAlreadyRunning,
+  WorkflowNotFoundError,
+  type Client,
+  type WorkflowStartOptions,
+} from '@temporalio/client';
 import { scheduleOptions } from '../../domain/schedules.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
@@ -18,13 +23,9 @@ import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { putObject } from '../cloud/store/objects.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
-import {
-  hasSpotPool,
-  SPOT_WATCH_WORKFLOW_TYPE,
-  spotWatchStartOptions,
-} from '../../domain/zone/automation/spot.ts';
-import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
+import { SPOT_WATCH_WORKFLOW_TYPE, spotWatchStartOptions } from '../../domain/zone/automation/spot.ts';
 import { POOL_WATCH_WORKFLOW_TYPE, poolWatchStartOptions } from '../../domain/autoscaling/watch.ts';
+import { poolWatchesOf } from '../../domain/zone/automation/wanted.ts';
 
 export interface RestoredZoneAutomation {
   /** True if the zone's ZoneWatch workflow was restarted. */
@@ -69,17 +70,16 @@ export const adoptionMutations = (
       const { afterSeconds, most } = selfReplace;
       const watch = { zone, environment, bucket, createdAt, approvedBy, most, afterMs: afterSeconds * 1_000 };
       await putObject(s3, { bucket, key: Key }, serializeZoneWatch(watch), undefined, { signal });
-      await assertMayMutate('StartWorkflowExecution');
-      await temporal.workflow.start(ZONE_WATCH_WORKFLOW_TYPE, zoneWatchStartOptions(watch));
+      await startWatch(temporal, ZONE_WATCH_WORKFLOW_TYPE, zoneWatchStartOptions(watch));
     },
   ),
 
   'zone.spotWatched': asActivity('start the spot watch', ({ zone }: { readonly zone: string }) =>
-    startSpotWatch(temporal, zone),
+    startWatch(temporal, SPOT_WATCH_WORKFLOW_TYPE, spotWatchStartOptions(zone)),
   ),
 
   'zone.poolsWatched': asActivity('start the pool watch', ({ zone }: { readonly zone: string }) =>
-    startPoolWatch(temporal, zone),
+    startWatch(temporal, POOL_WATCH_WORKFLOW_TYPE, poolWatchStartOptions(zone)),
   ),
 
   /**
@@ -100,11 +100,10 @@ export const adoptionMutations = (
       const watch = await readZoneWatchSettings(s3, bucket, zone, signal);
       const watched = manifest.state === 'active' && watch?.createdAt === manifest.createdAt;
       if (watched) {
-        await assertMayMutate('StartWorkflowExecution');
-        await temporal.workflow.start(ZONE_WATCH_WORKFLOW_TYPE, zoneWatchStartOptions(watch));
+        await startWatch(temporal, ZONE_WATCH_WORKFLOW_TYPE, zoneWatchStartOptions(watch));
       }
-      if (hasSpotPool(manifest.spec)) await startSpotWatch(temporal, zone);
-      if (hasScalingPool(manifest.spec)) await startPoolWatch(temporal, zone);
+      for (const { type, startOptions } of poolWatchesOf(manifest.spec))
+        await startWatch(temporal, type, startOptions(zone));
       const schedules: string[] = [];
       const warn = ({ message }: Error): void => Context.current().log.warn(message);
       for (const stored of await readSchedules(s3, bucket, [zone, environment], signal, warn)) {
@@ -121,12 +120,7 @@ export const adoptionMutations = (
   ),
 });
 
-async function startSpotWatch(temporal: Client, zone: string): Promise<void> {
+async function startWatch(temporal: Client, type: string, options: WorkflowStartOptions): Promise<void> {
   await assertMayMutate('StartWorkflowExecution');
-  await temporal.workflow.start(SPOT_WATCH_WORKFLOW_TYPE, spotWatchStartOptions(zone));
-}
-
-async function startPoolWatch(temporal: Client, zone: string): Promise<void> {
-  await assertMayMutate('StartWorkflowExecution');
-  await temporal.workflow.start(POOL_WATCH_WORKFLOW_TYPE, poolWatchStartOptions(zone));
+  await temporal.workflow.start(type, options);
 }

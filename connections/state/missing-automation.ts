@@ -3,11 +3,8 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import { backupScheduleId } from '../../domain/schedules.ts';
 import { findSchedule, type ScheduleClient } from './schedules.ts';
 import type { Automation } from '../../domain/zone/spec/settings-request.ts';
-import { zoneWatchWorkflowId } from '../../domain/zone/automation/watch.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { hasSpotPool, spotWatchWorkflowId } from '../../domain/zone/automation/spot.ts';
-import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
-import { poolWatchWorkflowId } from '../../domain/autoscaling/watch.ts';
+import { watchesOf } from '../../domain/zone/automation/wanted.ts';
 
 /** The part of Temporal's client that is used here. */
 interface Client {
@@ -25,19 +22,17 @@ interface MissingAutomation {
 /** Finds the schedules and the watch that a zone's file asks for and Temporal lacks. A failure becomes a warning. */
 export async function findMissingAutomation(
   temporal: () => Promise<Client>,
-  { zone, spec: { backups, selfReplace, workers } }: ZoneManifest,
+  { zone, spec }: ZoneManifest,
 ): Promise<MissingAutomation> {
   const lacks = async (id: string): Promise<boolean> =>
     !(await findSchedule((await temporal()).schedule, id));
+  const { backups } = spec;
   const missing: Automation[] = [];
   try {
     if (backups && (await lacks(backupScheduleId(zone)))) missing.push('backup schedule');
     if (backups?.drill && (await lacks(drillId(zone)))) missing.push('drill schedule');
-    if (selfReplace && !(await isRunning(await temporal(), zoneWatchWorkflowId(zone)))) missing.push('watch');
-    if (hasSpotPool({ workers }) && !(await isRunning(await temporal(), spotWatchWorkflowId(zone))))
-      missing.push('spot watch');
-    if (hasScalingPool({ workers }) && !(await isRunning(await temporal(), poolWatchWorkflowId(zone))))
-      missing.push('pool watch');
+    for (const { name, workflowId } of watchesOf(zone, spec))
+      if (!(await isRunning(await temporal(), workflowId))) missing.push(name);
   } catch (error) {
     return {
       missing: [],

@@ -33,10 +33,9 @@ import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../shared/j
 import { createManifestWriter, type ManifestWriter } from '../shared/zone-manifest.ts';
 import { applyResources } from './apply-resources.ts';
 import { applyBackupsChange } from '../shared/backup-settings.ts';
-import { hasSpotPool } from '../../domain/zone/automation/spot.ts';
 import type { CreateZoneResult } from '../../domain/operations/zone.ts';
 import { probeZoneProxy } from '../shared/proxy-probe.ts';
-import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
+import { poolWatchesOf } from '../../domain/zone/automation/wanted.ts';
 
 type Input = InputOf<'CreateZone'>;
 type Plan = ZonePlan & { readonly later?: RemainingWorkerNodeBatches };
@@ -121,13 +120,9 @@ async function startWatchesAndBackups(operation: Operation, input: Input, plan: 
       ),
     );
   }
-  if (hasSpotPool(input.spec))
+  for (const { name, activity } of poolWatchesOf(input.spec))
     await operation.passCommitPoint(`${zone} is active`, () =>
-      operation.mutateNonCancellable['zone.spotWatched']({ zone }, 'starting the spot watch'),
-    );
-  if (hasScalingPool(input.spec))
-    await operation.passCommitPoint(`${zone} is active`, () =>
-      operation.mutateNonCancellable['zone.poolsWatched']({ zone }, 'starting the pool watch'),
+      operation.mutateNonCancellable[activity]({ zone }, `starting the ${name}`),
     );
   if (backups !== undefined && input.deferBackups === undefined)
     await operation.passCommitPoint(`${zone} is active`, () =>

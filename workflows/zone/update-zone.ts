@@ -52,10 +52,9 @@ import { forgetUndoneMachines, replaceWave, type WaveProgress } from '../node/re
 import { closedUntil } from '../runtime/maintenance-window.ts';
 import { checkEarlierWave, recordUncheckedWave } from './unchecked-wave.ts';
 import { beginInWindow, resumeInWindow } from './update-window.ts';
-import { hasSpotPool } from '../../domain/zone/automation/spot.ts';
 import { removeMachine } from '../node/node-remove.ts';
 import type { UpdateZoneResult } from '../../domain/operations/zone.ts';
-import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
+import { poolWatchesOf } from '../../domain/zone/automation/wanted.ts';
 
 type Input = InputOf<'UpdateZone'>;
 
@@ -289,10 +288,8 @@ async function changeInPlace(
     );
   if (outline.changesSettings) await startSettingsUpdate(operation, input);
   await manifest.specify(withEncryptSecrets(input.spec, outline.encryptSecrets), input.imageId);
-  if (hasSpotPool(input.spec))
-    await operation.mutate['zone.spotWatched']({ zone }, 'starting the spot watch');
-  if (hasScalingPool(input.spec))
-    await operation.mutate['zone.poolsWatched']({ zone }, 'starting the pool watch');
+  for (const { name, activity } of poolWatchesOf(input.spec))
+    await operation.mutate[activity]({ zone }, `starting the ${name}`);
   for (let at = 0; at < (outline.rules ?? 0); at++) {
     const rules = await readPlanItem(operation, 'UpdateZone', 'rules', at);
     const what =
