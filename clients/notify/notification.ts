@@ -4,7 +4,14 @@ import type { OperationSummary } from '../../planning/runs/operations.ts';
 import type { OperationFailure } from '../../planning/runs/outcome.ts';
 import type { RequiredTaskQueue } from '../runs/queues.ts';
 
-export const NOTIFICATION_EVENTS = ['blocked', 'question', 'failed', 'done', 'no-worker'] as const;
+export const NOTIFICATION_EVENTS = [
+  'blocked',
+  'question',
+  'failed',
+  'done',
+  'no-worker',
+  'outdated',
+] as const;
 export type NotificationEvent = (typeof NOTIFICATION_EVENTS)[number];
 
 export interface Notification {
@@ -12,7 +19,7 @@ export interface Notification {
   readonly id: string;
   /**
    * `blocked`: an operation has waited too long, or pods get no node; `question`: an operation needs a decision; `failed`, `done`: it has ended;
-   * `no-worker`: no Temporal worker polls a task queue; `test`: a test notification.
+   * `no-worker`: no Temporal worker polls a task queue; `outdated`: a zone's software is due for an update; `test`: a test notification.
    */
   readonly event: NotificationEvent | 'test';
   /** When the event was detected. */

@@ -33,6 +33,8 @@ import { isTemporalUnavailable } from '../../connections/temporal-unavailable.ts
 import { unplacedPodsText, type AutoscalingStatus } from '../../domain/autoscaling/watch.ts';
 import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { listAutoscalingStatuses } from '../../planning/zones/autoscaling.ts';
+import { listZoneManifests } from '../../planning/zones/zone-manifests.ts';
+import { readAgeNotes } from '../../planning/zones/age.ts';
 
 const POLL_MS = 5_000;
 /** A shorter failure of the zone store or Temporal is not reported. */
@@ -44,7 +46,7 @@ const MAX_TEXT_LENGTH = 500;
 
 export interface NotifierOptions {
   readonly session: TemporalSession;
-  readonly aws: Pick<AwsClients, 's3'>;
+  readonly aws: Pick<AwsClients, 's3' | 'ec2'>;
   readonly receivers: readonly NotificationReceiver[];
   readonly log: (line: string) => void;
 }
@@ -56,6 +58,7 @@ export class Notifier {
   #queuesAt = -Infinity;
   #backups: readonly DetectedEvent[] = [];
   #pools: readonly DetectedEvent[] = [];
+  #outdated: { readonly at: number; readonly events: readonly DetectedEvent[] } | undefined;
   #failingSince: number | undefined;
   readonly #monitor: BackupMonitor;
 
@@ -144,7 +147,25 @@ export class Notifier {
       ...this.#queues,
       ...this.#backups,
       ...this.#pools,
+      ...(await this.#outdatedEvents(now)),
     ];
+  }
+
+  /** Checks once an hour. Each finding is sent once, because its event lasts until the zone is updated. */
+  async #outdatedEvents(now: number): Promise<readonly DetectedEvent[]> {
+    const { aws, receivers } = this.#options;
+    if (!receivers.some(({ events }) => events.includes('outdated'))) return [];
+    if (this.#outdated && now - this.#outdated.at < HOUR) return this.#outdated.events;
+    const events: DetectedEvent[] = [];
+    for (const { zone, state, spec, imageId } of await listZoneManifests(
+      aws,
+      this.#outboxLocation.bucket,
+      () => {},
+    ))
+      for (const note of state === 'active' ? await readAgeNotes(aws, { spec, imageId }, now) : [])
+        events.push({ key: `outdated ${zone} ${note}`, event: 'outdated', zone, text: `${zone}: ${note}` });
+    this.#outdated = { at: now, events };
+    return events;
   }
 
   async #unserved(): Promise<DetectedEvent[]> {

@@ -131,6 +131,8 @@ export interface Documents {
     readonly leftovers: readonly ServiceLeftovers[];
     /** Missing, paused or overdue backups. Warnings change neither `healthy` nor the exit code. */
     readonly warnings: readonly string[];
+    /** Protections that are off, and software that is due for an update. */
+    readonly notes: readonly string[];
   };
   /** `zone watch`: the settings for automatic machine replacement, which are absent after `--end`. */
   'watch/1': AutoReplaceState;
@@ -351,7 +353,10 @@ export interface Documents {
     })[];
   };
   /** `doctor`: what the environment is missing, by check. The exit code is 3 if anything is missing. */
-  'diagnosis/1': DoctorReport;
+  'diagnosis/1': DoctorReport & {
+    /** Why a failure of the installed control plane would not be repaired or reported. */
+    readonly warnings?: readonly string[];
+  };
   /** `aws self-test`: the report, which is safe to publish. The exit code is 1 unless it passed. */
   'self-test/1': SelfTestReport;
   /** `aws self-test --plan`: the temporary zone, the deadline, and the plan as it is printed. */

@@ -36,6 +36,7 @@ import { assertNetworksAllowed } from '../account/allowed-networks.ts';
 import { scalingRangeOf } from '../../domain/plans/zone/scaling.ts';
 import { withLiveSizes } from '../../domain/zone/layout/pool-changes.ts';
 import { assertZoneFitsVpc } from '../zones/existing-vpc.ts';
+import { ageNotes } from '../../domain/zone/state/age.ts';
 
 /** Plans the creation of a zone from a zone file. @throws {InvalidInput} if the file is invalid */
 export async function prepare(
@@ -79,6 +80,8 @@ export async function prepareCreateZoneFromSpec(
     ? inheritOutsideAccess(withLiveSizes(read.spec, predecessor), predecessor, sources.context.store.bucket)
     : { spec: read.spec, notes: [], inherited: [] };
   const prepared = await prepareNewZone(sources, { ...read, spec }, file, predecessor);
+  for (const note of ageNotes({ kubernetesVersion: spec.kubernetes.version }, Date.now()))
+    sources.progress(`note: ${note}`);
   const facts = { ...prepared.facts, ...(inherited.length > 0 && { inherited }) };
   return createZoneRequest(sources, { ...prepared, facts, notes });
 }

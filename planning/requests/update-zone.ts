@@ -56,6 +56,7 @@ import { withLiveSizes } from '../../domain/zone/layout/pool-changes.ts';
 import { withPoolSizes } from '../../domain/zone/spec/pool-size.ts';
 import { assertUpdateFitsVpc } from '../zones/existing-vpc.ts';
 import { checkWindow } from '../compat/time-zones.ts';
+import { readAgeNotes } from '../zones/age.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
 export async function prepare(
@@ -160,6 +161,7 @@ export async function prepare(
         ).workerDataLines(sources, manifest.zone),
       }),
     };
+    for (const note of await readAgeNotes(aws, { spec, imageId })) sources.progress(`note: ${note}`);
     const provide = async () => {
       await settings.provide();
       await uploadRecipeForExternalHosts(context, spec, found?.bake);

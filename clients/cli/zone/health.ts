@@ -8,6 +8,8 @@ import type { MachineZonewrightVersion } from '../../../domain/zone/state/releas
 import { parseDuration } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
 import { etcdWarnings } from '../../../domain/etcd/upkeep.ts';
+import type { ZoneManifest } from '../../../domain/zone/state/zone-manifest.ts';
+import type { TemporalSession } from '../../../connections/session.ts';
 
 export function addHealthCommands(zone: CliCommand): void {
   zone
@@ -71,6 +73,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
       ...secretsEncryptionWarnings(manifest),
       ...rotationWarnings(manifest),
     ];
+    const notes = await readNotes({ client, context }, manifest);
     const healthy = expired.length === 0 && layers.every(({ state }) => state === 'healthy');
     const rows = layers.flatMap(({ layer, state, problems: [first = '', ...others] }) => [
       [layer, state, first],
@@ -82,6 +85,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
       ...certificateLines(certificates),
       ...expired,
       ...warnings.map((warning) => `warning: ${warning}`),
+      ...notes.map((note) => `note: ${note}`),
     ].join('\n');
     output.result(
       {
@@ -94,11 +98,25 @@ async function health(output: Output, name: string): Promise<ExitCode> {
         certificates,
         leftovers,
         warnings,
+        notes,
       },
       text,
     );
     return healthy ? EXIT.done : EXIT.failed;
   });
+}
+
+/** What is no fault today: protections that are off, and software that is due for an update. */
+async function readNotes({ client, context }: TemporalSession, manifest: ZoneManifest): Promise<string[]> {
+  const { withAws } = await import('../../../connections/aws.ts');
+  const { missingProtections } = await import('../../../domain/zone/automation/wanted.ts');
+  const { readAgeNotes } = await import('../../../planning/zones/age.ts');
+  const { readZoneWatchStatus } = await import('../../../planning/zones/watch.ts');
+  const isWatched = (await readZoneWatchStatus(client, manifest.zone).catch(() => null)) !== null;
+  return [
+    ...missingProtections(manifest.spec, isWatched),
+    ...(await withAws(context, (aws) => readAgeNotes(aws, manifest))),
+  ];
 }
 
 /** Builds the error for a zone that does not respond. It names likely causes: an old border or expired certificates. */
