@@ -1,4 +1,9 @@
-import { RebootInstancesCommand, StopInstancesCommand, TerminateInstancesCommand } from '@aws-sdk/client-ec2';
+import {
+  RebootInstancesCommand,
+  StopInstancesCommand,
+  TerminateInstancesCommand,
+  StartInstancesCommand,
+} from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -10,6 +15,14 @@ export const instanceMutations = ({ ec2 }: Pick<WorkerAwsClients, 'ec2'>) => ({
     async ({ instanceId }: { readonly instanceId: string }) => {
       const abortSignal = Context.current().cancellationSignal;
       await ec2.send(new StopInstancesCommand({ InstanceIds: [instanceId], Force: true }), { abortSignal });
+    },
+  ),
+
+  'instance.switch-on': asActivity(
+    'start the instance',
+    async ({ instanceId }: { readonly instanceId: string }) => {
+      const abortSignal = Context.current().cancellationSignal;
+      await ec2.send(new StartInstancesCommand({ InstanceIds: [instanceId] }), { abortSignal });
     },
   ),
 

@@ -4,6 +4,7 @@ import {
   DescribeInstanceStatusCommand,
   paginateDescribeInstances,
   type EC2Client,
+  type InstanceStatus,
 } from '@aws-sdk/client-ec2';
 import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
@@ -25,6 +26,8 @@ import {
   unhealthyInstanceKeys,
   NO_INSTANCE_STATE,
   type MachineStates,
+  soleRepairsOf,
+  RETIRING_STATE,
 } from '../../domain/zone/state/witnesses.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
@@ -101,7 +104,23 @@ export const machineQueries = (
     const lostDirector = mayRestore
       ? lostOnlyDirector(await describeControlPlane({ ec2 }, manifest, abortSignal))
       : undefined;
+    const statuses = await statusesOf(ec2, running, abortSignal);
+    const idsOf = (test: typeof isImpaired): string[] =>
+      truncateDownMachineList(
+        statuses
+          .filter(test)
+          .flatMap(({ InstanceId }) => InstanceId ?? [])
+          .toSorted(),
+      );
+    const [impaired, retiringIds] = [idsOf(isImpaired), idsOf(isRetiring)];
+    const retiring = observed
+      .filter(({ instanceId }) => retiringIds.includes(instanceId))
+      .map((one) => ({ ...one, state: RETIRING_STATE }));
     return {
+      ...(retiring.length > 0 && { retiring }),
+      ...((running.length < observed.length || impaired.length > 0) && {
+        soleRepairs: soleRepairsOf(manifest),
+      }),
       ...(lostDirector === undefined ? {} : { lostDirector }),
       active: manifest.state === 'active',
       createdAt: manifest.createdAt,
@@ -109,7 +128,7 @@ export const machineQueries = (
       off: truncateDownMachineList(observed.filter(({ state }) => !UP.includes(state))),
       names: Object.fromEntries(observed.map(({ instanceId, machine }) => [instanceId, machine])),
       directors: directorsInZoneManifest(manifest),
-      impaired: truncateDownMachineList((await impairedOf(ec2, running, abortSignal)).toSorted()),
+      impaired,
     };
   };
   /**
@@ -135,7 +154,7 @@ export const machineQueries = (
     ),
 
     /**
-     * Polls EC2 until the set of stopped or impaired machines differs from `known`, a machine is added or removed,
+     * Polls EC2 until the set of stopped or impaired machines differs from `known`, a machine is added, removed or scheduled for retirement,
      * the only director is lost, the zone is no longer active, or `limitMs` has passed.
      */
     'machines.watch': asActivity(
@@ -146,7 +165,7 @@ export const machineQueries = (
         let first: string | undefined;
         for (const end = Date.now() + input.limitMs; ;) {
           const observed = await checkMachines(input, signal);
-          const current = JSON.stringify([observed.names, observed.lostDirector]);
+          const current = JSON.stringify([observed.names, observed.lostDirector, observed.retiring]);
           first ??= current;
           const hasChanged = unhealthyInstanceKeys(observed).join() !== known || current !== first;
           const left = end - Date.now();
@@ -161,24 +180,32 @@ export const machineQueries = (
 };
 
 /**
- * Returns the instances that fail a status check. The API accepts 100 ids per request.
+ * Returns the instances' status checks and scheduled events. The API accepts 100 ids per request.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstanceStatus.html
  */
-async function impairedOf(
+async function statusesOf(
   ec2: EC2Client,
   running: readonly string[],
   abortSignal: AbortSignal,
-): Promise<string[]> {
+): Promise<InstanceStatus[]> {
   const answers = await Promise.all(
     chunksOf(running, 100).map((InstanceIds) =>
       ec2.send(new DescribeInstanceStatusCommand({ InstanceIds }), { abortSignal }),
     ),
   );
-  return answers
-    .flatMap(({ InstanceStatuses = [] }) => InstanceStatuses)
-    .filter((one) => [one.InstanceStatus?.Status, one.SystemStatus?.Status].includes('impaired'))
-    .flatMap(({ InstanceId }) => InstanceId ?? []);
+  return answers.flatMap(({ InstanceStatuses = [] }) => InstanceStatuses);
 }
+
+const isImpaired = (one: InstanceStatus): boolean =>
+  [one.InstanceStatus?.Status, one.SystemStatus?.Status].includes('impaired');
+
+/** A machine survives the other events, which reboot it. EC2 keeps listing a past event, and marks its description. */
+const isRetiring = ({ Events = [] }: InstanceStatus): boolean =>
+  Events.some(
+    ({ Code, Description = '' }) =>
+      (Code === 'instance-stop' || Code === 'instance-retirement') &&
+      !/^\[(Completed|Canceled)\]/.test(Description),
+  );
 
 /** Returns each instance's state. Uses a filter, because with `InstanceIds` one unknown id fails the whole request. */
 async function statesOf(client: EC2Client, ids: readonly string[], abortSignal: AbortSignal) {

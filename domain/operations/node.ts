@@ -129,6 +129,8 @@ export const nodeOperations = {
       onlyOff: z.boolean().default(false),
       /** Also replace a running machine that two independent checks find unresponsive. It is stopped first. */
       orSilent: z.boolean().optional(),
+      /** Start the machine again instead, because its disk has the only copy of etcd. The result then names one instance twice. */
+      restart: z.literal(true).optional(),
       /** The machine is down, so the operation that holds the zone lock is preempted. */
       urgent: z.boolean().optional(),
     }),

@@ -106,3 +106,33 @@ test('if hundreds of machines are unresponsive, only some are tracked and none i
   assert.deepEqual([replace, ask?.machine], [undefined, 'worker-90']);
   assert.match(because ?? '', /^more than 50 of 500 machines are off at once/);
 });
+
+test("EC2's status checks alone condemn only the only border or director", () => {
+  const decideAbout = (more, silent = {}) => {
+    const found = findDownMachines(
+      { active: true, machines: 3, off: [], names: { 'i-1': 'border-0' }, ...more },
+      { layers: [], silent },
+    );
+    const seen = { machines: 3, isBlind: true, off: found.map((one) => ({ ...one, since: before(HOUR) })) };
+    return decideReplacement(RULES, seen, { done: [], failed: {} }, NOW).replace?.machine;
+  };
+  const [impaired, soleRepairs] = [['i-1'], { 'i-1': 'replace' }];
+  assert.equal(decideAbout({ impaired, soleRepairs }), 'border-0');
+  assert.equal(decideAbout({ impaired }), undefined);
+  assert.equal(decideAbout({ soleRepairs }, { border: ['i-1'], discovery: ['i-1'] }), undefined);
+});
+
+test('a retirement waits for a working zone and for the daily limit, and is tried once', () => {
+  const replaced = (seen, past = {}) =>
+    decideReplacement(
+      RULES,
+      { machines: 9, off: [], retiring: [off(7, 0)], ...seen },
+      { done: [], failed: {}, ...past },
+      NOW,
+    ).replace?.machine;
+  assert.equal(replaced({}), 'worker-7');
+  assert.equal(replaced({ isBlind: true }), undefined);
+  assert.equal(replaced({ off: [off(1, HOUR)] }, { failed: { 'i-1': 'no capacity' } }), undefined);
+  assert.equal(replaced({}, { failed: { 'i-7': 'no capacity' } }), undefined);
+  assert.equal(replaced({}, { done: [before(1), before(2)] }), undefined);
+});

@@ -19,7 +19,11 @@ import {
   zoneWatchWorkflowId,
   type ZoneWatchStatus,
 } from '../../domain/zone/automation/watch.ts';
-import { unhealthyInstanceKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
+import {
+  unhealthyInstanceKeys,
+  type MachineStates,
+  RETIRING_STATE,
+} from '../../domain/zone/state/witnesses.ts';
 import { until } from '../waiting.ts';
 import {
   pinnedDeploymentOptions,
@@ -45,6 +49,7 @@ interface Reported {
   deaths?: number;
   off: string[];
   lostDirector?: string;
+  more?: Partial<MachineStates>;
   silent: ClusterHealth['silent'];
 }
 
@@ -55,12 +60,13 @@ suite('the zone watch', () => {
   const zones = new Map<string, Reported>();
   const machines = async ({ zone, known, limitMs }: MachineStatusPollInput): Promise<MachineStates> => {
     for (const initialDeaths = zones.get(zone)?.deaths; ;) {
-      const { active, approved = true, off, deaths, lostDirector } = zones.get(zone)!;
+      const { active, approved = true, off, deaths, lostDirector, more } = zones.get(zone)!;
       const seen = {
         active: active && approved,
         names,
         machines: 4,
         off: off.map(stopped),
+        ...more,
         ...(lostDirector && { lostDirector }),
       };
       const isNews = deaths === initialDeaths && unhealthyInstanceKeys(seen).join() !== known.join();
@@ -235,6 +241,26 @@ suite('the zone watch', () => {
     reported.off = ['worker-1'];
     await Promise.all([approvedUntilOff, ended]);
     await assert.rejects(env.client.workflow.getHandle('replace-zone07-worker-1').describe(), /not found/);
+  });
+
+  test('starts a stopped director that cannot be replaced', async (t) => {
+    await watch(
+      t,
+      'zone14',
+      {},
+      { off: ['director-0'], more: { soleRepairs: { 'i-director-0': 'restart' } } },
+    );
+    assert.equal((await inputOf('replace-zone14-director-0')).restart, true);
+    await env.client.workflow.getHandle('replace-zone14-director-0').signal('end');
+  });
+
+  test('drains a machine that is to be retired, and after a failure tries again once it has stopped', async (t) => {
+    const retiring = [{ ...stopped('border-0'), state: RETIRING_STATE }];
+    const { said: reported, says } = await watch(t, 'zone00', { most: 3 }, { more: { retiring } });
+    await says(({ failed }) => 'i-border-0' in failed);
+    assert.partialDeepStrictEqual(await inputOf('replace-zone00-border-0'), { force: false, onlyOff: false });
+    Object.assign(reported, { off: ['border-0'], more: {} });
+    await says(({ done }) => done.length === 2);
   });
 
   const LOST = { off: ['director-0'], lostDirector: 'i-director-0' };

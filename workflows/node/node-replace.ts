@@ -10,7 +10,12 @@
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
-import { isConfirmedDown, findDownMachines } from '../../domain/zone/state/witnesses.ts';
+import {
+  isConfirmedDown,
+  findDownMachines,
+  type DownMachine,
+  isSoleAndImpaired,
+} from '../../domain/zone/state/witnesses.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
@@ -27,6 +32,9 @@ import { regainQuorum, checkFailedDirectors } from './regain-quorum.ts';
 import { isSpotPoolInstance } from '../../domain/plans/node/spot-nodes.ts';
 import type { NodeReplacePlan } from '../../domain/plans/node/regain-quorum.ts';
 import { removeMachine } from './node-remove.ts';
+import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
+import { resourceRefsByStep } from '../../domain/zone/state/zone-manifest.ts';
+import { requireOutput } from '../../domain/plan.ts';
 
 interface Replacement {
   readonly plan: NodeReplacePlan;
@@ -40,14 +48,23 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
     async plan(operation, input): Promise<Proposal<Replacement>> {
       const plan = await makePlan(operation, 'NodeReplace', input);
       const { remove, hash } = plan;
+      if (input.restart && remove.role !== 'director')
+        throw createDeclinedFailure(`${remove.machine} is no director, so it is not restarted`);
       if (plan.together)
         return { plan: { plan }, hash, action: await checkFailedDirectors(operation, input, plan) };
       const old = await describeMachine(operation, input, remove);
-      const isUnresponsive =
-        old.alive && input.orSilent === true && (await isStillUnresponsive(operation, input));
+      const hung =
+        old.alive && input.orSilent === true ? await findStillUnresponsive(operation, input) : undefined;
+      const isUnresponsive = hung !== undefined;
       if (!isUnresponsive) refuseIfRunning(input, old);
-      if (plan.inSlot || isUnresponsive) await checkQuorumIfDirector(operation, remove, old);
-      return { plan: { plan, old, isUnresponsive }, hash, action: replacementText(plan, old) };
+      // The only director has no quorum to keep once it hangs.
+      if ((plan.inSlot || isUnresponsive) && !(hung && isSoleAndImpaired(hung)))
+        await checkQuorumIfDirector(operation, remove, old);
+      return {
+        plan: { plan, old, isUnresponsive },
+        hash,
+        action: input.restart ? `start ${remove.machine} again` : replacementText(plan, old),
+      };
     },
 
     async apply(operation, input, { plan, old, isUnresponsive }) {
@@ -56,6 +73,7 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
       if (isUnresponsive)
         await (old.parts.some(isSpotPoolInstance) ? terminateMachine : stopMachine)(operation, remove);
       const before = isUnresponsive ? { ...old, alive: false } : old;
+      if (input.restart) return startAgain(operation, remove, old);
       if (plan.inSlot) return replaceMachineInPlace(operation, input, plan, before);
       if (plan.goesFirst)
         return operation.stops.replaceWithoutStop(`${join.machine.name} has joined`, async () => {
@@ -83,21 +101,25 @@ function replacementText(
 }
 
 /** Checks with EC2 and a border that the machine is still down, since the wait for the zone lock can be long. */
-async function isStillUnresponsive(
+async function findStillUnresponsive(
   operation: Operation,
   { zone, bucket, instanceId }: InputOf<'NodeReplace'>,
-): Promise<boolean> {
+): Promise<Omit<DownMachine, 'since'> | undefined> {
   const seen = await operation.read['machines.watch'](
     { bucket, zone, known: [], limitMs: 0 },
     'reading the instance states from EC2',
   );
+  const sole = findDownMachines(seen, undefined).find(
+    (one) => one.instanceId === instanceId && isSoleAndImpaired(one),
+  );
+  if (sole) return sole;
   const { directors = [] } = seen;
   const health = await operation.read['cluster.watch'](
     { directors, limitMs: 0 },
     'checking the health of the zone from a border',
     zone,
   );
-  return findDownMachines(seen, health).some((one) => one.instanceId === instanceId && isConfirmedDown(one));
+  return findDownMachines(seen, health).find((one) => one.instanceId === instanceId && isConfirmedDown(one));
 }
 
 /** Stops an unresponsive machine, so that its workloads cannot keep running next to their replacements. */
@@ -111,6 +133,24 @@ async function stopMachine(
   await operation.waitFor['instance.state']({ instanceId, until: 'stopped' }, { what: `${machine} to stop` });
 }
 
+/** EC2 usually starts a stopped instance on another host. */
+async function startAgain(
+  operation: Operation,
+  { zone, machine, instanceId }: ReplacePlan['remove'],
+  { parts }: StateOfMachineToRemove,
+): Promise<NodeReplaceResult> {
+  const privateIp = requireOutput(resourceRefsByStep(parts), instanceStep(machine), 'privateIp');
+  await operation.passCommitPoint(`${machine} is started`, () =>
+    operation.mutate['instance.switch-on']({ instanceId }, `starting ${machine}`),
+  );
+  await operation.waitFor['apiserver.ready'](
+    { address: privateIp },
+    { what: `the API server of ${machine} to be ready`, zone },
+  );
+  const same = { zone, machine, instanceId };
+  return { zone, joined: { ...same, privateIp }, removed: { ...same, removed: 0, evicted: 0 } };
+}
+
 /** EC2 cannot stop a one-time spot instance. */
 const terminateMachine = (
   operation: Operation,
@@ -122,8 +162,9 @@ const terminateMachine = (
 
 /** Throws `Declined` if the machine is running, but the request was to replace it only while it is down. */
 function refuseIfRunning(
-  { onlyOff, machine }: InputOf<'NodeReplace'>,
+  { onlyOff, restart, machine }: InputOf<'NodeReplace'>,
   { alive }: StateOfMachineToRemove,
 ): void {
-  if (onlyOff && alive) throw createDeclinedFailure(`${machine} is running again, so it is not replaced`);
+  if ((onlyOff || restart) && alive)
+    throw createDeclinedFailure(`${machine} is running again, so it is not replaced`);
 }

@@ -17,6 +17,8 @@ const watchInput = autoReplaceRulesSchema.extend({
   /** This and the following fields are state carried over from the previous run. */
   createdAt: z.string().optional(),
   off: z.array(downMachineSchema).default([]),
+  /** The working instances that EC2 is going to retire. */
+  retiring: z.array(z.string()).optional(),
   done: z.array(z.iso.datetime()).default([]),
   failed: z.record(z.string(), z.string()).default({}),
   /** The instance whose replacement users have been asked to approve. */

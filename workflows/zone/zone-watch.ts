@@ -5,6 +5,7 @@
  * 2. If EC2 reports a machine as down, or two independent checks find it unresponsive, and it stays so, start NodeReplace
  *    under the approval given when the watch was enabled. In doubtful cases that operation asks for its own approval.
  *    If the only director and its disk are lost and the zone file opts in, start EtcdRestore instead.
+ *    A machine that EC2 is going to retire is drained and replaced while it still runs.
  * 3. Once a day, start CheckDrift.
  *
  * The watch itself changes nothing. Each operation that it starts has its own undo.
@@ -40,6 +41,7 @@ import {
   isConfirmedDown,
   type DownMachine,
   type MachineStates,
+  RETIRING_STATE,
 } from '../../domain/zone/state/witnesses.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
 import {
@@ -150,16 +152,21 @@ const isZoneGone = ({ createdAt }: ZoneWatchState, seen: MachineStates): boolean
 /** Updates the state with new machine states. Forgets failed replacements and approval requests of recovered machines. */
 function withObservation(state: ZoneWatchState, seen: MachineStates): ZoneWatchState {
   const off = mergeDownMachineObservations(state.off, seen, new Date().toISOString());
-  const isOff = (id: string | undefined) => off.some(({ instanceId }) => instanceId === id);
+  const isOff = (id: string | undefined) =>
+    [...off, ...(seen.retiring ?? [])].some(({ instanceId }) => instanceId === id);
   // A director that could not be replaced while it was stopped can still be restored once it is lost.
   const awaitsRestore = (id: string) => id === seen.lostDirector && id !== state.restored?.instanceId;
+  const isDown = (id: string): boolean => off.some((one) => one.instanceId === id && isConfirmedDown(one));
+  // A failure to replace a running machine must not prevent its repair once EC2 has stopped it.
+  const hasJustFailed = (id: string): boolean => state.retiring?.includes(id) === true && isDown(id);
   const failed = Object.fromEntries(
-    Object.entries(state.failed).filter(([id]) => isOff(id) && !awaitsRestore(id)),
+    Object.entries(state.failed).filter(([id]) => isOff(id) && !awaitsRestore(id) && !hasJustFailed(id)),
   );
   return {
     ...state,
     createdAt: seen.createdAt,
     off,
+    retiring: seen.retiring?.map(({ instanceId }) => instanceId).filter((id) => !isDown(id)),
     failed,
     asked: isOff(state.asked) ? state.asked : undefined,
   };
@@ -174,7 +181,9 @@ function replacement(
   off: DownMachine,
   doubt?: string,
 ) {
-  const { machine, instanceId, since, state } = off;
+  const { machine, instanceId, since, state, soleRepair } = off;
+  const isDown = state !== RETIRING_STATE;
+  const restart = soleRepair === 'restart' && !['shutting-down', 'terminated'].includes(state);
   const input: StartInput<'NodeReplace'> = {
     zone,
     environment,
@@ -182,15 +191,16 @@ function replacement(
     machine,
     instanceId,
     actor: zoneWatchInitiatorName(zone),
-    reason: `${machineStateText(off)} since ${since}; ${doubt ?? `${approvedBy} approved automatic replacement`}`,
-    // The machine's pods are already lost.
-    force: true,
-    onlyOff: true,
+    reason: `${machineStateText(off)}${isDown ? ` since ${since}` : ''}; ${doubt ?? `${approvedBy} approved automatic replacement`}`,
+    // The pods of a machine that is down are already lost.
+    force: isDown,
+    onlyOff: isDown,
+    ...(restart && { restart }),
     questionDeadlineMs: HOUR,
     ...(state === UNRESPONSIVE_STATE ? { orSilent: true } : {}),
     ...(doubt === undefined ? {} : { doubt }),
   };
-  const staticSummary = `Replace ${machine}, which is ${state}`;
+  const staticSummary = `${restart ? 'Restart' : 'Replace'} ${machine}, which is ${state}`;
   return { workflowId: `replace-${zone}-${machine}`, args: [input], parentClosePolicy, staticSummary };
 }
 

@@ -9,6 +9,7 @@ import {
   UNRESPONSIVE_STATE,
   type DownMachine,
   type MachineStates,
+  isSoleAndImpaired,
 } from '../state/witnesses.ts';
 
 /** The limits that a user approves once for all automatic replacements. */
@@ -61,7 +62,7 @@ export interface ReplacementDecision {
   readonly againMs?: number;
 }
 
-interface Observation extends Pick<MachineStates, 'machines' | 'names' | 'lostDirector'> {
+interface Observation extends Pick<MachineStates, 'machines' | 'names' | 'lostDirector' | 'retiring'> {
   readonly off: readonly DownMachine[];
   /**
    * True if no API server is reachable. An unresponsive machine might then be healthy but behind a network partition.
@@ -89,6 +90,10 @@ export function decideReplacement(
     .filter(isConfirmedDown)
     .filter(({ instanceId, state }) => failed[instanceId] === undefined && state !== NO_INSTANCE_STATE)
     .toSorted((a, b) => a.since.localeCompare(b.since));
+  // A retirement is days away, so it waits until the rest of the zone works.
+  const retiring = seen.retiring?.find(({ instanceId }) => failed[instanceId] === undefined);
+  if (retiring && found.length === 0 && !seen.isBlind)
+    candidates.push({ ...retiring, since: new Date(now - afterMs).toISOString() });
   // No other machine can be replaced while the zone has no director.
   const first = candidates.find(({ instanceId }) => instanceId === seen.lostDirector) ?? candidates[0];
   const waiting = found.find(({ state }) => state === NO_INSTANCE_STATE);
@@ -99,7 +104,7 @@ export function decideReplacement(
       ? {}
       : { because: 'a machine that runs is replaced by the word of two witnesses' };
   const leftMs = Date.parse(first.since) + afterMs - now;
-  const isCutOff = seen.isBlind === true && first.state === UNRESPONSIVE_STATE;
+  const isCutOff = seen.isBlind === true && first.state === UNRESPONSIVE_STATE && !isSoleAndImpaired(first);
   const partition =
     outageReason(seen) ?? (isCutOff ? 'no API server is reached, so it may only be cut off' : undefined);
   if (partition !== undefined)

@@ -11,9 +11,13 @@ import {
 import { parseMachineName } from '../layout/machine-names.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, resourceRefsByStep, type ZoneManifest } from './zone-manifest.ts';
+import { machinesInRole } from './control-plane.ts';
+import { etcdVolumeStep } from '../steps/slot-steps.ts';
 
 /** State of a machine that EC2 reports as running but that does not respond. */
 export const UNRESPONSIVE_STATE = 'silent';
+
+export const RETIRING_STATE = 'scheduled for retirement';
 /**
  * State of a director that is in the manifest but has no instance. Its name is then used in place of an instance id.
  */
@@ -27,6 +31,8 @@ const off = {
   state: z.string(),
   /** For a `silent` machine, the sources that report it as unresponsive. */
   witnesses: z.array(z.enum(FAILURE_DETECTORS)).optional(),
+  /** Set for the zone's only border or director: how it is repaired. */
+  soleRepair: z.enum(['replace', 'restart']).optional(),
 };
 export const downMachineSchema = z.strictObject({ ...off, since: z.iso.datetime() });
 /** A machine in the manifest that is stopped or unresponsive, and the time when that was first seen. */
@@ -49,6 +55,23 @@ export interface MachineStates {
   readonly impaired?: readonly string[];
   /** The instance id of the only director, if it and its disk are gone and the zone file has `selfReplace.restore`. */
   readonly lostDirector?: string;
+  /** By the instance ids of the only border and the only director. Absent while no machine is down or impaired. */
+  readonly soleRepairs?: Readonly<Record<string, DownMachine['soleRepair']>>;
+  /** Running machines that EC2 has scheduled to stop. Absent if there are none. */
+  readonly retiring?: readonly Omit<DownMachine, 'since'>[];
+}
+
+/** The only director can be replaced while it is down only if its etcd has a volume of its own. */
+export function soleRepairsOf(manifest: ZoneManifest): NonNullable<MachineStates['soleRepairs']> {
+  const refs = resourceRefsByStep(manifest.made);
+  return Object.fromEntries(
+    ['border', 'director'].flatMap((role) => {
+      const [machine = '', ...others] = machinesInRole(manifest, role);
+      const id = refs.get(instanceStep(machine))?.id;
+      if (id === undefined || others.length > 0) return [];
+      return [[id, role === 'border' || refs.has(etcdVolumeStep(machine)) ? 'replace' : 'restart']];
+    }),
+  );
 }
 
 export function directorsInZoneManifest(manifest: ZoneManifest): Director[] {
@@ -75,19 +98,21 @@ export const unhealthyInstanceKeys = ({
  * @param health `undefined` if the zone's Temporal worker is not responding
  */
 export function findDownMachines(
-  { off, names = {}, impaired = [] }: MachineStates,
+  { off, names = {}, impaired = [], soleRepairs = {} }: MachineStates,
   health: ClusterHealth | undefined,
 ): MachineStates['off'] {
   const reports = { ...health?.silent, EC2: impaired };
+  const repairOf = (id: string): Pick<DownMachine, 'soleRepair'> =>
+    id in soleRepairs ? { soleRepair: soleRepairs[id] } : {};
   const silent = Object.entries(names).flatMap(([instanceId, machine]) => {
     const witnesses = FAILURE_DETECTORS.filter((witness) => reports[witness]?.includes(instanceId));
     const isOff = off.some((one) => one.instanceId === instanceId);
     return isOff || witnesses.length === 0
       ? []
-      : [{ machine, instanceId, state: UNRESPONSIVE_STATE, witnesses }];
+      : [{ machine, instanceId, state: UNRESPONSIVE_STATE, witnesses, ...repairOf(instanceId) }];
   });
   return truncateDownMachineList([
-    ...off,
+    ...off.map((one) => ({ ...one, ...repairOf(one.instanceId) })),
     ...silent.filter(isConfirmedDown),
     ...silent.filter((one) => !isConfirmedDown(one)),
   ]);
@@ -96,8 +121,12 @@ export function findDownMachines(
 /**
  * Whether a machine counts as down. If it is running, two sources must report it, since one might itself be cut off.
  */
-export const isConfirmedDown = ({ state, witnesses = [] }: MachineStates['off'][number]): boolean =>
-  state !== UNRESPONSIVE_STATE || witnesses.length >= 2;
+export const isConfirmedDown = (one: MachineStates['off'][number]): boolean =>
+  one.state !== UNRESPONSIVE_STATE || (one.witnesses ?? []).length >= 2 || isSoleAndImpaired(one);
+
+/** The other sources fail with the only border or director, so EC2's status checks are enough for these machines. */
+export const isSoleAndImpaired = ({ soleRepair, witnesses = [] }: MachineStates['off'][number]): boolean =>
+  soleRepair !== undefined && witnesses.includes('EC2');
 
 /** If more than this fraction of the machines is down, the cause is assumed to be a wider outage. */
 const OUTAGE_FRACTION = 0.3;

@@ -243,3 +243,33 @@ decisionTable(
     },
   ],
 );
+
+const only = { machine: 'director-0', instanceId: world.idOf('machines/director-0/instance'), restart: true };
+
+decisionTable({ type: 'NodeReplace', world, input: only }, [
+  { when: 'the director to restart is running', then: 'Declined', changes: [] },
+  {
+    when: 'the machine to restart is no director',
+    input,
+    then: 'Declined',
+    message: /no director/,
+    changes: [],
+  },
+  {
+    when: 'the only director hangs, and has no etcd volume',
+    input: { orSilent: true },
+    answers: {
+      'machines.watch': () => ({
+        active: true,
+        machines: 3,
+        off: [],
+        names: { [only.instanceId]: only.machine },
+        impaired: [only.instanceId],
+        soleRepairs: { [only.instanceId]: 'restart' },
+      }),
+      'etcd.spares': fails('GateFailed'),
+    },
+    then: 'done',
+    changes: ['instance.switch-off', 'instance.switch-on'],
+  },
+]);

@@ -63,6 +63,9 @@ export const defaultResponses: Responses = {
   'instance.switch-off': ({ instanceId }, world) => {
     world.off = [...world.off, instanceId];
   },
+  'instance.switch-on': ({ instanceId }, world) => {
+    world.off = world.off.filter((id) => id !== instanceId);
+  },
   'cluster.watch': () => ({ layers: [], silent: {} }),
   'zone.watched': nothing,
   'zone.tagged': nothing,
