@@ -358,6 +358,18 @@ const contextFields = z.strictObject({
     description:
       'The approval policy: who may start and approve operations. It takes effect only in the contexts of the "workflows" and "pki" Temporal workers and the zone proxy. Default: anyone with direct access to Temporal may, and actors are not verified.',
   }),
+  alerts: z
+    .strictObject({
+      email: z.email('an email address, e.g. "ops@example.com"').meta({
+        description:
+          'The address that gets alarms, failures and open questions. AWS first sends it a link to confirm.',
+      }),
+    })
+    .exactOptional()
+    .meta({
+      description:
+        'Where the control plane of "zonewright control-plane up" reports trouble. Default: it has no alarms.',
+    }),
   sourceImage: z.string().min(3).exactOptional().meta({
     description:
       'The source AMI for image recipes that do not specify one: an AMI id, the name of an image in this account, or owner/name. Default: the official Debian 12 image.',

@@ -9,6 +9,7 @@ import { isAccessDenied } from '../doctor/skipping.ts';
 import { createSetupChangeSet, planAccountSetup } from '../setup/account.ts';
 import { discardChangeSet, executeChangeSet } from '../setup/change-set.ts';
 import type { ControlPlaneAccount, Installer } from './installer.ts';
+import { ALERT_ACTIONS } from './alerts.ts';
 
 const KINDS: readonly Kind[] = [
   'vpc',
@@ -49,7 +50,11 @@ export function actionsDeniedToAdministrator({
   context,
   caller,
 }: ControlPlaneAccount): Promise<string[]> {
-  const actions = new Set([...SETUP_ACTIONS, ...KINDS.flatMap((kind) => resources[kind].actions)]);
+  const actions = new Set([
+    ...SETUP_ACTIONS,
+    ...(context.alerts ? ALERT_ACTIONS : []),
+    ...KINDS.flatMap((kind) => resources[kind].actions),
+  ]);
   if (context.environment.publicDomain === false) actions.delete('route53:CreateHostedZone');
   return deniedToCaller(aws, context.aws.region, caller.arn, [...actions]).catch((error: unknown) => {
     if (isAccessDenied(error)) return ['iam:GetRole or iam:SimulatePrincipalPolicy'];

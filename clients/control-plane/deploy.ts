@@ -2,14 +2,18 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError } from '../../connections/errors.ts';
 import type { Deployment, Installation } from '../../domain/control-plane/installation.ts';
-import { MACHINE_FILE, type MachineFile } from '../../domain/control-plane/machine.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { renderCloudConfig } from '../../machine/user-data.ts';
-import type { Installer } from './installer.ts';
-import { readStatus } from './status.ts';
+import type { Installer, ControlPlaneAccount } from './installer.ts';
+import { readStatus, withSafeguardWarnings } from './status.ts';
 import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
 import { readMachineLog } from './machine-log.ts';
+import { renderUserData } from './machine.ts';
+import { reconnect } from './zones.ts';
+import { planPlacement, machineLines } from './placement.ts';
+import { changeAlertEmail, alertEmailOf } from './alerts.ts';
+import { assertAdministrator } from './account.ts';
+import { ensureGroup, removeGroups } from './replacement-group.ts';
 
 const POLL_MS = 3_000;
 const GIVE_UP_MS = 10 * MINUTE;
@@ -21,16 +25,12 @@ export async function deployOnNewInstance(
   installer: Installer,
   planned: Installation,
 ): Promise<ControlPlaneStatus> {
-  const { context, bucket } = installer.account;
   const record = { ...planned, machineNumber: planned.machineNumber + 1 };
-  const machine: MachineFile = { region: context.aws.region, bucket, machineNumber: record.machineNumber };
-  const userData = renderCloudConfig('the control plane', {
-    files: [{ path: MACHINE_FILE, content: JSON.stringify(machine), permissions: '0644' }],
-    commands: [['systemctl', 'start', '--no-block', 'zonewright-server.service']],
-  });
+  const userData = renderUserData(installer.account, record);
   // The old machine stops serving once the record is saved, so Temporal must be ready by then.
   await installer.session();
   await installer.save(record);
+  await removeGroups(installer);
   installer.progress(`launching a ${record.wanted.instanceType} from ${record.wanted.imageId}`);
   await installer.save({ ...record, ...(await installer.run('LaunchControlPlane', record, userData)) });
   return waitUntilHealthy(installer);
@@ -45,11 +45,21 @@ export async function deployInPlace(
   return waitUntilHealthy(installer);
 }
 
-/** Records that the command has ended with a healthy control plane. */
+/** Puts a healthy control plane under the care of AWS, and records that the command has ended. */
 export async function finish(installer: Installer, status: ControlPlaneStatus): Promise<ControlPlaneStatus> {
-  const { record } = installer;
+  const { account, record, progress } = installer;
+  await installer.lock();
+  // The control plane works without a group, and `status` keeps warning.
+  await ensureGroup(installer).catch((error: unknown) =>
+    progress(`warning: cannot create the Auto Scaling group: ${reasonOf(error)}`),
+  );
+  await changeAlertEmail(
+    account,
+    await alertEmailOf(account, record.lastHealthy),
+    await alertEmailOf(account, record.wanted),
+  );
   await installer.save({ ...record, lastHealthy: record.wanted, unfinished: undefined });
-  return { ...status, unfinished: null };
+  return withSafeguardWarnings(account, record, { ...status, unfinished: null });
 }
 
 /** @throws {ClientError} if the change was not healthy, after going back to `lastHealthy` */
@@ -59,6 +69,13 @@ export async function deployOrGoBack(
   change: Pick<Installation, 'unfinished' | 'wanted'>,
   lastHealthy: Deployment,
 ): Promise<ControlPlaneStatus> {
+  const { unfinished, adoptedVolume, volumeNumber } = installer.record;
+  async function complete(healthy: ControlPlaneStatus): Promise<ControlPlaneStatus> {
+    // A failed `up` can have left a new volume or address.
+    if (unfinished === 'up' || adoptedVolume !== volumeNumber)
+      for (const line of await reconnect(installer)) installer.progress(line);
+    return finish(installer, healthy);
+  }
   let status: ControlPlaneStatus;
   try {
     status = await deploy(installer, { ...installer.record, ...change });
@@ -73,14 +90,14 @@ export async function deployOrGoBack(
         });
       },
     );
-    await finish(installer, restored);
+    await complete(restored);
     throw new ClientError(
       'failed',
       `The ${change.unfinished} failed, so the control plane went back to ${lastHealthy.imageId} and its earlier settings`,
       { cause: error },
     );
   }
-  return finish(installer, status);
+  return complete(status);
 }
 
 async function waitUntilHealthy({ account, record, progress }: Installer): Promise<ControlPlaneStatus> {
@@ -108,13 +125,26 @@ export const needsUpError = (command: string, why: string): ClientError =>
     expectation: '"zonewright control-plane up" first',
   });
 
-/** Returns what the command would go back to. @throws {ClientError} if another command has left its work unfinished */
+/** Returns what the command would go back to. @throws {ClientError} if the control plane is half installed or half removed */
 export function requireLastHealthy(
   { lastHealthy, unfinished }: Installation,
   command: 'update' | 'upgrade',
 ): Deployment {
-  if (lastHealthy !== undefined && (unfinished ?? command) === command) return lastHealthy;
+  if (lastHealthy !== undefined && unfinished !== 'down') return lastHealthy;
   throw new ClientError('refused', `Cannot ${command} the control plane: "${unfinished}" has not finished`, {
     expectation: `"zonewright control-plane ${unfinished}" first`,
   });
+}
+
+/** Checks that a new instance can have the present volume and address, and returns the lines of its plan. */
+export async function planNewInstance(
+  account: ControlPlaneAccount,
+  command: string,
+  instanceType: string,
+): Promise<string[]> {
+  await assertAdministrator(account);
+  const placement = await planPlacement(account, instanceType);
+  if (!placement.keepsVolume || !placement.keepsAddress)
+    throw needsUpError(command, 'its volume or its address is lost');
+  return machineLines(account, instanceType, placement);
 }

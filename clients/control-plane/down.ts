@@ -14,6 +14,9 @@ import { findInterruptedBakes, listServerImages, removeInterruptedBakes } from '
 import { existingZones, zonesConnectedElsewhere } from './zones.ts';
 import { splitHostPort } from '../../domain/network/host-port.ts';
 import type { Remaining } from '../../domain/control-plane/results.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { removeGroups } from './replacement-group.ts';
+import { changeAlertEmail, alertEmailOf } from './alerts.ts';
 
 export async function planDown(installer: Installer): Promise<ControlPlaneChange<readonly Remaining[]>> {
   const { account } = installer;
@@ -50,6 +53,14 @@ async function removeInstallation(installer: Installer): Promise<void> {
   const { aws, bucket, context } = installer.account;
   await installer.save({ ...installer.record, unfinished: 'down' });
   installer.progress("deleting the control plane's resources");
+  const { account, record } = installer;
+  for (const deployment of [record.wanted, record.lastHealthy])
+    await alertEmailOf(account, deployment).then(
+      (email) => changeAlertEmail(account, email, undefined),
+      // Lost settings must not keep an instance running.
+      (error: unknown) => installer.progress(`warning: any alarms stay in CloudWatch: ${reasonOf(error)}`),
+    );
+  await removeGroups(installer);
   await installer.run('RemoveControlPlane', installer.record.id);
   if (isInContext(installer.account)) disconnectContextFile(context);
   await installer.lock();

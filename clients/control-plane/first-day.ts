@@ -15,9 +15,11 @@ import { controlPlaneQuotaNeeds } from './placement.ts';
 import { deniedToCaller } from '../doctor/permissions.ts';
 import { existingZones } from './zones.ts';
 import { isAccessDenied } from '../doctor/skipping.ts';
+import { GROUP_ACTIONS } from './replacement-group.ts';
 
-/** What the user's own credentials need for a zone, its secrets and the self-test, besides installing the control plane. */
+/** What the user's own credentials need for the Auto Scaling group, a zone, its secrets and the self-test, besides installing the control plane. */
 const LATER_ACTIONS = [
+  ...GROUP_ACTIONS,
   'ec2:DescribeSnapshots',
   'kms:Encrypt',
   's3:DeleteObjectVersion',

@@ -1,11 +1,11 @@
 /** The log of the control plane's machine. It reaches the bucket only if the volume, the network and the role work. */
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { instanceStep } from '../../domain/plans/control-plane/steps.ts';
 import type { Installation } from '../../domain/control-plane/installation.ts';
-import { isReportOutdated } from './status.ts';
+import { isReportOutdated, isReportOf } from './status.ts';
 import { readConsoleLines } from '../access/boot-logs.ts';
 import type { ControlPlaneAccount } from './installer.ts';
 import { readReport } from './state/documents.ts';
+import { findInstance } from './machine.ts';
 
 const CONSOLE_LINES = 200;
 
@@ -15,12 +15,10 @@ export async function readMachineLog(
   record: Installation,
 ): Promise<readonly string[]> {
   const report = await readReport(account);
-  const instanceId = record.resources[instanceStep(record)];
+  const instance = await findInstance(account, record);
+  const instanceId = instance?.InstanceId;
   const reported = report?.log ?? [];
-  if (
-    instanceId === undefined ||
-    (report?.machineNumber === record.machineNumber && !isReportOutdated(report))
-  )
+  if (instanceId === undefined || (isReportOf(record, instance, report) && !isReportOutdated(report)))
     return reported;
   const lines = await readConsoleLines(account.aws, instanceId, true).catch((error: unknown) => [
     `cannot be read: ${reasonOf(error)}`,

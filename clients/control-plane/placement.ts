@@ -114,7 +114,7 @@ export async function machineLines(
     ? "a new volume with the bucket's last copy of Temporal's database; each zone is then adopted"
     : 'a new encrypted volume';
   return [
-    `instance  a new ${instanceType} in ${availabilityZone}, in a VPC of its own`,
+    `instance  a new ${instanceType} in ${availabilityZone}, in a VPC of its own; an Auto Scaling group replaces it if it fails`,
     `address   ${(keepsAddress && found?.address) || 'a new Elastic IP'}, with ports ${Object.values(CONTROL_PLANE_PORTS).join(' and ')} open to the internet`,
     `data      ${keepsVolume ? 'the existing volume' : newVolume}`,
     `cost      ${costsText(controlPlaneCosts(context.aws.region, await readPrices(context.prices), instanceType, context.environment.publicDomain))}`,

@@ -1,5 +1,4 @@
 /** Judges the control plane by EC2, by the machine's own report, and by using it from this computer. */
-import { describeInstances } from '../../connections/ec2-readers.ts';
 import { probe } from '../../connections/temporal-probe.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { personWithArn } from '../../domain/access.ts';
@@ -17,6 +16,10 @@ import { connectedContext } from './local-context.ts';
 import { readReport, readSettings } from './state/documents.ts';
 import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
 import { lastingIdentity } from '../../domain/aws/identities.ts';
+import { findInstance } from './machine.ts';
+import type { Instance } from '@aws-sdk/client-ec2';
+import { groupWarnings } from './replacement-group.ts';
+import { alertWarnings, alertEmailOf } from './alerts.ts';
 
 /** Allows for a long copy of the database, and for this computer's clock. */
 const OUTDATED_MS = 10 * REPORT_INTERVAL_MS;
@@ -26,22 +29,19 @@ export async function readStatus(
   record: Installation,
 ): Promise<ControlPlaneStatus> {
   const { wanted, availabilityZone } = record;
-  const instanceId = record.resources[instanceStep(record)] ?? null;
-  const [instance] =
-    instanceId === null
-      ? []
-      : await describeInstances(account.aws, [{ Name: 'instance-id', Values: [instanceId] }]);
+  const instance = await findInstance(account, record);
+  const instanceId = instance?.InstanceId ?? record.resources[instanceStep(record)] ?? null;
   const instanceState = instance?.State?.Name ?? 'missing';
   const last = await readReport(account);
-  const report =
-    last?.machineNumber === record.machineNumber && last.settings === wanted.settings ? last : undefined;
+  const report = isReportOf(record, instance, last) && last.settings === wanted.settings ? last : undefined;
   const inside = instanceState === 'running' ? problemsIn(report) : [`the instance is ${instanceState}`];
   const { problems = [], warnings = [] } =
     inside.length > 0 ? { problems: inside } : await checkFromOutside(account, record);
   return {
     healthy: problems.length === 0,
     problems,
-    warnings: [...(report?.warnings ?? []), ...warnings],
+    warnings: [...(report?.warnings ?? []), ...(report?.overdueBackups ?? []), ...warnings],
+    usage: report?.usage ?? null,
     address: record.address ?? null,
     release: wanted.release,
     imageId: wanted.imageId,
@@ -55,12 +55,51 @@ export async function readStatus(
   };
 }
 
+/** Adds what would keep a failure from being repaired or reported. */
+export async function withSafeguardWarnings(
+  account: ControlPlaneAccount,
+  record: Installation,
+  status: ControlPlaneStatus,
+): Promise<ControlPlaneStatus> {
+  return { ...status, warnings: [...status.warnings, ...(await safeguardWarnings(account, record))] };
+}
+
+export async function safeguardWarnings(
+  account: ControlPlaneAccount,
+  record: Installation,
+): Promise<string[]> {
+  const found = await Promise.all([
+    groupWarnings(account, record).catch(
+      (error: unknown) => `cannot check the Auto Scaling group: ${reasonOf(error)}`,
+    ),
+    alertEmailOf(account, record.wanted)
+      .then((email) => alertWarnings(account, email))
+      .catch((error: unknown) => `cannot check the alarms: ${reasonOf(error)}`),
+  ]);
+  return found.flat();
+}
+
+/** A replacement has the number of the lost instance, whose last report is still in the bucket. */
+export const isReportOf = (
+  { machineNumber }: Installation,
+  instance: Instance | undefined,
+  report: MachineReport | undefined,
+): report is MachineReport =>
+  report?.machineNumber === machineNumber && Date.parse(report.at) >= Number(instance?.LaunchTime ?? 0);
+
 export const isReportOutdated = ({ at }: MachineReport): boolean => Date.now() - Date.parse(at) > OUTDATED_MS;
+
+/** In the words of our own check, and of SQLite. */
+const DAMAGE = /database is damaged|disk image is malformed|file is not a database/;
 
 function problemsIn(report: MachineReport | undefined): readonly string[] {
   if (report === undefined) return ['the machine has not reported yet'];
   if (isReportOutdated(report)) return [`the machine has not reported since ${report.at}`];
-  return report.problems;
+  const isDamaged = report.problems.length > 0 && report.log.slice(-100).some((line) => DAMAGE.test(line));
+  return [
+    ...report.problems,
+    ...(isDamaged ? ['the database is damaged: run "zonewright control-plane up --restore-database"'] : []),
+  ];
 }
 
 /** Logs in and runs a workflow. An administrator who is not in `people` can only try the port. */
@@ -90,6 +129,11 @@ export const statusText = (status: ControlPlaneStatus): string =>
     `release   ${status.release} (${status.imageId})`,
     `instance  ${status.instanceId ?? 'none'}, ${status.instanceType} in ${status.availabilityZone}`,
     `database  ${status.databaseCopiedAt === null ? 'not copied by this machine yet' : `copied to the bucket at ${status.databaseCopiedAt}`}`,
+    ...(status.usage
+      ? [
+          `in use    ${status.usage.memoryPercent}% of the memory, ${status.usage.dataVolumePercent}% of the data volume, ${status.usage.rootVolumePercent}% of the root volume`,
+        ]
+      : []),
     ...status.warnings.map((warning) => `warning: ${warning}`),
     ...(status.unfinished === null
       ? []

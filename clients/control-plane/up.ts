@@ -1,6 +1,6 @@
 /** `control-plane up`: installs the control plane, or brings back one that was lost. */
 import { randomUUID } from 'node:crypto';
-import { contextPath, loadContext, SANDBOX_CONTEXT_NAME } from '../../connections/contexts.ts';
+import { contextPath, SANDBOX_CONTEXT_NAME } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { probe } from '../../connections/temporal-probe.ts';
 import { createProxyCa } from '../../connections/zone-proxy-ca.ts';
@@ -10,6 +10,7 @@ import {
   type Deployment,
   type Installation,
   type ServerSettings,
+  CONTROL_PLANE_KEYS,
 } from '../../domain/control-plane/installation.ts';
 import { CONTROL_PLANE_MACHINE, CONTROL_PLANE_ROLE } from '../../domain/control-plane/machine.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
@@ -17,24 +18,25 @@ import { dnsDelegationIssues } from '../../planning/account/delegation.ts';
 import { assertAdministrator, planAccountChange } from './account.ts';
 import { deployOnNewInstance, finish } from './deploy.ts';
 import type { ControlPlaneAccount, ControlPlaneChange, Installer } from './installer.ts';
-import { connectContextFile } from './local-context.ts';
 import { machineLines, planPlacement, type Placement } from './placement.ts';
 import { listServerImages, prepareServerImage } from './server-image.ts';
 import { readServerFiles, serverContextOf, storeSettings } from './settings.ts';
 import { readSettings } from './state/documents.ts';
 import { readStatus } from './status.ts';
 import { planThisRelease } from './upgrade.ts';
-import { adoptZones, existingZones, zonesConnectedElsewhere } from './zones.ts';
+import { existingZones, reconnect } from './zones.ts';
 import type { UpResult } from '../../domain/control-plane/results.ts';
 import { planFirstUser } from './first-user.ts';
 import { checkFirstDay } from './first-day.ts';
 import { planAvailabilityZones } from './first-zone.ts';
+import { listObjects } from '../../connections/zone-store.ts';
 
 export interface UpOptions {
   readonly instanceType?: string;
   readonly availabilityZone?: string;
   readonly files?: string;
   readonly takeOver?: boolean;
+  readonly restoreDatabase?: boolean;
 }
 
 export async function planUp(
@@ -80,6 +82,7 @@ async function planInstallation(
       ...setup.plan,
       `image     release ${ZONEWRIGHT_VERSION}, baked from this installation`,
       ...(await machineLines(account, instanceType, placement)),
+      `alerts    ${context.alerts ? `two CloudWatch alarms, failures and questions go to ${context.alerts.email}` : 'none, because the context has no "alerts.email"'}`,
       ...user.plan,
       `context   ${contextPath(context.name)} is pointed at the control plane`,
       ...(zoneFile?.plan ?? []),
@@ -160,7 +163,7 @@ async function planRecovery(
   const { account, record } = installer;
   await assertAdministrator(account);
   const { healthy, problems } = await readStatus(account, record);
-  if (healthy && record.unfinished === undefined)
+  if (healthy && record.unfinished === undefined && !options.restoreDatabase)
     throw new ClientError('refused', `The control plane is already up and healthy at ${record.address}`, {
       expectation: `"zonewright control-plane update" for a changed context, "zonewright control-plane upgrade" for another release, or "zonewright context login --bucket ${account.bucket}" to use it`,
     });
@@ -173,12 +176,18 @@ async function planRecovery(
       },
     );
   const { instanceType = lastHealthy.instanceType } = options;
-  const placement = await planPlacement(account, instanceType, options.availabilityZone);
+  if (options.restoreDatabase) await assertHasDatabaseCopy(account);
+  // The damaged database stays on its volume.
+  const placement = {
+    ...(await planPlacement(account, instanceType, options.availabilityZone)),
+    ...(options.restoreDatabase && { keepsVolume: false }),
+  };
+  const state = record.unfinished ? `an interrupted "${record.unfinished}"` : 'no problem';
   const hasImage = (await listServerImages(account)).some(({ id }) => id === lastHealthy.imageId);
   const release = hasImage ? undefined : await planThisRelease(installer, lastHealthy);
   return {
     plan: [
-      `found     ${healthy ? `an interrupted "${record.unfinished}"` : problems.join('; ')}`,
+      `found     ${healthy ? state : problems.join('; ')}`,
       ...(release?.plan ?? [
         `image     ${lastHealthy.imageId}, release ${lastHealthy.release}, with the stored settings`,
       ]),
@@ -192,6 +201,15 @@ async function planRecovery(
         placement,
       ),
   };
+}
+
+async function assertHasDatabaseCopy({ aws, bucket }: ControlPlaneAccount): Promise<void> {
+  if ((await listObjects(aws, bucket, CONTROL_PLANE_KEYS.database)).length > 0) return;
+  throw new ClientError(
+    'refused',
+    `Cannot restore the database: "${bucket}/${CONTROL_PLANE_KEYS.database}" does not exist`,
+    { expectation: "that object; restore it from the bucket's old versions" },
+  );
 }
 
 async function start(
@@ -213,20 +231,7 @@ async function start(
         '"zonewright control-plane up" to try again, or "zonewright control-plane down" to delete it',
     });
   });
-  const { address = '', adoptedVolume } = installer.record;
-  connectContextFile(account.context, await readSettings(account, planned.wanted), address);
-  const unadopted =
-    adoptedVolume === volumeNumber ? [] : await adoptZones(installer, loadContext(account.context.name));
-  await installer.save({ ...installer.record, adoptedVolume: volumeNumber });
-  const moved = await zonesConnectedElsewhere(account, address);
-  const next = [
-    ...unadopted,
-    ...moved.map(
-      (zone) =>
-        `Run "zonewright zone update FILE --zone-proxy" with the file of ${zone}, whose borders have another address for the control plane.`,
-    ),
-    ...(await delegationAdvice(account)),
-  ];
+  const next = [...(await reconnect(installer)), ...(await delegationAdvice(account))];
   return { ...(await finish(installer, status)), next };
 }
 

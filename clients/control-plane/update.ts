@@ -1,6 +1,13 @@
 /** `control-plane update`: gives the control plane this computer's context, and restarts its servers. */
 import { iamNamingOf } from '../../domain/aws/account-names.ts';
-import { deployInPlace, deployOrGoBack, needsUpError, requireLastHealthy } from './deploy.ts';
+import {
+  deployInPlace,
+  deployOrGoBack,
+  needsUpError,
+  requireLastHealthy,
+  deployOnNewInstance,
+  planNewInstance,
+} from './deploy.ts';
 import type { ControlPlaneChange, Installer } from './installer.ts';
 import { readServerFiles, serverContextOf, settingsDifferences, storeSettings } from './settings.ts';
 import { readSettings } from './state/documents.ts';
@@ -41,19 +48,29 @@ export async function planNewSettings(
   const after = await change(before);
   const [was, now] = [sharedContextOf(before), sharedContextOf(after)];
   assertNoUserIsFreed(was, now, contextPath(account.context.name));
+  // After these commands the instance may be missing, or run another image.
+  const replaces = record.unfinished === 'up' || record.unfinished === 'upgrade';
+  const machine = replaces ? await planNewInstance(account, 'update', lastHealthy.instanceType) : [];
   const { instanceState } = await readStatus(account, record);
-  if (instanceState !== 'running') throw needsUpError('update', `its instance is ${instanceState}`);
+  if (!replaces && instanceState !== 'running')
+    throw needsUpError('update', `its instance is ${instanceState}`);
   const differences = settingsDifferences(before, after);
   return {
     plan: [
       ...(differences.length === 0 ? ['the settings do not change'] : differences),
+      ...machine,
       ...sharedRoleWarnings(was.people ?? {}, now.people ?? {}),
       ...(after.slack && now.approvals && !now.approvals.slack ? [UNTIED_SLACK_USERS] : []),
     ],
     question: "Restart the control plane's servers with these settings?",
     async apply() {
       const wanted = { ...lastHealthy, settings: await storeSettings(account, after) };
-      return deployOrGoBack(installer, deployInPlace, { unfinished: 'update', wanted }, lastHealthy);
+      return deployOrGoBack(
+        installer,
+        replaces ? deployOnNewInstance : deployInPlace,
+        { unfinished: 'update', wanted },
+        lastHealthy,
+      );
     },
   };
 }

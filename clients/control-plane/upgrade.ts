@@ -1,13 +1,12 @@
 /** `control-plane upgrade`: replaces the instance with one that runs this release. */
 import { type Deployment, sharedContextOf } from '../../domain/control-plane/installation.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
-import { assertAdministrator, planAccountChange } from './account.ts';
-import { deployOnNewInstance, deployOrGoBack, needsUpError, requireLastHealthy } from './deploy.ts';
+import { planAccountChange } from './account.ts';
+import { deployOnNewInstance, deployOrGoBack, requireLastHealthy, planNewInstance } from './deploy.ts';
 import type { ControlPlaneChange, Installer } from './installer.ts';
-import { machineLines, planPlacement } from './placement.ts';
 import { prepareServerImage } from './server-image.ts';
 import { readSettings } from './state/documents.ts';
-import { readStatus } from './status.ts';
+import { readStatus, withSafeguardWarnings } from './status.ts';
 import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
 
 export interface UpgradeOptions {
@@ -21,14 +20,11 @@ export async function planUpgrade(
 ): Promise<ControlPlaneChange<ControlPlaneStatus>> {
   const { account, record } = installer;
   const lastHealthy = requireLastHealthy(record, 'upgrade');
-  await assertAdministrator(account);
   const { instanceType = lastHealthy.instanceType } = options;
-  const placement = await planPlacement(account, instanceType);
-  if (!placement.keepsVolume || !placement.keepsAddress)
-    throw needsUpError('upgrade', 'its volume or its address is lost');
+  const machine = await planNewInstance(account, 'upgrade', instanceType);
   const release = await planThisRelease(installer, lastHealthy, options.securityUpdates);
   return {
-    plan: [...release.plan, ...(await machineLines(account, instanceType, placement))],
+    plan: [...release.plan, ...machine],
     question:
       'Upgrade the control plane? Zones keep serving, and operations wait while its instance is replaced.',
     async apply() {
@@ -37,7 +33,7 @@ export async function planUpgrade(
       if (!isSame || record.unfinished !== undefined)
         return deployOrGoBack(installer, deployOnNewInstance, { unfinished: 'upgrade', wanted }, lastHealthy);
       installer.progress('the control plane already has this image');
-      return readStatus(account, record);
+      return withSafeguardWarnings(account, record, await readStatus(account, record));
     },
   };
 }

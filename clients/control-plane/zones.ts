@@ -1,5 +1,5 @@
 /** The zones that depend on the control plane. */
-import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { type ZonewrightContext, loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
@@ -11,6 +11,8 @@ import { currentUserIdentity } from '../runs/actor.ts';
 import type { ControlPlaneAccount, Installer } from './installer.ts';
 import { splitHostPort } from '../../domain/network/host-port.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
+import { connectContextFile } from './local-context.ts';
+import { readSettings } from './state/documents.ts';
 
 const ADOPTION_WAIT_MS = 5 * MINUTE;
 
@@ -37,7 +39,7 @@ export const zonesConnectedElsewhere = async (
  *
  * @returns what the user still has to do
  */
-export async function adoptZones(installer: Installer, context: ZonewrightContext): Promise<string[]> {
+async function adoptZones(installer: Installer, context: ZonewrightContext): Promise<string[]> {
   const zones = await existingZones(installer.account);
   const adoptions = zones.map((zone) =>
     adopt(installer, context, zone).catch((error: unknown) => [
@@ -65,4 +67,22 @@ async function adopt({ progress }: Installer, context: ZonewrightContext, zone: 
   } finally {
     await client.connection.close();
   }
+}
+
+/** Points the user's context at a control plane that has just started, and adopts its zones. Returns what the user still has to do. */
+export async function reconnect(installer: Installer): Promise<string[]> {
+  const { account } = installer;
+  const { address = '', adoptedVolume, volumeNumber, wanted } = installer.record;
+  connectContextFile(account.context, await readSettings(account, wanted), address);
+  const unadopted =
+    adoptedVolume === volumeNumber ? [] : await adoptZones(installer, loadContext(account.context.name));
+  await installer.save({ ...installer.record, adoptedVolume: volumeNumber });
+  const moved = await zonesConnectedElsewhere(account, address);
+  return [
+    ...unadopted,
+    ...moved.map(
+      (zone) =>
+        `Run "zonewright zone update FILE --zone-proxy" with the file of ${zone}, whose borders have another address for the control plane.`,
+    ),
+  ];
 }

@@ -1,4 +1,4 @@
-/** Delivers a notification to a webhook (signed per https://www.standardwebhooks.com), to Slack, or to a command. */
+/** Delivers a notification to a webhook (signed per https://www.standardwebhooks.com), to Slack, to SNS, or to a command. */
 import { execFile, type ExecFileException } from 'node:child_process';
 import { createHmac } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -18,7 +18,8 @@ export async function sendNotification(
   receiver: NotificationReceiver,
   notification: Notification,
 ): Promise<void> {
-  const { webhook, key, slackUrl, command } = receiver;
+  const { webhook, key, slackUrl, sns, command } = receiver;
+  if (sns) return (await import('./sns.ts')).publishToSns(sns.topic, notification, DELIVERY_TIMEOUT_MS);
   if (slackUrl !== undefined)
     return post(slackUrl, JSON.stringify({ text: slackText(notification), ...NO_AUTO_LINKS }));
   const body = JSON.stringify({ format: 'notification/1', ...notification });

@@ -55,6 +55,12 @@ const receiver = z
       .strictObject({ secret: variable })
       .exactOptional()
       .meta({ description: 'A Slack incoming webhook. The secret is its URL.' }),
+    sns: z
+      .strictObject({
+        topic: z.string().regex(/^arn:[\w-]+:sns:[\w-]+:\d{12}:[\w-]+$/, 'the ARN of a standard SNS topic'),
+      })
+      .exactOptional()
+      .meta({ description: "An SNS topic, for email. It is used with the AWS SDK's default credentials." }),
     command: z
       .array(z.string().min(1))
       .min(1)
@@ -63,8 +69,8 @@ const receiver = z
     events: z
       .array(z.enum(NOTIFICATION_EVENTS))
       .min(1)
-      .default(NOTIFICATION_EVENTS.filter((event) => event !== 'done'))
-      .meta({ description: 'Events to send. Default: all except "done".' }),
+      .default(NOTIFICATION_EVENTS.filter((event) => event !== 'done' && event !== 'outdated'))
+      .meta({ description: 'Events to send. Default: all except "done" and "outdated".' }),
     zones: z
       .array(zoneNameSchema)
       .min(1)
@@ -85,8 +91,8 @@ const receiver = z
         'Daily period in which notifications are held. They are sent afterwards, unless the condition has cleared.',
     }),
   })
-  .refine(({ webhook, slack, command }) => [webhook, slack, command].filter(Boolean).length === 1, {
-    error: 'one of "webhook", "slack" and "command"',
+  .refine(({ webhook, slack, sns, command }) => [webhook, slack, sns, command].filter(Boolean).length === 1, {
+    error: 'one of "webhook", "slack", "sns" and "command"',
   });
 
 export const notifySchema = z.strictObject({

@@ -131,10 +131,11 @@ function createProject(
 
 /** Throws if an existing context file conflicts with an option of `init`, and so cannot be reused. */
 function checkReusable(path: string, settings: ProjectSettings, options: ProjectOptions): void {
-  const { aws, environment, store, temporal, zoneProxy } = loadContext(settings.name);
+  const { alerts, aws, environment, store, temporal, zoneProxy } = loadContext(settings.name);
   const existing = {
     region: aws.region,
     domain: environment.publicDomain !== false && environment.domain,
+    email: alerts?.email,
     bucket: store.bucket,
     profile: aws.profile,
     temporal: temporal.address,

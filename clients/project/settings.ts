@@ -27,6 +27,7 @@ export interface ProjectOptions {
   /** False with `--no-https`. */
   readonly https?: boolean;
   readonly contact?: string;
+  readonly email?: string;
   readonly bucket?: string;
   readonly profile?: string;
   readonly temporal?: string;
@@ -50,6 +51,7 @@ export interface ZoneSettings extends Pick<ProjectOptions, 'vpc' | 'cidr' | 'int
 }
 
 export interface ContextSettings {
+  readonly email?: string;
   readonly bucket: string;
   readonly profile: string | undefined;
   readonly temporal: string;
@@ -64,7 +66,7 @@ export interface ContextSettings {
 export type ProjectSettings = ZoneSettings & ContextSettings;
 
 /** The `init` options whose values are written only to the context file, not to the zone file. */
-export const CONTEXT_OPTIONS = ['bucket', 'profile', 'temporal', 'namespace', 'zoneProxy'] as const;
+export const CONTEXT_OPTIONS = ['email', 'bucket', 'profile', 'temporal', 'namespace', 'zoneProxy'] as const;
 
 /** Default availability zone letters for the regions in which a new account does not have a, b and c. */
 const ZONE_LETTERS: Readonly<Record<string, readonly string[]>> = {
@@ -98,6 +100,7 @@ const RULES = {
   outbound: outboundGatewaySchema,
   https: z.boolean(),
   contact: zoneFields.https.unwrap().shape.contact,
+  email: contextSchema.shape.alerts.unwrap().shape.email,
   bucket: contextSchema.shape.store.shape.bucket,
   profile: patternSchema(/^\S(.*\S)?$/, 'the name of an AWS profile'),
   temporal: hostAndPort,

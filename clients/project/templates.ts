@@ -78,6 +78,9 @@ environment:
   name: ${scalar(name)}
   domain: ${scalar(domain)}${settings.publicDomain ? '' : '\n  publicDomain: false # the domain is only a name, and the account has no hosted zone'}
 
+# Where the control plane of "zonewright control-plane up" sends alarms, failures and open questions.
+${settings.email === undefined ? '# alerts: { email: ops@example.com }' : `alerts:\n  email: ${scalar(settings.email)}`}
+
 # The border (edge node) of each zone reaches Temporal through the zone proxy, which "zonewright serve" runs.
 zoneProxy:
   address: ${scalar(zoneProxy)} # ${aboutAddress}
@@ -93,6 +96,7 @@ zoneProxy:
 
 const STANDARD_NODES = `director: # control-plane nodes
   instanceType: t3.medium
+  etcdVolume: { sizeGib: 20 } # outlives the instance
   count: 1 # 3 survive the loss of an availability zone
 
 workers:
@@ -102,6 +106,7 @@ workers:
 const SMALL_NODES = `director: # control-plane nodes
   instanceType: t3.small # take t3.medium before you install operators or large add-ons
   rootVolume: { sizeGib: 16 }
+  etcdVolume: { sizeGib: 20 } # outlives the instance
   count: 1 # 3 survive the loss of an availability zone
 
 workers:
@@ -175,6 +180,8 @@ border: # edge nodes
   ${ssh} # who may connect by SSH; "zone tunnel" and "service logs" need it
 
 ${small ? SMALL_NODES : STANDARD_NODES}
+
+selfReplace: {} # replace a machine that fails or that EC2 retires, without asking; its root volume is lost
 
 backups: # scheduled etcd backups
   every: 1h # or "cron", with an optional "timeZone"

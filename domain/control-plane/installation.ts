@@ -85,6 +85,10 @@ export const machineReportSchema = z.object({
   /** Empty if the control plane is healthy. */
   problems: z.array(z.string()),
   warnings: z.array(z.string()).optional(),
+  overdueBackups: z.array(z.string()).optional(),
+  usage: z
+    .object({ memoryPercent: z.number(), rootVolumePercent: z.number(), dataVolumePercent: z.number() })
+    .optional(),
   /** How often `serve` and its processes have exited since they were started with these settings. */
   restarts: z.number(),
   databaseCopiedAt: z.string().optional(),

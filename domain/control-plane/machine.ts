@@ -27,4 +27,6 @@ export interface MachineFile {
   readonly bucket: string;
   /** The machine serves only while the installation's record has this number. */
   readonly machineNumber: number;
+  /** Set on a replacement from the Auto Scaling group, which attaches these itself. */
+  readonly takesOver?: { readonly volumeId: string; readonly allocationId: string } | undefined;
 }

@@ -1,10 +1,18 @@
 /** What the `control-plane` commands print with `--json`. */
 
+export interface MachineUsage {
+  readonly memoryPercent: number;
+  readonly rootVolumePercent: number;
+  readonly dataVolumePercent: number;
+}
+
 export interface ControlPlaneStatus {
   readonly healthy: boolean;
   readonly problems: readonly string[];
-  /** What needs attention but stops no operation, such as a revoked Slack token. */
+  /** What needs attention but stops no operation, such as an overdue backup or a revoked Slack token. */
   readonly warnings: readonly string[];
+  /** How full the memory and the disks are; null if the machine has not reported it. */
+  readonly usage: MachineUsage | null;
   /** The Elastic IP address; null if the first `up` did not get that far. */
   readonly address: string | null;
   readonly release: string;

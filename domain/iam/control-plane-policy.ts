@@ -9,6 +9,8 @@ import {
 } from '../control-plane/installation.ts';
 import { storeKmsPolicyStatement } from '../store/keys.ts';
 import { workerPolicy, type Policy, type PolicyAccountContext } from './worker-policies.ts';
+import { alertTopicArn, METRIC_NAMESPACE } from '../control-plane/alarms.ts';
+import { CONTROL_PLANE_TAG } from '../control-plane/machine.ts';
 
 export function controlPlanePolicy(place: PolicyAccountContext): Policy {
   const { region, accountId, bucket, payloadKmsKeys } = place;
@@ -27,6 +29,21 @@ export function controlPlanePolicy(place: PolicyAccountContext): Policy {
         Resource: [`arn:${partitionOf(region)}:kms:${region}:${accountId}:key/*`],
         Condition: { StringEquals: { 'kms:EncryptionContext:purpose': CONTROL_PLANE_KMS_PURPOSE } },
       },
+      // A replacement instance takes over the volume and the address.
+      { Effect: 'Allow', Action: ['ec2:DescribeAddresses', 'ec2:DescribeVolumes'], Resource: ['*'] },
+      {
+        Effect: 'Allow',
+        Action: ['ec2:AssociateAddress', 'ec2:AttachVolume'],
+        Resource: [`arn:${partitionOf(region)}:ec2:${region}:${accountId}:*/*`],
+        Condition: { StringLike: { [`aws:ResourceTag/${CONTROL_PLANE_TAG}`]: '*' } },
+      },
+      {
+        Effect: 'Allow',
+        Action: ['cloudwatch:PutMetricData'],
+        Resource: ['*'],
+        Condition: { StringEquals: { 'cloudwatch:namespace': METRIC_NAMESPACE } },
+      },
+      { Effect: 'Allow', Action: ['sns:Publish'], Resource: [alertTopicArn(place)] },
       storeKmsPolicyStatement(place),
       // The metrics server and the notifier read payloads, as the workflow worker does.
       ...workerPolicy('workflows', place).Statement,

@@ -207,6 +207,7 @@ export const GATE_FILES = {
     'test/system/game-day.test.ts': 25,
     'test/system/aws-guide.test.ts': 55,
     'test/system/control-plane.test.ts': 15.7,
+    'test/system/unattended.test.ts': 35,
     'test/system/no-domain.test.ts': 8,
     'test/system/own-machine.test.ts': 4.3,
     'test/system/tutorial.test.ts': 4.5,

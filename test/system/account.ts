@@ -16,6 +16,7 @@ import '../aws-environment.ts';
 import { until } from '../waiting.ts';
 import { installCommands } from './guide.ts';
 import { listImages, removeImage } from '../../planning/images/catalog.ts';
+import { AutoScaling } from '@aws-sdk/client-auto-scaling';
 
 export const DOMAIN = 'prod.zonewright.test';
 export const BUCKET = 'zonewright-prod-zonewright-test';
@@ -64,7 +65,11 @@ export async function openEmptyAccount(options, program) {
     return body ? undefined : response.json();
   }
 
+  /** Deletes the Auto Scaling group too, so that only a command can bring the control plane back. */
   async function terminate(instanceId) {
+    const autoScaling = new AutoScaling(connection);
+    for (const { AutoScalingGroupName } of (await autoScaling.describeAutoScalingGroups()).AutoScalingGroups)
+      await autoScaling.deleteAutoScalingGroup({ AutoScalingGroupName, ForceDelete: true });
     const InstanceIds = [instanceId];
     await ec2.terminateInstances({ InstanceIds });
     await until(`the end of ${instanceId}`, 180, async () => {

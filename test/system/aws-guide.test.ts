@@ -38,6 +38,8 @@ import { RealBot, sectionsText } from '../clients/slack/real-bot.ts';
 import { CHANNEL } from '../clients/slack/stand-in.ts';
 import { TemporalUiPage } from '../clients/cli/temporal-ui-page.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
+import { SNS } from '@aws-sdk/client-sns';
+import { CloudWatch } from '@aws-sdk/client-cloudwatch';
 
 const HOST = `hello.zone01.${DOMAIN}`;
 const APPLY = 'zonewright service apply services.yml --zone zone01 --yes';
@@ -130,6 +132,7 @@ test('one check names all that a new account lacks, and nothing is created', asy
 test('"up" works with a role profile, over a network that cuts and stalls its upload', async (t) => {
   await disturbUpload();
   const printed = await timed(t, COMMANDS[0]);
+  await sandboxCall('email/confirm', 'ops@example.com');
   memory = watchMemory((await status()).instanceId);
   const { Body, Metadata } = await s3.getObject(COPY);
   firstCopy = { Body: await Body.transformToByteArray(), Metadata };
@@ -442,6 +445,8 @@ test('the control plane boots on its own kernel, and "logs" shows its console un
 test('"down" leaves only what it names', async () => {
   const named = (await alice.json('zonewright control-plane down --yes')).remains.flatMap(({ ids }) => ids);
   assert.ok(named.includes('zonewright'));
+  assert.deepEqual((await new CloudWatch(connection).describeAlarms()).MetricAlarms, []);
+  assert.deepEqual((await new SNS(connection).listTopics()).Topics, []);
   const { StackResources } = await new CloudFormation(connection).describeStackResources({
     StackName: 'zonewright',
   });

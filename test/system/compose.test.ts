@@ -204,7 +204,7 @@ suite('docker-compose.yml', { skip }, () => {
     // Importing one of these programs would run it.
     const scripts = [
       'clients/cli/main.ts',
-      'clients/control-plane/instance/main.ts',
+      ...['account', 'main', 'take-over'].map((name) => `clients/control-plane/instance/${name}.ts`),
       'clients/worker-health.ts',
     ];
     const files = globSync('clients/**/*.ts', { cwd: ROOT }).filter((file) => !scripts.includes(file));

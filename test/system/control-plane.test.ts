@@ -23,6 +23,7 @@ import {
   terminate,
 } from './empty-account.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
+import { pidsOf } from './like-aws/memory.ts';
 
 const UP = 'zonewright control-plane up --yes';
 const inventory = () => sandboxCall('inventory');
@@ -56,7 +57,7 @@ function copyRelease(name) {
 }
 
 async function assertOneOfEach() {
-  for (const kind of ['instance', 'vpc', 'elastic-ip', 'volume'])
+  for (const kind of ['instance', 'vpc', 'elastic-ip', 'volume', 'launch-template'])
     assert.equal((await ofKind(kind)).length, 1, kind);
 }
 
@@ -209,6 +210,29 @@ test('another computer brings it back in another availability zone, after the lo
   // Alice's context is unchanged, so the address and the CA are the same.
   assert.deepEqual(await history(), operations);
   await assertOneOfEach();
+});
+
+test('a damaged database is replaced by its copy, and an update finishes what that command has left', async () => {
+  const [{ instanceId }, operations] = [await status(), await history()];
+  const [pid] = pidsOf(instanceId, /^[\w/-]+temporal.server/);
+  const [, database] = /--db-filename=(.*?\.db)/.exec(readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
+  process.kill(pid, 'SIGSTOP');
+  for (const suffix of ['', '-wal'])
+    writeFileSync(`/proc/${pid}/root${database}${suffix}`, 'damaged'.repeat(1_000));
+  process.kill(pid, 'SIGKILL');
+  await until(
+    'the advice',
+    120,
+    async () => /up --restore-database/.test(await alice.run('zonewright control-plane status', 3)),
+    5_000,
+  );
+  const restore = alice.start(`${UP} --restore-database`);
+  await restore.prints(/waiting: /);
+  await restore.kill('SIGKILL');
+  const { unfinished, warnings } = await alice.json('zonewright control-plane update --yes');
+  assert.equal(unfinished, null);
+  assert.match(warnings.join('\n'), /^no alarm would tell you.*$/);
+  assert.deepEqual(await history(), operations);
 });
 
 test('"down" deletes everything in EC2, gives the context back, and can be repeated', async () => {

@@ -14,7 +14,7 @@ import {
 } from '../../control-plane/installer.ts';
 import { remainsText } from '../../control-plane/remains.ts';
 import { readSettings } from '../../control-plane/state/documents.ts';
-import { readStatus, statusText } from '../../control-plane/status.ts';
+import { readStatus, statusText, withSafeguardWarnings } from '../../control-plane/status.ts';
 import { planUp, type UpOptions } from '../../control-plane/up.ts';
 import { planUpdate, type UpdateOptions } from '../../control-plane/update.ts';
 import { planUpgrade, type UpgradeOptions } from '../../control-plane/upgrade.ts';
@@ -118,9 +118,13 @@ export const down: Action = changing('down', planDown, (output, remains) => {
 });
 
 export const status: Action = (output) =>
-  withControlPlaneAccount(loadContext(), async (account) =>
-    printStatus(output, await readStatus(account, requireInstallation(account))),
-  );
+  withControlPlaneAccount(loadContext(), async (account) => {
+    const record = requireInstallation(account);
+    return printStatus(
+      output,
+      await withSafeguardWarnings(account, record, await readStatus(account, record)),
+    );
+  });
 
 export const logs: Action = (output) =>
   withControlPlaneAccount(loadContext(), async (account) => {

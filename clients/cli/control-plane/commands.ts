@@ -31,6 +31,7 @@ export function addControlPlaneCommands(program: CliCommand): void {
     )
     .option('--availability-zone <name>', 'where to run it (default: where its data volume is, or any)')
     .option('--files <folder>', FILES)
+    .option('--restore-database', "replace Temporal's database with its last copy in the bucket")
     .option('--take-over', 'adopt the zones of a control plane that you have stopped for good');
   command('status', 'check the control plane; exits with 3 if it is not healthy');
   command(

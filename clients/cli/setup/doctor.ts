@@ -5,6 +5,7 @@ import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { EXIT, type ExitCode } from '../../../connections/errors.ts';
 import { ALL_WORKER_ROLES, workerRolesFor, type WorkerRole } from '../../../domain/aws/worker-roles.ts';
+import type { ZonewrightContext } from '../../../connections/contexts.ts';
 
 export function addDoctorCommand(program: CliCommand): void {
   program
@@ -40,13 +41,27 @@ async function runChecks(
   const missing = shortfalls.map(
     ({ path, value, expected }) => `- ${path}: ${JSON.stringify(value)}\n  expected ${expected}`,
   );
+  const warnings = context.temporal.awsIdentity && caller ? await controlPlaneWarnings(context) : [];
   const lines = [
     caller === undefined ? '' : `account ${caller.accountId}, as ${caller.arn}`,
     formatTable(['check', ''], rows),
     '',
     ...(skipped.length === 0 ? [] : [`Skipped (${skipped.length}):`, ...notChecked, '']),
     ...(missing.length === 0 ? [nothing] : [`Missing (${missing.length}):`, ...missing]),
+    ...warnings.map((warning) => `warning: ${warning}`),
   ];
-  output.result({ format: 'diagnosis/1', ...diagnosis }, lines.join('\n').trimStart());
+  output.result(
+    { format: 'diagnosis/1', ...diagnosis, ...(warnings.length > 0 && { warnings }) },
+    lines.join('\n').trimStart(),
+  );
   return missing.length === 0 ? EXIT.done : EXIT.refused;
+}
+
+/** These do not change the exit code, because the environment works without alarms. */
+async function controlPlaneWarnings(context: ZonewrightContext): Promise<string[]> {
+  const { withControlPlaneAccount } = await import('../../control-plane/installer.ts');
+  const { safeguardWarnings } = await import('../../control-plane/status.ts');
+  return withControlPlaneAccount(context, async (account) =>
+    account.found ? safeguardWarnings(account, account.found) : [],
+  ).catch((error: Error) => [`cannot check the control plane's alarms: ${error.message}`]);
 }

@@ -43,6 +43,12 @@ export function addInitCommand(program: CliCommand): void {
       'comma-separated IPv4 ranges that may connect by SSH (default: none)',
       commaList,
     )
+    .addOption(
+      new Option(
+        '--email <address>',
+        'address for the alarms, failures and questions of the installed control plane (default: none)',
+      ).conflicts(['temporal', 'zoneProxy']),
+    )
     .option('--contact <address>', "e-mail address for Let's Encrypt (default: hostmaster@<domain>)")
     .addOption(new Option('--no-https', "serve only HTTP, and do not use Let's Encrypt").conflicts('contact'))
     .option(

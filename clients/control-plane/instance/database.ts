@@ -6,6 +6,8 @@ import { backup, DatabaseSync } from 'node:sqlite';
 import { CONTROL_PLANE_KEYS } from '../../../domain/control-plane/installation.ts';
 import { readSchema, schemaDifference, schemaOfProgram } from '../../serve/temporal-schema.ts';
 import { downloadSealedFile, uploadSealedFile, type Bucket } from '../state/sealed-objects.ts';
+import { once } from 'node:events';
+import { Worker } from 'node:worker_threads';
 
 const DATABASE = 'temporal.db';
 /** SQLite starts a backup again if the database changes between two steps, so one step copies all pages. */
@@ -16,7 +18,7 @@ export function copyDatabase(store: Bucket, folder: string): Promise<void> {
   return withScratchDatabase(folder, async (copy) => {
     const database = new DatabaseSync(join(folder, DATABASE), { readOnly: true });
     await backup(database, copy, { rate: ALL_PAGES }).finally(() => database.close());
-    assertIntact(copy);
+    await assertIntact(copy);
     await uploadSealedFile(store, CONTROL_PLANE_KEYS.database, copy);
   });
 }
@@ -47,14 +49,16 @@ export async function restoreDatabaseIfMissing(
   });
 }
 
-function assertIntact(file: string): void {
-  const database = new DatabaseSync(file, { readOnly: true });
-  try {
-    const result = database.prepare('PRAGMA quick_check(1)').get()?.['quick_check'];
-    if (result !== 'ok') throw new Error(`Temporal's database is damaged: ${String(result)}`);
-  } finally {
-    database.close();
-  }
+const QUICK_CHECK = `const { parentPort, workerData } = process.getBuiltinModule('node:worker_threads');
+const database = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(workerData, { readOnly: true });
+const result = database.prepare('PRAGMA quick_check(1)').get().quick_check;
+database.close();
+parentPort.postMessage(result);`;
+
+/** Runs in a thread, because systemd's watchdog would take a long check for a hang. */
+async function assertIntact(file: string): Promise<void> {
+  const [result] = await once(new Worker(QUICK_CHECK, { eval: true, workerData: file }), 'message');
+  if (result !== 'ok') throw new Error(`Temporal's database is damaged: ${String(result)}`);
 }
 
 async function withScratchDatabase<T>(folder: string, body: (file: string) => Promise<T>): Promise<T> {

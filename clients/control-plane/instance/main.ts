@@ -1,19 +1,19 @@
 /** The program that systemd runs on the control plane's machine. */
-import { readFileSync } from 'node:fs';
-import { KMSClient } from '@aws-sdk/client-kms';
-import { S3Client } from '@aws-sdk/client-s3';
-import { awsClientConfig } from '../../../connections/aws.ts';
-import { MACHINE_FILE, type MachineFile } from '../../../domain/control-plane/machine.ts';
-import { waitForShutdownSignal } from '../../shutdown-signal.ts';
-import { AWS_ENDPOINT } from './serve-process.ts';
+import { execFile } from 'node:child_process';
+import { CloudWatch } from '@aws-sdk/client-cloudwatch';
+import { clientConfig, machine, store } from './account.ts';
 import { Supervisor } from './supervisor.ts';
+import { waitForShutdownSignal } from '../../shutdown-signal.ts';
 
-const { region, bucket, machineNumber } = JSON.parse(readFileSync(MACHINE_FILE, 'utf8')) as MachineFile;
-const config = awsClientConfig({ aws: { region, ...AWS_ENDPOINT } });
-const aws = {
-  s3: new S3Client({ ...config, forcePathStyle: config.endpoint !== undefined }),
-  kms: new KMSClient(config),
-};
 const stopping = new AbortController();
 void waitForShutdownSignal().then(() => stopping.abort());
-await new Supervisor({ aws, bucket }, machineNumber).run(stopping.signal);
+const supervisor = new Supervisor(store, machine.machineNumber, new CloudWatch(clientConfig));
+
+/** systemd restarts the unit once these messages stop. Node cannot write to its datagram socket. */
+function feedWatchdog(): void {
+  if (!supervisor.isStuck) execFile('systemd-notify', ['READY=1', 'WATCHDOG=1'], () => undefined);
+}
+feedWatchdog();
+setInterval(feedWatchdog, 5_000).unref();
+
+await supervisor.run(stopping.signal);

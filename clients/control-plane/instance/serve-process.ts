@@ -1,6 +1,6 @@
 /** Sets `zonewright serve` up from the stored settings, and checks its health. */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve, relative } from 'node:path';
 import { parseEnv } from 'node:util';
 import { stringify } from 'yaml';
 import { modulePath } from '../../../bin/installation.ts';
@@ -14,6 +14,7 @@ import type { HealthReport } from '../../serve/health.ts';
 import type { ProcessDefinition, SupervisedProcess } from '../../serve/supervised-process.ts';
 import { TEMPORAL_UI, zoneProxyAt } from '../state/addresses.ts';
 import { slackWarnings, slackEnvironment, withSlackBot } from './slack.ts';
+import { withEmailReceiver } from './email.ts';
 
 export const CONTEXT_NAME = 'control-plane';
 const HEALTH_ADDRESS = '127.0.0.1:9466';
@@ -43,11 +44,16 @@ export function prepareServe(settings: ServerSettings, address: string): Process
   for (const name of readdirSync(FILES_FOLDER)) rmSync(join(FILES_FOLDER, name), { recursive: true });
   for (const [name, text] of Object.entries({ ...files, ...contextFiles }))
     write(join(FILES_FOLDER, name), text);
+  const env = parseEnv(files['serve.env'] ?? '');
+  if (context.alerts) {
+    const file = resolve(FILES_FOLDER, env['ZONEWRIGHT_NOTIFY'] || 'notify.yaml');
+    write(file, withEmailReceiver(context, files[relative(FILES_FOLDER, file)]));
+  }
   return {
     name: 'serve',
     command: [process.execPath, modulePath('clients/cli/main.ts'), 'serve', `--health=${HEALTH_ADDRESS}`],
     env: {
-      ...parseEnv(files['serve.env'] ?? ''),
+      ...env,
       ...process.env,
       ...slackEnvironment(settings, (name, text) => write(join(FILES_FOLDER, name), text)),
       ZONEWRIGHT_CONTEXT: CONTEXT_NAME,
@@ -56,20 +62,21 @@ export function prepareServe(settings: ServerSettings, address: string): Process
   };
 }
 
-/** Backups do not count here: they are overdue after every outage, and no other release would cure their problems. */
-export async function healthOf({
-  status,
-}: SupervisedProcess): Promise<Pick<MachineReport, 'problems' | 'warnings' | 'restarts'>> {
+export type MachineHealth = Pick<MachineReport, 'problems' | 'warnings' | 'overdueBackups' | 'restarts'>;
+
+/** Backups are not among the problems: they are overdue after every outage, and no other release would cure their problems. */
+export async function healthOf({ status }: SupervisedProcess): Promise<MachineHealth> {
   if (status.state !== 'ready')
     return { problems: [`serve ${status.lastExit ?? 'is starting'}`], restarts: status.restarts };
   const response = await fetch(`http://${HEALTH_ADDRESS}/healthz`, { signal: AbortSignal.timeout(15_000) });
-  const { temporal, credentials, processes: all } = (await response.json()) as HealthReport;
+  const { temporal, credentials, processes: all, overdueBackups } = (await response.json()) as HealthReport;
   // A revoked token must not fail an update or a recovery. They wait only for the bot's first attempt.
   const slack = all.find(
     ({ name, state, lastExit }) => name === 'slack' && (state === 'ready' || lastExit !== undefined),
   );
   const processes = all.filter((one) => one !== slack);
   return {
+    overdueBackups: overdueBackups.map(({ text }) => text),
     warnings: slack ? await slackWarnings(slack) : [],
     problems: [
       ...(temporal === 'reachable' ? [] : ['Temporal does not answer']),

@@ -5,6 +5,7 @@ import {
   REPORT_INTERVAL_MS,
   type Deployment,
   type MachineReport,
+  sharedContextOf,
 } from '../../../domain/control-plane/installation.ts';
 import { MINUTE } from '../../../domain/durations.ts';
 import { reasonOf } from '../../../domain/failures/failure.ts';
@@ -14,7 +15,10 @@ import { STOP_GRACE_MS, SupervisedProcess } from '../../serve/supervised-process
 import { readInstallation, readSettings } from '../state/documents.ts';
 import { writeSealedDocument, type Bucket } from '../state/sealed-objects.ts';
 import { copyDatabase, restoreDatabaseIfMissing } from './database.ts';
-import { CONTEXT_NAME, healthOf, prepareServe } from './serve-process.ts';
+import { CONTEXT_NAME, healthOf, prepareServe, type MachineHealth } from './serve-process.ts';
+import type { CloudWatch } from '@aws-sdk/client-cloudwatch';
+import { readUsage } from './usage.ts';
+import { METRIC_NAMESPACE, alarmMetricsOf } from '../../../domain/control-plane/alarms.ts';
 
 const CHECK_MS = 5_000;
 const COPY_INTERVAL_MS = 15 * MINUTE;
@@ -23,28 +27,38 @@ const QUIET_MS = MINUTE;
 const LOG_LINES = 1_000;
 const LONGEST_LINE = 2_000;
 
-type Health = Pick<MachineReport, 'problems' | 'warnings' | 'restarts'>;
+/** Longer than a copy or a restore of the database can take. */
+const STUCK_MS = 30 * MINUTE;
 
 export class Supervisor {
   readonly #store: Bucket;
   readonly #machineNumber: number;
+  readonly #cloudWatch: CloudWatch;
   readonly #lines: string[] = [];
   #serve: { readonly process: SupervisedProcess; readonly startedWith: string } | undefined;
   #settings = '';
   #copiedAt: Date | undefined;
   #copyProblems: string[] = [];
   #nextCopyAt = 0;
+  #checkedAt = performance.now();
+  #hasAlarms = false;
   #reported = { at: 0, summary: '' };
 
-  constructor(store: Bucket, machineNumber: number) {
+  constructor(store: Bucket, machineNumber: number, cloudWatch: CloudWatch) {
+    this.#cloudWatch = cloudWatch;
     this.#store = store;
     this.#machineNumber = machineNumber;
+  }
+
+  get isStuck(): boolean {
+    return performance.now() - this.#checkedAt > STUCK_MS;
   }
 
   /** While the bucket is unreachable, `serve` keeps running as it is. */
   async run(signal: AbortSignal): Promise<void> {
     do {
-      const health = await this.#check().catch((error: unknown): Health => {
+      this.#checkedAt = performance.now();
+      const health = await this.#check().catch((error: unknown): MachineHealth => {
         this.#log(reasonOf(error));
         return { problems: [reasonOf(error)], restarts: 0 };
       });
@@ -58,7 +72,7 @@ export class Supervisor {
     await this.#shutDown();
   }
 
-  async #check(): Promise<Health | 'replaced'> {
+  async #check(): Promise<MachineHealth | 'replaced'> {
     const installation = await readInstallation(this.#store);
     if (installation?.address === undefined) throw new Error('the bucket does not name an address yet');
     if (installation.machineNumber !== this.#machineNumber) {
@@ -78,6 +92,7 @@ export class Supervisor {
     this.#settings = wanted.settings;
     if (this.#serve?.startedWith === startedWith) return this.#serve.process;
     const settings = await readSettings(this.#store, wanted);
+    this.#hasAlarms = sharedContextOf(settings).alerts !== undefined;
     await this.#stopServe();
     this.#log(`starting release ${wanted.release} with settings ${startedWith}`);
     const serve = new SupervisedProcess(prepareServe(settings, address), this.#log);
@@ -119,7 +134,7 @@ export class Supervisor {
     }
   }
 
-  async #report(health: Health): Promise<void> {
+  async #report(health: MachineHealth): Promise<void> {
     const state = { ...health, machineNumber: this.#machineNumber, settings: this.#settings };
     const summary = JSON.stringify(state);
     if (summary === this.#reported.summary && Date.now() - this.#reported.at < REPORT_INTERVAL_MS) return;
@@ -128,10 +143,15 @@ export class Supervisor {
       at: new Date().toISOString(),
       ...state,
       databaseCopiedAt: this.#copiedAt?.toISOString(),
+      usage: readUsage(),
       log: this.#lines,
     };
     await writeSealedDocument(this.#store, CONTROL_PLANE_KEYS.report, report);
     this.#reported = { at: Date.now(), summary };
+    if (this.#hasAlarms)
+      await this.#cloudWatch
+        .putMetricData({ Namespace: METRIC_NAMESPACE, MetricData: alarmMetricsOf(health) })
+        .catch((error: unknown) => this.#log(`cannot report to CloudWatch: ${reasonOf(error)}`));
   }
 
   readonly #log = (line: string): void => {

@@ -88,7 +88,7 @@ test('init --no-domain writes a project without public names, whose bucket name 
   assert.deepEqual([spec.dns.public, spec.https], [false, undefined]);
   assert.deepEqual((await readServices(servicesFile)).hello.router, { default: true });
   // Two hosted zones, at $0.50 each, less than with a domain.
-  assert.match(stdout, /about \$209 [^]*control-plane up[^]*curl http:\/\/ADDRESS\/ /);
+  assert.match(stdout, /about \$211 [^]*control-plane up[^]*curl http:\/\/ADDRESS\/ /);
   assert.match(
     (await runWithEnv(env, 'init', join(folder, 'second'), ...args)).stdout,
     /Kept the existing context/,
@@ -135,11 +135,11 @@ for (const args of [[...AWS, '--no-https'], ['--sandbox'], ['--sandbox', '--smal
 }
 
 for (const [args, estimate] of [
-  // The zone: 730 × 3 × (0.024 + 0.005) + 52 × 0.0952 + 0.5
-  [['eu-central-1', '--small'], /eu-central-1: about \$94 a month: the zone \$69, the control plane \$25\./],
-  // The zone: 730 × (0.024 + 3 × 0.048 + 0.052 + 2 × 0.005) + 176 × 0.0952 + 0.5
-  [['eu-central-1'], /about \$210 a month: the zone \$185,[^]*"init --small": about \$94 /],
-  [['us-east-1', '--small'], /us-east-1: about \$83 a month/],
+  // The zone: 730 × 3 × (0.024 + 0.005) + 72 × 0.0952 + 0.5
+  [['eu-central-1', '--small'], /eu-central-1: about \$96 a month: the zone \$71, the control plane \$25\./],
+  // The zone: 730 × (0.024 + 3 × 0.048 + 0.052 + 2 × 0.005) + 196 × 0.0952 + 0.5
+  [['eu-central-1'], /about \$212 a month: the zone \$187,[^]*"init --small": about \$96 /],
+  [['us-east-1', '--small'], /us-east-1: about \$85 a month/],
   [['mx-central-1'], /\(no price for gp3 16 GiB, /],
   [['cn-north-1'], /unknown: .* has no prices for cn-north-1/],
 ] as const) {
@@ -159,7 +159,7 @@ for (const flag of ['--zone-proxy', '--temporal']) {
         stdout,
         /context use prod[^]*aws setup[^]*serve[^]*doctor[^]*service apply .* --zone zone01/,
       );
-      assert.match(stdout, /about \$185 a month for the zone, plus your machine/);
+      assert.match(stdout, /about \$187 a month for the zone, plus your machine/);
       assert.doesNotMatch(stdout, /control-plane up/);
     }
   });
@@ -383,7 +383,7 @@ test(
     assert.match(screen, /expected an AWS region/);
     const { spec } = await readZoneSpec(user.zoneFile);
     assert.deepEqual([spec.region, spec.environment.domain], ['eu-central-1', 'prod.example.com']);
-    assert.match(screen, /about \$94 [^]*about \$210 [^]*small zone\?[^]*expected "y" or "n"/);
+    assert.match(screen, /about \$96 [^]*about \$212 [^]*small zone\?[^]*expected "y" or "n"/);
     assert.equal(spec.network.nat, 'none');
   },
 );

@@ -304,7 +304,7 @@ suite('an invalid notification file is refused with path, value and expectation'
         { a: {} },
         'receivers.a',
         {},
-        /one of "webhook", "slack" and "command"/,
+        /one of "webhook", "slack", "sns" and "command"/,
       ],
       'an unknown event': [
         { a: { webhook, events: ['on fire'] } },

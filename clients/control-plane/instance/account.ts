@@ -1,0 +1,20 @@
+/** How the programs on the control plane's machine reach AWS. */
+import { readFileSync } from 'node:fs';
+import { KMSClient } from '@aws-sdk/client-kms';
+import { S3Client } from '@aws-sdk/client-s3';
+import { MACHINE_FILE, type MachineFile } from '../../../domain/control-plane/machine.ts';
+import type { Bucket } from '../state/sealed-objects.ts';
+import { AWS_ENDPOINT } from './serve-process.ts';
+import { awsClientConfig } from '../../../connections/aws.ts';
+
+export const machine = JSON.parse(readFileSync(MACHINE_FILE, 'utf8')) as MachineFile;
+
+export const clientConfig = awsClientConfig({ aws: { region: machine.region, ...AWS_ENDPOINT } });
+
+export const store: Bucket = {
+  bucket: machine.bucket,
+  aws: {
+    s3: new S3Client({ ...clientConfig, forcePathStyle: clientConfig.endpoint !== undefined }),
+    kms: new KMSClient(clientConfig),
+  },
+};
