@@ -10,7 +10,7 @@ import { failedChecksText } from '../../domain/etcd/proof.ts';
 import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { deliverBackupKey } from './backup-key.ts';
+import { deliverBackupKey, whileDeliveringKey } from './backup-key.ts';
 
 export interface ZoneBackup {
   readonly bucket: string;
@@ -75,13 +75,17 @@ export async function verifyBackupByRestoring(
     ? await prepareCanaryCheck(operation, target, limitMs)
     : undefined;
   const input = { bucket, folder, backup, operation: operation.id, ...(apiServer && { apiServer }) };
-  const proof = await operation.waitFor['etcd.prove'](input, {
-    what: 'the backup to be restored into a scratch etcd and verified',
-    giveUpMs: limitMs,
-    attemptMs: limitMs,
-    progressMs: Math.min(limitMs / 2, 15 * MINUTE),
-    zone,
-  });
+  const prove = (): Promise<ProofRecord> =>
+    operation.waitFor['etcd.prove'](input, {
+      what: 'the backup to be restored into a scratch etcd and verified',
+      giveUpMs: limitMs,
+      attemptMs: limitMs,
+      progressMs: Math.min(limitMs / 2, 15 * MINUTE),
+      zone,
+    });
+  const proof = await (apiServer?.keyId === undefined
+    ? prove()
+    : whileDeliveringKey({ zone, folder }, prove));
   await operation.mutate['backup.proven'](
     { bucket, folder, proof },
     'recording the result of proving the backup',

@@ -18,6 +18,7 @@ const REPLICA = { 'backup.replica': { bucket: 'copies' } };
 const LOSS = { problems: [{ kind: 'loss', text: 'much is lost' }] };
 const assertNoPing = ({ cloud }) => assert.ok(!cloud.calls.includes('backup.ping'));
 const world = activeZone();
+let deliveries = 0;
 
 decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
   {
@@ -41,6 +42,19 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
           'backup.ping',
         ],
       ),
+  },
+  {
+    when: 'the border is replaced after the delivery of the key',
+    answers: {
+      'backup.deliverKey': () => {
+        deliveries++;
+        return DEFAULT_REPLY;
+      },
+      'etcd.prove': () =>
+        deliveries > 1 ? DEFAULT_REPLY : fails('NotYet', 'waiting for a border that has the key'),
+    },
+    then: 'done',
+    left: [BACKUP],
   },
   {
     when: 'etcd holds another cluster than the expected one',
