@@ -1,22 +1,17 @@
 /** Lets an administrator sign their own certificates while the control plane does not answer. */
-import { pathToFileURL } from 'node:url';
-import { readInstallation, readSettings } from '../control-plane/state/documents.ts';
+import { readInstallation, readSettings } from '../../connections/control-plane/documents.ts';
 import { ClientError } from '../../connections/errors.ts';
-import {
-  type AccessGrant,
-  personWithArn,
-  type UserAccessCertificates,
-  type AccessRequest,
-} from '../../domain/access.ts';
+import { personWithArn, type UserAccessCertificates, type AccessRequest } from '../../domain/access.ts';
 import type { ContextFile } from '../../domain/context.ts';
 import { sharedContextOf } from '../../domain/control-plane/installation.ts';
 import { modulePath } from '../../bin/installation.ts';
-import { MINUTE } from '../../domain/durations.ts';
 import { getCallerIdentity } from '../../planning/account/account.ts';
 import { isAccessDenied } from '../doctor/skipping.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { type AwsClients, withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { promisify } from 'node:util';
+import { execFile } from 'node:child_process';
 
 /** An installed control plane has its own list of users and its own policy, which only an administrator can read. */
 async function readRules(
@@ -51,26 +46,16 @@ export const signInEmergency = (
           `Cannot grant access to "${request.zone}" without the control plane: "approvals.emergencyAccess" is false`,
           { cause: outage },
         );
-      // Loaded by path, because `clients/` must not import `activities/`.
-      const { issueAccess } = (await import(
-        pathToFileURL(modulePath('activities/pki/issue-access.ts')).href
-      )) as {
-        issueAccess: (
-          clients: AwsClients,
-          bucket: string,
-          grant: AccessGrant,
-          signal: AbortSignal,
-        ) => Promise<UserAccessCertificates>;
-      };
       const grant = {
         ...request,
         person: listed.person,
         may: listed.may,
         aws: arn,
-        issuedAt: new Date(),
         emergency: reasonOf(outage),
       };
-      return await issueAccess(aws, context.store.bucket, grant, AbortSignal.timeout(MINUTE));
+      const signer = promisify(execFile)(process.execPath, [modulePath('workers/sign-access.ts')]);
+      signer.child.stdin?.end(JSON.stringify({ context, grant }));
+      return (JSON.parse((await signer).stdout) as UserAccessCertificates | null) ?? undefined;
     } catch (error) {
       if (isAccessDenied(error)) return undefined;
       throw error;

@@ -4,8 +4,8 @@ import { paginateListSubscriptionsByTopic, SNS, type Subscription } from '@aws-s
 import { ALARM_RULE, ALARMS, alertTopicArn, ALERT_TOPIC } from '../../domain/control-plane/alarms.ts';
 import type { ControlPlaneAccount } from './installer.ts';
 import { sharedContextOf, type Deployment } from '../../domain/control-plane/installation.ts';
-import { readSettings } from './state/documents.ts';
-import type { Bucket } from './state/sealed-objects.ts';
+import { readSettings } from '../../connections/control-plane/documents.ts';
+import type { Bucket } from '../../connections/control-plane/sealed-objects.ts';
 import { collectPages } from '../../connections/pagination.ts';
 import { awsClientConfig } from '../../connections/aws.ts';
 

@@ -24,7 +24,7 @@ import type * as workflows from '../../workflows/index.ts';
 import { currentUserIdentity } from '../runs/actor.ts';
 import { TemporaryTemporal } from '../serve/temporary-temporal.ts';
 import { bucketStatus } from '../setup/account.ts';
-import { readInstallation } from './state/documents.ts';
+import { readInstallation } from '../../connections/control-plane/documents.ts';
 import { InstallationLock } from './state/lock.ts';
 
 type InstallerWorkflows = Pick<typeof workflows, 'LaunchControlPlane' | 'RemoveControlPlane'>;

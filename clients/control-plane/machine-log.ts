@@ -4,7 +4,7 @@ import type { Installation } from '../../domain/control-plane/installation.ts';
 import { isReportOutdated, isReportOf } from './status.ts';
 import { readConsoleLines } from '../access/boot-logs.ts';
 import type { ControlPlaneAccount } from './installer.ts';
-import { readReport } from './state/documents.ts';
+import { readReport } from '../../connections/control-plane/documents.ts';
 import { findInstance } from './machine.ts';
 
 const CONSOLE_LINES = 200;

@@ -14,7 +14,7 @@ import {
 import { payloadKmsKeysOf } from '../../domain/payload-encryption.ts';
 import { differenceText, valueDifferences } from '../../domain/services/spec/difference.ts';
 import type { ControlPlaneAccount } from './installer.ts';
-import { writeSealedDocument, type Bucket } from './state/sealed-objects.ts';
+import { writeSealedDocument, type Bucket } from '../../connections/control-plane/sealed-objects.ts';
 import { USER_INPUT_LIMITS } from '../../domain/input/limits.ts';
 import { assertListedAsAdministrator } from './first-user.ts';
 

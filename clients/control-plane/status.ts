@@ -13,7 +13,7 @@ import { instanceStep } from '../../domain/plans/control-plane/steps.ts';
 import { describeActor } from '../access/credentials.ts';
 import type { ControlPlaneAccount } from './installer.ts';
 import { connectedContext } from './local-context.ts';
-import { readReport, readSettings } from './state/documents.ts';
+import { readReport, readSettings } from '../../connections/control-plane/documents.ts';
 import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
 import { lastingIdentity } from '../../domain/aws/identities.ts';
 import { findInstance } from './machine.ts';

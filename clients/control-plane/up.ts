@@ -21,7 +21,7 @@ import type { ControlPlaneAccount, ControlPlaneChange, Installer } from './insta
 import { machineLines, planPlacement, type Placement } from './placement.ts';
 import { listServerImages, prepareServerImage } from './server-image.ts';
 import { readServerFiles, serverContextOf, storeSettings } from './settings.ts';
-import { readSettings } from './state/documents.ts';
+import { readSettings } from '../../connections/control-plane/documents.ts';
 import { readStatus } from './status.ts';
 import { planThisRelease } from './upgrade.ts';
 import { existingZones, reconnect } from './zones.ts';

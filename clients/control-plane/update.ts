@@ -10,7 +10,7 @@ import {
 } from './deploy.ts';
 import type { ControlPlaneChange, Installer } from './installer.ts';
 import { readServerFiles, serverContextOf, settingsDifferences, storeSettings } from './settings.ts';
-import { readSettings } from './state/documents.ts';
+import { readSettings } from '../../connections/control-plane/documents.ts';
 import { readStatus } from './status.ts';
 import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
 import {

@@ -5,7 +5,7 @@ import { planAccountChange } from './account.ts';
 import { deployOnNewInstance, deployOrGoBack, requireLastHealthy, planNewInstance } from './deploy.ts';
 import type { ControlPlaneChange, Installer } from './installer.ts';
 import { prepareServerImage } from './server-image.ts';
-import { readSettings } from './state/documents.ts';
+import { readSettings } from '../../connections/control-plane/documents.ts';
 import { readStatus, withSafeguardWarnings } from './status.ts';
 import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
 

@@ -12,7 +12,7 @@ import type { ControlPlaneAccount, Installer } from './installer.ts';
 import { splitHostPort } from '../../domain/network/host-port.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { connectContextFile } from './local-context.ts';
-import { readSettings } from './state/documents.ts';
+import { readSettings } from '../../connections/control-plane/documents.ts';
 
 const ADOPTION_WAIT_MS = 5 * MINUTE;
 

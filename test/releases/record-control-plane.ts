@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { serverContextOf, storeSettings } from '../../clients/control-plane/settings.ts';
 import { InstallationLock } from '../../clients/control-plane/state/lock.ts';
-import { writeSealedDocument, type Bucket } from '../../clients/control-plane/state/sealed-objects.ts';
+import { writeSealedDocument, type Bucket } from '../../connections/control-plane/sealed-objects.ts';
 import { SELF_TEST_KEY, selfTestRecordSchema } from '../../clients/self-test/record.ts';
 import { contextFromDocument } from '../../connections/contexts.ts';
 import { createProxyCa } from '../../connections/zone-proxy-ca.ts';

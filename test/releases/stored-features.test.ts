@@ -39,7 +39,7 @@ import { zoneManifestSchema } from '../../domain/zone/state/zone-manifest.ts';
 import { readServices } from '../../planning/services/read-services.ts';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { bundleQueries } from '../../activities/pki/bundle-queries.ts';
-import { readInstallation, readReport, readSettings } from '../../clients/control-plane/state/documents.ts';
+import { readInstallation, readReport, readSettings } from '../../connections/control-plane/documents.ts';
 import { InstallationLock } from '../../clients/control-plane/state/lock.ts';
 import { read as readApplication } from '../services/read-manifests.ts';
 import { bucketOfSealedObjects } from './record-control-plane.ts';

@@ -13,7 +13,7 @@ import {
   type ControlPlaneAccount,
 } from '../../control-plane/installer.ts';
 import { remainsText } from '../../control-plane/remains.ts';
-import { readSettings } from '../../control-plane/state/documents.ts';
+import { readSettings } from '../../../connections/control-plane/documents.ts';
 import { readStatus, statusText, withSafeguardWarnings } from '../../control-plane/status.ts';
 import { planUp, type UpOptions } from '../../control-plane/up.ts';
 import { planUpdate, type UpdateOptions } from '../../control-plane/update.ts';

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { S3Client } from '@aws-sdk/client-s3';
 import { MACHINE_FILE, type MachineFile } from '../../../domain/control-plane/machine.ts';
-import type { Bucket } from '../state/sealed-objects.ts';
+import type { Bucket } from '../../../connections/control-plane/sealed-objects.ts';
 import { AWS_ENDPOINT } from './serve-process.ts';
 import { awsClientConfig } from '../../../connections/aws.ts';
 

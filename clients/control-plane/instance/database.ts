@@ -5,7 +5,11 @@ import { join } from 'node:path';
 import { backup, DatabaseSync } from 'node:sqlite';
 import { CONTROL_PLANE_KEYS } from '../../../domain/control-plane/installation.ts';
 import { readSchema, schemaDifference, schemaOfProgram } from '../../serve/temporal-schema.ts';
-import { downloadSealedFile, uploadSealedFile, type Bucket } from '../state/sealed-objects.ts';
+import {
+  downloadSealedFile,
+  uploadSealedFile,
+  type Bucket,
+} from '../../../connections/control-plane/sealed-objects.ts';
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 

@@ -7,7 +7,7 @@ import { EC2 } from '@aws-sdk/client-ec2';
 import { STS } from '@aws-sdk/client-sts';
 import { clientConfig, machine, store } from './account.ts';
 import { reasonOf } from '../../../domain/failures/failure.ts';
-import { readInstallation } from '../state/documents.ts';
+import { readInstallation } from '../../../connections/control-plane/documents.ts';
 
 const RETRY_MS = 2_000;
 /** The change of address cuts the connection on which it was requested. */

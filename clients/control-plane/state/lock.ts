@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError } from '../../../connections/errors.ts';
 import { readTextWithEtag, writeTextIfUnchanged } from '../../../connections/zone-store.ts';
 import { CONTROL_PLANE_KEYS } from '../../../domain/control-plane/installation.ts';
-import type { Bucket } from './sealed-objects.ts';
+import type { Bucket } from '../../../connections/control-plane/sealed-objects.ts';
 
 /** A killed holder is replaced after this many renewals' time, by when its last AWS requests have timed out. */
 const MISSED_RENEWALS = 9;

@@ -8,18 +8,18 @@ import { createGunzip, createGzip, gunzipSync, gzipSync } from 'node:zlib';
 import { DecryptCommand, GenerateDataKeyCommand } from '@aws-sdk/client-kms';
 import { NoSuchKey, PutObjectCommand } from '@aws-sdk/client-s3';
 import type { z } from 'zod';
-import type { AwsClients } from '../../../connections/aws.ts';
-import { decryptIfEncrypted, encryptStream } from '../../../connections/backups/age.ts';
-import { snapshotKeyOf, type SnapshotKey } from '../../../connections/backups/snapshot-keys.ts';
-import { CONTROL_PLANE_KMS_PURPOSE } from '../../../domain/control-plane/installation.ts';
+import type { AwsClients } from '../aws.ts';
+import { decryptIfEncrypted, encryptStream } from '../backups/age.ts';
+import { snapshotKeyOf, type SnapshotKey } from '../backups/snapshot-keys.ts';
+import { CONTROL_PLANE_KMS_PURPOSE } from '../../domain/control-plane/installation.ts';
 import {
   FORMAT_METADATA,
   parseStoredJsonText,
   refuseNewerObjectFormat,
   type ObjectMetadata,
-} from '../../../domain/store/formats.ts';
-import { SECRETS_KMS_KEY_ALIAS } from '../../../domain/store/keys.ts';
-import { downloadObject, uploadFile } from '../../../connections/s3-transfers.ts';
+} from '../../domain/store/formats.ts';
+import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
+import { downloadObject, uploadFile } from '../s3-transfers.ts';
 
 export interface Bucket {
   readonly aws: Pick<AwsClients, 's3' | 'kms'>;

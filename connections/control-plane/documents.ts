@@ -1,6 +1,6 @@
 /** Reads the control plane's documents in the bucket. */
-import { ClientError } from '../../../connections/errors.ts';
-import { readDocument } from '../../../connections/zone-store.ts';
+import { ClientError } from '../errors.ts';
+import { readDocument } from '../zone-store.ts';
 import {
   CONTROL_PLANE_KEYS,
   installationSchema,
@@ -11,7 +11,7 @@ import {
   type Installation,
   type MachineReport,
   type ServerSettings,
-} from '../../../domain/control-plane/installation.ts';
+} from '../../domain/control-plane/installation.ts';
 import { readSealedDocument, type Bucket } from './sealed-objects.ts';
 
 export const readInstallation = ({ aws, bucket }: Bucket): Promise<Installation | undefined> =>
