@@ -147,6 +147,10 @@ const NOT_PERMITTED = new Set([
   'Forbidden',
 ]);
 
+/** Whether AWS refused a request for lack of permission. `withAws` wraps such errors. */
+export const isAccessDenied = (error: unknown): boolean =>
+  error instanceof Error && (NOT_PERMITTED.has(error.name) || isAccessDenied(error.cause));
+
 /** Whether there are no credentials, or AWS has rejected them. */
 export const areCredentialsBad = (error: unknown): boolean =>
   error instanceof Error && (BAD_CREDENTIALS.has(error.name) || areCredentialsBad(error.cause));

@@ -5,10 +5,9 @@
 import { json } from 'node:stream/consumers';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import type { AccessGrant } from '../domain/access.ts';
-import { withAws } from '../connections/aws.ts';
+import { withAws, isAccessDenied } from '../connections/aws.ts';
 import { issueAccess } from '../activities/pki/issue-access.ts';
 import { MINUTE } from '../domain/durations.ts';
-import { isAccessDenied } from '../clients/doctor/skipping.ts';
 import { exitWithError } from './exit.ts';
 
 const { context, grant } = (await json(process.stdin)) as {

@@ -25,7 +25,7 @@ import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 import { SPOT_WATCH_WORKFLOW_TYPE, spotWatchStartOptions } from '../../domain/zone/automation/spot.ts';
 import { POOL_WATCH_WORKFLOW_TYPE, poolWatchStartOptions } from '../../domain/autoscaling/watch.ts';
-import { poolWatchesOf } from '../../domain/zone/automation/wanted.ts';
+import { poolWatchesOf } from '../../domain/plans/zone/watches.ts';
 
 export interface RestoredZoneAutomation {
   /** True if the zone's ZoneWatch workflow was restarted. */

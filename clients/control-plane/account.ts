@@ -5,11 +5,11 @@ import { ClientError } from '../../connections/errors.ts';
 import { awsConnectionOf } from '../../connections/roles.ts';
 import { resources, type Kind } from '../../domain/resources/index.ts';
 import { deniedToCaller } from '../doctor/permissions.ts';
-import { isAccessDenied } from '../doctor/skipping.ts';
 import { createSetupChangeSet, planAccountSetup } from '../setup/account.ts';
 import { discardChangeSet, executeChangeSet } from '../setup/change-set.ts';
 import type { ControlPlaneAccount, Installer } from './installer.ts';
 import { ALERT_ACTIONS } from './alerts.ts';
+import { isAccessDenied } from '../../connections/aws.ts';
 
 const KINDS: readonly Kind[] = [
   'vpc',

@@ -14,8 +14,8 @@ import { readFirstZone, FIRST_ZONE_FILE } from './first-zone.ts';
 import { controlPlaneQuotaNeeds } from './placement.ts';
 import { deniedToCaller } from '../doctor/permissions.ts';
 import { existingZones } from './zones.ts';
-import { isAccessDenied } from '../doctor/skipping.ts';
 import { GROUP_ACTIONS } from './replacement-group.ts';
+import { isAccessDenied } from '../../connections/aws.ts';
 
 /** What the user's own credentials need for the Auto Scaling group, a zone, its secrets and the self-test, besides installing the control plane. */
 const LATER_ACTIONS = [

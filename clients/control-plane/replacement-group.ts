@@ -16,9 +16,8 @@ import { ADDRESS_STEP, volumeStep } from '../../domain/plans/control-plane/steps
 import type { ControlPlaneAccount, Installer } from './installer.ts';
 import { CONTROL_PLANE_MACHINE } from '../../domain/control-plane/machine.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';
-import { isAccessDenied } from '../doctor/skipping.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { awsClientConfig } from '../../connections/aws.ts';
+import { awsClientConfig, isAccessDenied } from '../../connections/aws.ts';
 import type { Installation } from '../../domain/control-plane/installation.ts';
 
 export const GROUP_ACTIONS = [

@@ -1,5 +1,5 @@
 /** Read-only preflight checks of everything that an environment needs before zones are created in it. */
-import { asClientError, withAws } from '../../connections/aws.ts';
+import { asClientError, withAws, isAccessDenied } from '../../connections/aws.ts';
 import { type ZonewrightContext, assertContextHasDomain } from '../../connections/contexts.ts';
 import { missingWorkerAdvice, versionsWithoutWorkers } from '../../connections/pollers.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
@@ -24,7 +24,7 @@ import {
 } from './permissions.ts';
 import { findPayloadKeyIssues, findWorkersWithOtherKeys, findZonesWithoutProxy } from './payload-keys.ts';
 import { findReplicaIssues, findSealingKeyIssues } from './replica.ts';
-import { isAccessDenied, isThrottled, type SkippedCheckReporter } from './skipping.ts';
+import { isThrottled, type SkippedCheckReporter } from './skipping.ts';
 import { findEbsKmsKeyIssues } from './volume-keys.ts';
 import { MINIMUM_QUOTA_NEEDS, quotaIssues } from '../../planning/account/quotas.ts';
 import { temporalNamespaceIssues } from '../setup/temporal.ts';

@@ -1,6 +1,6 @@
 /** Checks the Temporal workers' AWS permissions: with EC2 dry runs where possible, otherwise with IAM's simulator. */
 import type { Role } from '@aws-sdk/client-iam';
-import { loadEc2Sdk, loadIamSdk, withAws, type AwsClients } from '../../connections/aws.ts';
+import { loadEc2Sdk, loadIamSdk, withAws, type AwsClients, isAccessDenied } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { iamNamingOf, workerRoleName } from '../../domain/aws/account-names.ts';
 import type { InputIssue } from '../../domain/errors.ts';
@@ -14,7 +14,7 @@ import {
   type PolicyStatement,
 } from '../../domain/iam/worker-policies.ts';
 import { getCallerIdentity, type AwsCallerIdentity } from '../../planning/account/account.ts';
-import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
+import { type SkippedCheckReporter } from './skipping.ts';
 import { CONTROL_PLANE_ROLE } from '../../domain/control-plane/machine.ts';
 
 export interface DoctorContext {

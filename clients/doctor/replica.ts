@@ -4,7 +4,7 @@ import {
   GetBucketVersioningCommand,
   GetObjectLockConfigurationCommand,
 } from '@aws-sdk/client-s3';
-import { loadKmsSdk, withReplicaAws, type AwsClients } from '../../connections/aws.ts';
+import { loadKmsSdk, withReplicaAws, type AwsClients, isAccessDenied } from '../../connections/aws.ts';
 import type { ReplicaSettings } from '../../domain/context.ts';
 import type { InputIssue } from '../../domain/errors.ts';
 import { replicaBucketIssues } from '../../domain/backups/replica.ts';
@@ -13,7 +13,7 @@ import { getCallerIdentity } from '../../planning/account/account.ts';
 import { hasSealedData, keyProblemOf, tryKey } from '../../planning/secrets/sealing.ts';
 import { orUnset } from '../../planning/account/zone-store.ts';
 import type { DoctorContext } from './permissions.ts';
-import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
+import { type SkippedCheckReporter } from './skipping.ts';
 
 /** Checks that the replica is reachable, protects copies as the context asks, expires them, and has a usable key. */
 export const findReplicaIssues = (

@@ -1,10 +1,10 @@
 /** Checks that EC2 can use a zone's KMS keys for volumes. With an unusable key, instances terminate after launch. */
 import { z } from 'zod';
-import { loadEc2Sdk, loadKmsSdk, type AwsClients } from '../../connections/aws.ts';
+import { loadEc2Sdk, loadKmsSdk, type AwsClients, isAccessDenied } from '../../connections/aws.ts';
 import type { InputIssue } from '../../domain/errors.ts';
 import { VOLUME_KEY_ACTIONS } from '../../domain/aws/volume-keys.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { isAccessDenied, type SkippedCheckReporter } from './skipping.ts';
+import { type SkippedCheckReporter } from './skipping.ts';
 
 export interface EbsKmsKeyUsage {
   readonly accountId: string;

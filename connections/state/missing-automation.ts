@@ -4,7 +4,7 @@ import { backupScheduleId } from '../../domain/schedules.ts';
 import { findSchedule, type ScheduleClient } from './schedules.ts';
 import type { Automation } from '../../domain/zone/spec/settings-request.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { watchesOf } from '../../domain/zone/automation/wanted.ts';
+import { watchesOf } from '../../domain/plans/zone/watches.ts';
 
 /** The part of Temporal's client that is used here. */
 interface Client {

@@ -35,7 +35,7 @@ import { applyResources } from './apply-resources.ts';
 import { applyBackupsChange } from '../shared/backup-settings.ts';
 import type { CreateZoneResult } from '../../domain/operations/zone.ts';
 import { probeZoneProxy } from '../shared/proxy-probe.ts';
-import { poolWatchesOf } from '../../domain/zone/automation/wanted.ts';
+import { poolWatchesOf } from '../../domain/plans/zone/watches.ts';
 
 type Input = InputOf<'CreateZone'>;
 type Plan = ZonePlan & { readonly later?: RemainingWorkerNodeBatches };

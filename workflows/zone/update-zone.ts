@@ -54,7 +54,7 @@ import { checkEarlierWave, recordUncheckedWave } from './unchecked-wave.ts';
 import { beginInWindow, resumeInWindow } from './update-window.ts';
 import { removeMachine } from '../node/node-remove.ts';
 import type { UpdateZoneResult } from '../../domain/operations/zone.ts';
-import { poolWatchesOf } from '../../domain/zone/automation/wanted.ts';
+import { poolWatchesOf } from '../../domain/plans/zone/watches.ts';
 
 type Input = InputOf<'UpdateZone'>;
 

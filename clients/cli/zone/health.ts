@@ -109,7 +109,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
 /** What is no fault today: protections that are off, and software that is due for an update. */
 async function readNotes({ client, context }: TemporalSession, manifest: ZoneManifest): Promise<string[]> {
   const { withAws } = await import('../../../connections/aws.ts');
-  const { missingProtections } = await import('../../../domain/zone/automation/wanted.ts');
+  const { missingProtections } = await import('../../../domain/plans/zone/watches.ts');
   const { readAgeNotes } = await import('../../../planning/zones/age.ts');
   const { readZoneWatchStatus } = await import('../../../planning/zones/watch.ts');
   const isWatched = (await readZoneWatchStatus(client, manifest.zone).catch(() => null)) !== null;

@@ -1,10 +1,10 @@
 /** Which watches a zone has, according to its zone file. */
 import { POOL_WATCH_WORKFLOW_TYPE, poolWatchStartOptions } from '../../autoscaling/watch.ts';
-import type { ZoneSpec } from '../spec/spec.ts';
-import { hasSpotPool, spotWatchStartOptions, SPOT_WATCH_WORKFLOW_TYPE } from './spot.ts';
-import { zoneWatchWorkflowId } from './watch.ts';
-import type { Automation } from '../spec/settings-request.ts';
-import { hasScalingPool } from '../spec/pool-size.ts';
+import type { ZoneSpec } from '../../zone/spec/spec.ts';
+import { hasSpotPool, spotWatchStartOptions, SPOT_WATCH_WORKFLOW_TYPE } from '../../zone/automation/spot.ts';
+import { zoneWatchWorkflowId } from '../../zone/automation/watch.ts';
+import type { Automation } from '../../zone/spec/settings-request.ts';
+import { hasScalingPool } from '../../zone/spec/pool-size.ts';
 
 type WatchSettings = Pick<ZoneSpec, 'selfReplace' | 'workers'>;
 
