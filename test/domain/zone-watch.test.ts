@@ -136,3 +136,14 @@ test('a retirement waits for a working zone and for the daily limit, and is trie
   assert.equal(replaced({}, { failed: { 'i-7': 'no capacity' } }), undefined);
   assert.equal(replaced({}, { done: [before(1), before(2)] }), undefined);
 });
+
+test('any other machine is described as it is in recorded histories', () => {
+  const stopped = [{ machine: 'worker-1', instanceId: 'i-2', state: 'stopped' }];
+  assert.deepEqual(
+    findDownMachines(
+      { active: true, machines: 3, off: stopped, soleRepairs: { 'i-1': 'replace' } },
+      undefined,
+    ),
+    stopped,
+  );
+});

@@ -118,7 +118,7 @@ export const TARGETS: readonly Target[] = [
   {
     file: 'domain/applications/references.ts',
     tests: ['domain/application-deletion'],
-    only: ['needsIn', 'needsOf'],
+    only: ['needsIn'],
   },
   { file: 'domain/zone/kubernetes/resource-changes.ts', tests: ['domain/obsolete-objects'] },
   { file: 'activities/application/pruning.ts', tests: ['activities/application-pruning'] },
@@ -176,7 +176,7 @@ export const TARGETS: readonly Target[] = [
   {
     file: 'domain/zone/state/witnesses.ts',
     tests: ['domain/zone-watch', 'domain/replacement-limits'],
-    only: ['findDownMachines', 'isConfirmedDown', 'outageReason'],
+    only: ['findDownMachines', 'isConfirmedDown', 'isSoleAndImpaired', 'outageReason'],
   },
   {
     file: 'domain/zone/state/control-plane.ts',
