@@ -52,6 +52,8 @@ export interface MachineStatusPollInput {
    * The advance approval that the ZoneWatch workflow started with. If it has changed, the result is `active: false`.
    */
   readonly approval?: AutoReplaceApproval;
+  /** Asks for `soleRepairs` and `retiring`. An older workflow would ignore them, and its history would then not replay. */
+  readonly withRepairs?: true;
 }
 
 /** Time between checks, in poll intervals: 20 s by default. */
@@ -79,7 +81,7 @@ export const machineQueries = (
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ) => {
   const checkMachines = async (
-    { bucket, zone }: MachineStatusPollInput,
+    { bucket, zone, withRepairs }: MachineStatusPollInput,
     abortSignal: AbortSignal,
   ): Promise<MachineStates> => {
     const stored = await readManifest(s3, { bucket, key: manifestKey(zone) }, abortSignal);
@@ -117,10 +119,11 @@ export const machineQueries = (
       .filter(({ instanceId }) => retiringIds.includes(instanceId))
       .map((one) => ({ ...one, state: RETIRING_STATE }));
     return {
-      ...(retiring.length > 0 && { retiring }),
-      ...((running.length < observed.length || impaired.length > 0) && {
-        soleRepairs: soleRepairsOf(manifest),
-      }),
+      ...(withRepairs && retiring.length > 0 && { retiring }),
+      ...(withRepairs &&
+        (running.length < observed.length || impaired.length > 0) && {
+          soleRepairs: soleRepairsOf(manifest),
+        }),
       ...(lostDirector === undefined ? {} : { lostDirector }),
       active: manifest.state === 'active',
       createdAt: manifest.createdAt,

@@ -5,6 +5,8 @@
  * 2. Join the new machine, as NodeJoin does. Once it has joined it is kept, because pods move to it.
  * 3. Remove the old machine, as NodeRemove does. Until it is terminated, an abort returns it to service.
  *
+ * With `restart`, steps 2 and 3 are left out, and the same instance is started again.
+ *
  * The old machine is removed first if the plan requires it, or if the new one reuses its name and address. An abort or a
  * pause then waits until the new machine works.
  */
@@ -106,7 +108,7 @@ async function findStillUnresponsive(
   { zone, bucket, instanceId }: InputOf<'NodeReplace'>,
 ): Promise<Omit<DownMachine, 'since'> | undefined> {
   const seen = await operation.read['machines.watch'](
-    { bucket, zone, known: [], limitMs: 0 },
+    { bucket, zone, known: [], limitMs: 0, withRepairs: true },
     'reading the instance states from EC2',
   );
   const sole = findDownMachines(seen, undefined).find(

@@ -40,7 +40,14 @@ export function activityFailureReason(error: unknown): string {
 
 export const pollMachineStates = (place: Place, known: readonly string[], limitMs: number) =>
   scheduleReadOnlyActivity['machines.watch'](
-    { bucket: place.bucket, zone: place.zone, known, limitMs, approval: pickAutoReplaceApproval(place) },
+    {
+      bucket: place.bucket,
+      zone: place.zone,
+      known,
+      limitMs,
+      withRepairs: true,
+      approval: pickAutoReplaceApproval(place),
+    },
     {
       startToCloseTimeout: limitMs + 10 * MINUTE,
       heartbeatTimeout: '3 minutes',
