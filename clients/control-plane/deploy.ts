@@ -45,7 +45,7 @@ export async function deployInPlace(
   return waitUntilHealthy(installer);
 }
 
-/** Puts a healthy control plane under the care of AWS, and records that the command has ended. */
+/** Sets up the Auto Scaling group and the alarms of a healthy control plane, and records that the command has ended. */
 export async function finish(installer: Installer, status: ControlPlaneStatus): Promise<ControlPlaneStatus> {
   const { account, record, progress } = installer;
   await installer.lock();
