@@ -30,7 +30,7 @@ type Name = (typeof NAMES)[number];
 /** The version whose Go modules are pinned in `go/sandbox`. */
 const PINNED = '1.36.3';
 
-/** Checksums of the official binaries of the version that `init` writes, and of a bake's default version. */
+/** Checksums of the official binaries of the sandbox's version, and of the version that `init` writes. */
 const SHA256: Readonly<Record<string, Readonly<Record<Name, string>>>> = {
   '1.34.3 linux-amd64': {
     'kube-apiserver': '3f676e71f2c933bc7cabb771f7c8d1c07803fcf1475affc9844587d780baee24',

@@ -8,7 +8,7 @@ import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { patternSchema } from '../../domain/zone/spec/fields.ts';
 import { zoneFileSchema } from '../../domain/zone/spec/spec.ts';
-import { TESTED_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
+import { DEFAULT_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
 import { existingVpcSchema, outboundGatewaySchema } from '../../domain/zone/spec/existing-vpc.ts';
 
 /** The flags of `zonewright init` for a project on AWS. */
@@ -164,7 +164,7 @@ export function projectSettings(options: ProjectOptions): ProjectSettings {
     publicDomain,
     region,
     availabilityZones: options.availabilityZones ?? defaultAvailabilityZones(region),
-    kubernetesVersion: TESTED_KUBERNETES_VERSION,
+    kubernetesVersion: DEFAULT_KUBERNETES_VERSION,
     sshFrom: options.sshFrom ?? [],
     small: options.small ?? false,
     contact:

@@ -1,6 +1,6 @@
 /** The temporary zone of a self-test. */
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { TESTED_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
+import { DEFAULT_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 
 export const selfTestZoneFile = (
@@ -14,7 +14,7 @@ export const selfTestZoneFile = (
   region: aws.region,
   availabilityZones: availabilityZones.slice(0, 3),
   image: { recipe: 'builtin:zone' },
-  kubernetes: { version: TESTED_KUBERNETES_VERSION, podCidr: '10.64.0.0/16', serviceCidr: '10.96.0.0/16' },
+  kubernetes: { version: DEFAULT_KUBERNETES_VERSION, podCidr: '10.64.0.0/16', serviceCidr: '10.96.0.0/16' },
   network: { nat: 'single' },
   ...(environment.publicDomain === false && { dns: { public: false } }),
   border: { instanceType: 't3.small', publicPorts: [80] },

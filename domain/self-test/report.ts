@@ -6,7 +6,7 @@ import { FAILURES } from '../errors.ts';
 import { reasonOf } from '../failures/failure.ts';
 import { ZONEWRIGHT_VERSION } from '../release.ts';
 import { resources } from '../resources/index.ts';
-import { TESTED_KUBERNETES_VERSION } from '../zone/spec/versions.ts';
+import { DEFAULT_KUBERNETES_VERSION } from '../zone/spec/versions.ts';
 
 export interface RequestCounts {
   sent: number;
@@ -117,7 +117,7 @@ export function buildReport(
   return {
     passed: stages.every(({ result }) => result === 'passed'),
     zonewright: ZONEWRIGHT_VERSION,
-    kubernetes: TESTED_KUBERNETES_VERSION,
+    kubernetes: DEFAULT_KUBERNETES_VERSION,
     region: REGION.test(region) ? region : 'other',
     customEndpoint: endpoint !== undefined,
     stages,

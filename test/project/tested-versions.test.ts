@@ -5,17 +5,18 @@ import { test } from 'node:test';
 import { parse } from 'yaml';
 import {
   COMPONENT_VERSIONS,
+  DEFAULT_KUBERNETES_VERSION,
   EC2_CONTAINERD_VERSION,
-  TESTED_KUBERNETES_VERSION,
+  SUPPORTED_MINORS,
 } from '../../domain/zone/spec/versions.ts';
 import { SANDBOX_KUBERNETES, TOOLS } from '../../toolchain/index.ts';
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 
-test('the demo, the shared zone and the QEMU test boot the Kubernetes version that init writes', () => {
+test('the demo and the shared zone boot the prebuilt Kubernetes, and init writes the newest that is supported', () => {
   for (const file of ['examples/zone.yaml', 'test/zone/zone.yaml'])
-    assert.equal(parse(read(file)).kubernetes.version, TESTED_KUBERNETES_VERSION, file);
-  assert.equal(SANDBOX_KUBERNETES, TESTED_KUBERNETES_VERSION);
+    assert.equal(parse(read(file)).kubernetes.version, SANDBOX_KUBERNETES, file);
+  assert.ok(DEFAULT_KUBERNETES_VERSION.startsWith(`${SUPPORTED_MINORS.at(-1)}.`));
 });
 
 test('a plan prints the etcd and containerd that the built-in recipe installs and the tests boot', () => {

@@ -1,6 +1,7 @@
 /** Determines whether test files need root, and which tools they need. */
 import { join } from 'node:path';
 import { prefetchRecipeTools } from '../../clients/cli/shared/tools.ts';
+import { DEFAULT_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
 import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 import { obtainOptionalTool, OPTIONAL_TOOLS } from '../../toolchain/development/optional.ts';
 import {
@@ -21,6 +22,10 @@ const UNIT_TESTS_WITH_ROOT =
 /** Files of the later stages that start no sandbox, or that skip the tests which do. */
 const OTHERS_WITHOUT_ROOT =
   /^test\/(faults\/sweeps|releases\/same-script|sandbox\/(kernel-limits|load|metadata)|services\/(hollow|bad-releases)|system\/(bad-input|light-demo|temporal-cluster))\.test\.ts$/;
+
+/** These boot the Kubernetes that `init` writes, which may have to be built from source. */
+const WITH_DEFAULT_KUBERNETES =
+  /^test\/(system\/(aws-guide|control-plane|no-domain|own-machine|self-test|unattended)|zone\/small-zone)\.test\.ts$/;
 
 const SANDBOX_TOOLS = [
   'debian-packages',
@@ -113,6 +118,8 @@ export async function obtainTools(
   const missing = isRoot ? new Map<ToolName, string>() : await obtainAsUser(required, { onProgress });
   if (files.some(usesSandbox))
     await prefetchRecipeTools(await readZoneSpec(join(root, 'test/zone/zone.yaml')), onProgress);
+  if (files.some(({ path }) => WITH_DEFAULT_KUBERNETES.test(path)))
+    await obtainToolByName('kubelet', { kubernetes: DEFAULT_KUBERNETES_VERSION, pinned: true, onProgress });
   for (const name of names.filter((one) => OPTIONAL_TOOLS.includes(one))) {
     const tool = await obtainOptionalTool(name);
     if ('unavailable' in tool)

@@ -11,7 +11,7 @@ import type { PrebuiltPackage } from '../../toolchain/release.ts';
 import { runCommand } from '../../toolchain/run.ts';
 import { TOOL_SUPPLIERS, type Tool } from '../../toolchain/tool.ts';
 import { AS_ROOT } from '../as-root.ts';
-import { TESTED_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
+import { DEFAULT_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
 
 const folder = join(import.meta.dirname, '../../toolchain');
 const read = (...parts: string[]) => readFileSync(join(folder, ...parts), 'utf8');
@@ -91,8 +91,8 @@ test('a zone’s default tools have pinned checksums for both architectures', ()
       TOOLS.etcd,
       TOOLS.coredns,
       TOOLS['oauth2-proxy'],
-      kubernetesTools('1.36.3').kubelet,
-      kubernetesTools(TESTED_KUBERNETES_VERSION).kubelet,
+      TOOLS.kubelet,
+      kubernetesTools(DEFAULT_KUBERNETES_VERSION).kubelet,
     ]) {
       const downloads = downloadsOf(tool, arch);
       assert.ok(downloads.length > 0, tool.name);

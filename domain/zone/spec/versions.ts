@@ -3,11 +3,8 @@
 /** The Kubernetes minor versions that a zone can be created with or upgraded to, with any patch release. */
 export const SUPPORTED_MINORS = ['1.33', '1.34', '1.35', '1.36'];
 
-/** The Kubernetes version of an image when neither a zone file nor the recipe specifies one. */
+/** The Kubernetes version that `init` writes, and of an image when neither a zone file nor the recipe specifies one. */
 export const DEFAULT_KUBERNETES_VERSION = '1.36.3';
-
-/** The Kubernetes version that the tests boot on directors, borders and worker nodes. `init` writes it. */
-export const TESTED_KUBERNETES_VERSION = '1.34.3';
 
 export const SUPPORTED_KUBERNETES_TEXT = `a supported version: any patch of ${SUPPORTED_MINORS[0]} to ${SUPPORTED_MINORS.at(-1)}`;
 

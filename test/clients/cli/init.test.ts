@@ -64,7 +64,7 @@ test('init writes a valid and consistent context, zone file and services file', 
   assert.equal(context.store.bucket, 'zonewright-prod-example-com');
   const { spec } = await readZoneSpec(zoneFile);
   assertSpecMatchesContext(spec, context, zoneFile);
-  assert.equal(spec.kubernetes.version, '1.34.3');
+  assert.equal(spec.kubernetes.version, '1.36.3');
   assert.deepEqual(spec.image, { recipe: 'builtin:zone' });
   assert.deepEqual(spec.border.sshFrom, []);
   assert.deepEqual(Object.keys(await readServices(servicesFile)), ['hello']);

@@ -16,7 +16,7 @@ import { CA_FILE, OTHER_HOSTS, OWN_KERNEL_FILE, SANDBOX_HOME, SCALED_WAITS, SPEE
 import { obtainToolByName } from '../../../toolchain/index.ts';
 import { prefetchRecipeTools } from '../../../clients/cli/shared/tools.ts';
 import { BUILTIN_RECIPE } from '../../../domain/recipe.ts';
-import { SANDBOX_KUBERNETES } from '../../../toolchain/kubernetes.ts';
+import { DEFAULT_KUBERNETES_VERSION } from '../../../domain/zone/spec/versions.ts';
 import { fetchHttps } from '../../agents/acme-fixture.ts';
 
 // The office cannot download or build tools.
@@ -24,7 +24,7 @@ await obtainToolByName('stock-root');
 await obtainToolByName('temporal', { pinned: true });
 await prefetchRecipeTools({
   recipeFolder: BUILTIN_RECIPE,
-  spec: { kubernetes: { version: SANDBOX_KUBERNETES } },
+  spec: { kubernetes: { version: DEFAULT_KUBERNETES_VERSION } },
 });
 
 ensureCa();
