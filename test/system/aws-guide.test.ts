@@ -3,18 +3,16 @@
  * files that `init` wrote. `--yes` stands in for the terminal's question. A team then uses the result.
  */
 import assert from 'node:assert/strict';
-import { Resolver } from 'node:dns/promises';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { CloudFormation } from '@aws-sdk/client-cloudformation';
 import { S3 } from '@aws-sdk/client-s3';
 import { parse } from 'yaml';
-import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { until } from '../waiting.ts';
 import { readGuide } from './guide.ts';
 import { createColleague, createPipeline, pipelineApprovals, workflowCommands } from './team.ts';
-import { BUCKET, cleanUps, DOMAIN, setInYaml } from './account.ts';
+import { BUCKET, DOMAIN, setInYaml } from './account.ts';
 import {
   ADMINISTRATOR_ROLE,
   alice,
@@ -29,8 +27,8 @@ import {
   slack,
   state,
   terminate,
-  trustedCas,
 } from './like-aws/account.ts';
+import { startLoad } from './like-aws/load.ts';
 import { watchMemory } from './like-aws/memory.ts';
 import { OFFICE_ADDRESS } from './like-aws/office.ts';
 import { OWN_KERNEL_FILE } from './like-aws/settings.ts';
@@ -96,22 +94,6 @@ function writeServices({ folder }, greeting, name = 'hello') {
   );
 }
 
-async function startLoad() {
-  const resolver = new Resolver();
-  resolver.setServers([state.addresses.resolver]);
-  const [address] = await resolver.resolve4(HOST);
-  const lookup = (_name, { all }, done) =>
-    all ? done(null, [{ address, family: 4 }]) : done(null, address, 4);
-  load = startHttpLoadGenerator({
-    url: `https://${HOST}/`,
-    ca: readFileSync(trustedCas, 'utf8'),
-    lookup,
-    rate: 10,
-    keepAlive: true,
-  });
-  cleanUps.push(() => load.stop());
-}
-
 test('one check names all that a new account lacks, and nothing is created', async () => {
   await removeImages();
   await alice.run(INIT);
@@ -164,7 +146,7 @@ test('a zone is created as soon as the domain is delegated, and its service answ
 });
 
 test('kubectl and logs work after the one command that their refusal prints', async (t) => {
-  await startLoad();
+  load = await startLoad(HOST);
   const kubectl = 'zonewright zone tunnel zone01 -- kubectl get pods';
   const [command] = /zonewright zone update .*/.exec(await alice.run(kubectl, 3));
   assert.match(await timed(t, command), /joined: none; removed: none/);

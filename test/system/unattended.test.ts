@@ -1,20 +1,23 @@
 /**
- * The unedited files of `init --small`, under faults, without a repair command. Two things spare the test hours of waiting:
- * the zone watch acts after 20 seconds instead of five minutes, with a higher daily limit, and the test starts the backups.
+ * The unedited files of `init --small`, under requests and faults, without a repair command. Two things spare the test hours of waiting:
+ * the zone watch acts after 20 seconds instead of five minutes, with a higher daily limit, and the test triggers the backup schedule.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { assertRequests } from '../request-loss.ts';
 import { until } from '../waiting.ts';
 import { BUCKET, DOMAIN } from './account.ts';
 import { alice, ec2, s3, sandboxCall, state } from './like-aws/account.ts';
+import { REQUESTS_PER_SECOND, startLoad } from './like-aws/load.ts';
 import { pidsOf } from './like-aws/memory.ts';
 import { OFFICE_ADDRESS } from './like-aws/office.ts';
 
 const EMAIL = 'ops@example.com';
+const HOST = `hello.zone01.${DOMAIN}`;
 const KUBECTL = 'zonewright zone tunnel zone01 -- kubectl get pods';
 const status = () => alice.json('zonewright control-plane status');
 const eventually = (what, check) => until(what, 420, check, 3_000);
-const answer = () => alice.run(`curl -fsS --max-time 5 https://hello.zone01.${DOMAIN}/`);
+const answer = () => alice.run(`curl -fsS --max-time 5 https://${HOST}/`);
 const emailAbout = (pattern) =>
   eventually(`an email about ${pattern}`, async () =>
     (await sandboxCall('email')).find(({ to, subject }) => to === EMAIL && pattern.test(subject)),
@@ -37,14 +40,25 @@ const FAULTS = {
   'is to be retired': (id) => sandboxCall('retirements', id),
 };
 
-/** Times a recovery from the fault until a backup has been taken, and then uses the zone. */
-async function assertRecovers(t, isRepaired) {
+/**
+ * Times a recovery from the fault until the schedule has taken a backup, and then uses the zone.
+ *
+ * @param interrupts whether requests may fail until then, because the zone has lost its only border or worker node
+ */
+async function assertRecovers(t, cause, isRepaired, interrupts = false) {
+  const load = await startLoad(HOST);
+  t.after(() => load.stop());
   const began = performance.now();
+  await cause();
   await eventually('the repair', isRepaired);
-  await eventually('a backup', () => alice.run('zonewright etcd backup zone01 --yes'));
+  await eventually('a backup', () => alice.run('zonewright schedule trigger backup-zone01'));
   await eventually('the service', answer);
-  t.diagnostic(`${Math.round((performance.now() - began) / 1_000)} s`);
+  const tookMs = performance.now() - began;
   assert.match(await alice.run(KUBECTL), /hello.*Running/);
+  const requests = await load.stop();
+  t.diagnostic(`${Math.round(tookMs / 1_000)} s; ${requests.failed} of ${requests.sent} requests failed`);
+  const outage = { fromMs: 0, untilMs: tookMs, maxFailures: (tookMs / 1_000) * REQUESTS_PER_SECOND };
+  assertRequests(requests, { minSent: 50, outage: interrupts ? outage : undefined });
 }
 
 test('status and doctor warn until the address is confirmed', async () => {
@@ -68,6 +82,7 @@ test('a new zone has its protections', async () => {
     await alice.run('zonewright zone health zone01'),
     /selfReplace|etcdVolume|has no watch|not checked/,
   );
+  await eventually('the service', answer);
   await alice.run('zonewright zone watch zone01 --after 20s --most 20');
 });
 
@@ -91,23 +106,32 @@ for (const [name, pattern] of Object.entries({
   test(`the control plane recovers when ${name} hangs`, async (t) => {
     const [id] = await instancesOf('instance/*');
     const [pid] = pidsOf(id, pattern);
-    process.kill(pid, 'SIGSTOP');
-    await assertRecovers(t, async () => !pidsOf(id, pattern).includes(pid));
+    await assertRecovers(
+      t,
+      () => process.kill(pid, 'SIGSTOP'),
+      async () => !pidsOf(id, pattern).includes(pid),
+    );
   });
 
 for (const fault of ['is stopped', 'is terminated', 'stops answering'])
   test(`the control plane recovers when its instance ${fault}`, async (t) => {
     const { instanceId } = await eventually('health', status);
-    await FAULTS[fault](instanceId);
-    await assertRecovers(t, async () => (await instancesOf('instance/*')).some((id) => id !== instanceId));
+    await assertRecovers(
+      t,
+      () => FAULTS[fault](instanceId),
+      async () => (await instancesOf('instance/*')).some((id) => id !== instanceId),
+    );
     assert.deepEqual(await instancesOf('instance/*'), [(await eventually('health', status)).instanceId]);
   });
 
 test('the control plane recovers when its instance reboots', async (t) => {
   const [id] = await instancesOf('instance/*');
   const [pid] = pidsOf(id, /^[\w/-]+temporal.server/);
-  await ec2.rebootInstances({ InstanceIds: [id] });
-  await assertRecovers(t, async () => !pidsOf(id).includes(pid));
+  await assertRecovers(
+    t,
+    () => ec2.rebootInstances({ InstanceIds: [id] }),
+    async () => !pidsOf(id).includes(pid),
+  );
 });
 
 test('while EC2 has no capacity, the alarm fires and an administrator still has kubectl and SSH', async (t) => {
@@ -124,22 +148,22 @@ test('while EC2 has no capacity, the alarm fires and an administrator still has 
   const { Contents } = await s3.listObjectsV2({ Bucket: BUCKET, Prefix: 'zones/zone01/access/' });
   const { Body } = await s3.getObject({ Bucket: BUCKET, Key: Contents.at(-1).Key });
   assert.match(JSON.parse(await Body.transformToString()).emergency, /Cannot reach Temporal/);
-  await sandboxCall('capacity', { exhausted: [] });
-  await assertRecovers(t, status);
+  await assertRecovers(t, () => sandboxCall('capacity', { exhausted: [] }), status);
 });
 
-for (const fault of ['stops answering', 'is terminated', 'is to be retired'])
+for (const fault of Object.keys(FAULTS))
   for (const role of ['director', 'border', 'worker'])
     test(`the zone recovers when its ${role} ${fault}`, async (t) => {
       const step = `machines/${role}-*/instance`;
       const [id] = await instancesOf(step);
-      await FAULTS[fault](id);
-      await assertRecovers(t, async () => {
+      async function isReplaced() {
         const now = await instancesOf(step);
         return (
           now.length === 1 && now[0] !== id && !/NodeReplace/.test(await alice.run('zonewright op list'))
         );
-      });
+      }
+      const interrupts = role === 'border' || (role === 'worker' && fault !== 'is to be retired');
+      await assertRecovers(t, () => FAULTS[fault](id), isReplaced, interrupts);
     });
 
 test('the repaired zone has not drifted, and can be restored', async () => {
