@@ -129,7 +129,7 @@ export const nodeOperations = {
       onlyOff: z.boolean().default(false),
       /** Also replace a running machine that two independent checks find unresponsive. It is stopped first. */
       orSilent: z.boolean().optional(),
-      /** Start the machine again instead, because its disk has the only copy of etcd. The result then names one instance twice. */
+      /** Start the machine again instead, because its disk has the only copy of etcd. */
       restart: z.literal(true).optional(),
       /** The machine is down, so the operation that holds the zone lock is preempted. */
       urgent: z.boolean().optional(),
@@ -187,6 +187,8 @@ export interface NodeReplaceResult {
   readonly zone: string;
   readonly joined: NodeJoinResult;
   readonly removed: NodeRemoveResult;
+  /** The machine was only started again, so `joined` and `removed` name the same instance. */
+  readonly restarted?: true;
 }
 
 export interface LabelNodeResult {

@@ -47,4 +47,10 @@ test('the plan names the other director that a quorum needs, and a worker comput
   assert.match(request.question, /^Replace director-0, director-2 of/);
   const input = parse(operations.NodeReplace.input, { ...request.input, actor: 'alice' }, 'the input');
   assert.equal(planNodeReplace(manifest, input, nodeUserData).hash, request.hash);
+
+  // The approval of a restart does not fit a replacement, and its plan creates nothing.
+  const alone = { ...input, together: [] };
+  const restart = planNodeReplace(manifest, { ...alone, restart: true }, nodeUserData);
+  assert.notEqual(restart.hash, planNodeReplace(manifest, alone, nodeUserData).hash);
+  assert.deepEqual(restart.join.steps, []);
 });

@@ -50,7 +50,7 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
     async plan(operation, input): Promise<Proposal<Replacement>> {
       const plan = await makePlan(operation, 'NodeReplace', input);
       const { remove, hash } = plan;
-      if (input.restart && remove.role !== 'director')
+      if (plan.restart && remove.role !== 'director')
         throw createDeclinedFailure(`${remove.machine} is no director, so it is not restarted`);
       if (plan.together)
         return { plan: { plan }, hash, action: await checkFailedDirectors(operation, input, plan) };
@@ -65,7 +65,7 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
       return {
         plan: { plan, old, isUnresponsive },
         hash,
-        action: input.restart ? `start ${remove.machine} again` : replacementText(plan, old),
+        action: plan.restart ? `start ${remove.machine} again` : replacementText(plan, old),
       };
     },
 
@@ -75,7 +75,7 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
       if (isUnresponsive)
         await (old.parts.some(isSpotPoolInstance) ? terminateMachine : stopMachine)(operation, remove);
       const before = isUnresponsive ? { ...old, alive: false } : old;
-      if (input.restart) return startAgain(operation, remove, old);
+      if (plan.restart) return startAgain(operation, remove, old);
       if (plan.inSlot) return replaceMachineInPlace(operation, input, plan, before);
       if (plan.goesFirst)
         return operation.stops.replaceWithoutStop(`${join.machine.name} has joined`, async () => {
@@ -150,7 +150,12 @@ async function startAgain(
     { what: `the API server of ${machine} to be ready`, zone },
   );
   const same = { zone, machine, instanceId };
-  return { zone, joined: { ...same, privateIp }, removed: { ...same, removed: 0, evicted: 0 } };
+  return {
+    zone,
+    joined: { ...same, privateIp },
+    removed: { ...same, removed: 0, evicted: 0 },
+    restarted: true,
+  };
 }
 
 /** EC2 cannot stop a one-time spot instance. */

@@ -13,6 +13,8 @@ export type FailedDirector = Pick<ReplaceRequest, 'machine' | 'instanceId'>;
 export interface NodeReplacePlan extends ReplacePlan {
   /** The other failed directors that etcd needs for a quorum. Each keeps its slot and its etcd volume. */
   readonly together?: readonly ReplacePlan[];
+  /** The machine that `remove` names is only started again. Nothing is joined or removed. */
+  readonly restart?: true;
 }
 
 /**
@@ -42,12 +44,21 @@ export function planNodeReplace(
   manifest: ZoneManifest,
   {
     together = [],
+    restart,
     ...request
-  }: ReplaceRequest & { readonly together?: readonly FailedDirector[] | undefined },
+  }: ReplaceRequest & {
+    readonly together?: readonly FailedDirector[] | undefined;
+    readonly restart?: true | undefined;
+  },
   userDataOf: RenderUserData,
   client?: ClientRelease,
 ): NodeReplacePlan {
   const first = planMachineReplacement(manifest, request, userDataOf, client);
+  // The approval of a restart must not fit a replacement, which deletes the machine's disk.
+  if (restart) {
+    const hash = sha256Hex(canonicalJson({ restart: first.remove.hash }));
+    return { ...first, join: { ...first.join, steps: [] }, restart, hash };
+  }
   if (together.length === 0) return first;
   const others = together.map((one) =>
     planMachineReplacement(manifest, { ...one, force: false }, userDataOf, client),
