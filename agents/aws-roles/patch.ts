@@ -1,7 +1,7 @@
 /** Gives a pod the token and the variables that AWS SDKs look for, under the names that EKS uses. */
 import { STS_AUDIENCE } from '../../domain/aws/token-issuer.ts';
+import { AWS_ANNOTATION_PREFIX, AWS_TOKEN_VOLUME } from '../../domain/machines/aws-roles.ts';
 
-const VOLUME = 'aws-iam-token';
 const FOLDER = '/var/run/secrets/eks.amazonaws.com/serviceaccount';
 /** Kubernetes sets the minimum token lifetime, and a hardened zone sets the maximum. */
 const LIFETIME_SECONDS = { least: 600, most: 86_400 };
@@ -39,7 +39,7 @@ export interface Pod extends Annotated {
 }
 
 const annotation = ({ metadata }: Annotated, name: string): string | undefined =>
-  metadata?.annotations?.[`eks.amazonaws.com/${name}`];
+  metadata?.annotations?.[AWS_ANNOTATION_PREFIX + name];
 
 /** The sources whose keys the patch depends on. */
 export const envSourcesOf = ({ spec }: Pod, account: Annotated): EnvSource[] =>
@@ -58,7 +58,7 @@ export function awsRolePatch(
   if (!role) return [];
   const skipped = (annotation(pod, 'skip-containers') ?? '').split(',').map((name) => name.trim());
   const { volumes = [] } = pod.spec;
-  const hasVolume = volumes.some(({ name }) => name === VOLUME);
+  const hasVolume = volumes.some(({ name }) => name === AWS_TOKEN_VOLUME);
   return [
     ...append('/spec/volumes', volumes, hasVolume ? [] : [tokenVolume(pod, account)]),
     ...(['initContainers', 'containers'] as const).flatMap((list) =>
@@ -91,7 +91,7 @@ function tokenVolume(pod: Pod, account: Annotated): object {
     audience: annotation(account, 'audience') ?? STS_AUDIENCE,
     expirationSeconds: Number.isInteger(asked) ? Math.min(most, Math.max(least, asked)) : most,
   };
-  return { name: VOLUME, projected: { sources: [{ serviceAccountToken }] } };
+  return { name: AWS_TOKEN_VOLUME, projected: { sources: [{ serviceAccountToken }] } };
 }
 
 function containerPatch(
@@ -109,7 +109,7 @@ function containerPatch(
     .filter((group) => !env.some(({ name }) => Object.hasOwn(group, name)))
     .flatMap((group) => Object.entries(group).map(([name, value]) => ({ name, value })));
   const isMounted = volumeMounts.some(({ mountPath }) => mountPath === FOLDER);
-  const mounts = isMounted ? [] : [{ name: VOLUME, mountPath: FOLDER, readOnly: true }];
+  const mounts = isMounted ? [] : [{ name: AWS_TOKEN_VOLUME, mountPath: FOLDER, readOnly: true }];
   return [...append(`${path}/env`, env, variables), ...append(`${path}/volumeMounts`, volumeMounts, mounts)];
 }
 

@@ -9,7 +9,7 @@ import { KubernetesApi, ApiServerError } from '../host/kubernetes.ts';
 import { awsRolePatch, type Annotated, type Pod, envSourcesOf, type EnvSource } from './patch.ts';
 
 const KEY_PAIR = '/etc/kubernetes/pki/apiserver';
-/** Shorter than the API server's 10 seconds, after which it would admit the pod without its role. */
+/** Shorter than the API server's 10 seconds, so that the refusal can say why. */
 const LOOKUP_TIMEOUT_MS = 8_000;
 
 interface Review {

@@ -5,6 +5,10 @@ import { type Agent, type AgentSettings, nodeJsAgentExecStartLine } from './agen
 export const AWS_ROLES_AGENT = 'aws-roles';
 export const AWS_ROLES_WEBHOOK = { host: '127.0.0.1', port: 6445 } as const;
 
+/** The names that EKS uses, for the annotations of service accounts and pods, and for the volume that the webhook adds. */
+export const AWS_ANNOTATION_PREFIX = 'eks.amazonaws.com/';
+export const AWS_TOKEN_VOLUME = 'aws-iam-token';
+
 /** Whether the API server's command line lets the join agent choose the first issuer, which is the one that signs. */
 export const takesTokenIssuer = (command: string): boolean =>
   /--service-account-issuer=(\S+)/.exec(command)?.[1] === '${ZW_TOKEN_ISSUER}';
@@ -32,7 +36,7 @@ export const awsRolesAgent = {
   user: { name: 'kube' },
   unit: {
     description: 'Admission webhook that gives pods their AWS roles',
-    // A pod that the API server admitted before the webhook listens would lack its role.
+    // Until the webhook listens, the API server refuses pods that need a role.
     before: ['kube-apiserver.service'],
     type: 'notify',
     service: [

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { createPublicKey } from 'node:crypto';
+import { once } from 'node:events';
 import { renameSync, writeFileSync } from 'node:fs';
 import type { Server } from 'node:https';
 import { after, before, test } from 'node:test';
@@ -24,6 +25,7 @@ import { runHostCommand } from '../../sandbox/network/commands.ts';
 const PRIVATE_IP = '172.16.0.70';
 const ROLE = `arn:aws:iam::${ACCOUNT}:role/reader`;
 const FOLDER = '/var/run/secrets/eks.amazonaws.com/serviceaccount';
+const REFUSAL = /would lack the AWS role of its service account/;
 const config = machineConfigSchema.parse(machineConfig('director'));
 const metadata = { name: 'shop', annotations: { 'eks.amazonaws.com/role-arn': ROLE } };
 let director: Director;
@@ -77,7 +79,7 @@ if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
       },
     );
     assert.equal(status, 0, stdout);
-    assert.match(stdout, /pass 7/);
+    assert.match(stdout, /pass 9/);
   });
 } else {
   before(async () => {
@@ -185,12 +187,52 @@ if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
     await assert.rejects(admit('shop'), /Cannot find the AWS role of service account "shop"/);
   });
 
-  test('an API server without the agent still admits pods', async () => {
+  test('while the agent is down, only the pods that need a role are refused', async () => {
     webhook.close().closeAllConnections();
-    assert.equal(tokenOf(await admit('shop')), undefined);
+    await assert.rejects(admit('shop'), REFUSAL);
+    assert.equal(tokenOf(await admit('plain')), undefined);
+    kubectl('create', 'serviceaccount', 'late');
+    assert.equal(tokenOf(await admit('late')), undefined);
+    kubectl('annotate', 'serviceaccount', 'late', `eks.amazonaws.com/role-arn=${ROLE}`);
+    await assert.rejects(admit('late'), REFUSAL);
+    kubectl('annotate', '--overwrite', 'serviceaccount', 'late', 'eks.amazonaws.com/role-arn=');
+    assert.equal(tokenOf(await admit('late')), undefined);
+    // The same name in another namespace has no role.
+    kubectl('create', 'serviceaccount', 'shop', '-n', 'kube-system');
+    const overrides = JSON.stringify({ spec: { serviceAccountName: 'shop' } });
+    kubectl('run', 'other', '-n', 'kube-system', '--image=app', `--overrides=${overrides}`);
   });
 
-  test('a director without awsRoles turns the webhook off', async () => {
-    assert.equal((await apply(awsRolesWebhookFile(config).text)).webhooks, undefined);
+  test('an API server that restarts without the agent admits the same pods', async () => {
+    const old = director.running.get('kube-apiserver.service')!;
+    old.kill('SIGKILL');
+    await once(old, 'exit');
+    await until('the API server to be ready', 90, async () => kubectl('get', '--raw', '/readyz'));
+    await assert.rejects(admit('shop'), REFUSAL);
+    assert.equal(tokenOf(await admit('plain')), undefined);
+  });
+
+  test('a Deployment gets its pod, with the role, once the agent is back', async (t) => {
+    const labels = { app: 'shop' };
+    const template = {
+      metadata: { labels },
+      spec: { serviceAccountName: 'shop', containers: [{ name: 'app', image: 'app' }] },
+    };
+    const spec = { selector: { matchLabels: labels }, template };
+    await apply(
+      JSON.stringify({ apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name: 'shop' }, spec }),
+    );
+    await until('the refusal', 90, async () => REFUSAL.test(kubectl('get', 'replicasets', '-ojson')));
+    const pods = () => JSON.parse(kubectl('get', 'pods', '-ojson')).items;
+    assert.deepEqual(pods(), []);
+    webhook = await startAwsRolesWebhook(director.machine.files, 'eu-west-1');
+    t.after(() => webhook.close().closeAllConnections());
+    await until('the pod', 60, async () => pods().length > 0);
+    assert.equal(envOf(pods()[0].spec.containers[0]).AWS_ROLE_ARN, ROLE);
+  });
+
+  test('a director without awsRoles turns the webhook and the policy off', async () => {
+    assert.equal((await apply(awsRolesWebhookFile(config).text)).items[0].webhooks, undefined);
+    await until('the pod to be admitted', 10, async () => tokenOf(await admit('shop')) === undefined);
   });
 }
