@@ -4,9 +4,20 @@ import { gunzipSync } from 'node:zlib';
 import { NotYet } from '../../domain/errors.ts';
 import { parseExactJson } from '../../domain/input/exact-json.ts';
 import type { KubernetesObject, ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
+import {
+  replacementsFor,
+  secretValuesOf,
+  withReplacedValues,
+  type KeptValues,
+  type Replacement,
+} from '../../domain/zone/kubernetes/kept-values.ts';
 import { hasReadinessCheck } from '../../domain/zone/kubernetes/readiness.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { createKubernetesObjectClient } from '../cloud/kubernetes/objects-api.ts';
+import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
+import {
+  createKubernetesObjectClient,
+  type KubernetesObjectClient,
+} from '../cloud/kubernetes/objects-api.ts';
 import {
   readKubernetesObjectBatch,
   type KubernetesObjectBatchRef,
@@ -36,6 +47,23 @@ async function sealedObjects(
   return parseExactJson(text) as KubernetesObject[];
 }
 
+/** Reads the cluster's values for those that the chart would have looked up. */
+async function readKeptValues(
+  api: KubernetesObjectClient,
+  sealed: readonly object[],
+): Promise<Replacement[]> {
+  const { keptValues = [] } = (sealed.at(-1) ?? {}) as Partial<KeptValues>;
+  const secrets = new Map(
+    keptValues.map(({ namespace, name }) => [`${namespace}/${name}`, { namespace, name }]),
+  );
+  const live = await Promise.all(
+    [...secrets.values()].map((name) =>
+      undefinedIf404(api.read({ apiVersion: 'v1', kind: 'Secret', ...name })),
+    ),
+  );
+  return replacementsFor(keptValues, secretValuesOf(live.filter(Boolean) as KubernetesObject[], ''));
+}
+
 /**
  * The activity that applies a zone's initial Kubernetes resources, which it reads from the zone store.
  *
@@ -54,8 +82,12 @@ export const storedResourceMutations = (
       const api = createKubernetesObjectClient(access, Context.current().cancellationSignal);
       const needsSecrets = action !== 'delete' && objects.some(({ sealedAt }) => sealedAt !== undefined);
       const sealed = needsSecrets ? await sealedObjects(resourceSecrets, ref.digest) : [];
+      const kept = await readKeptValues(api, sealed);
       const whole = objects.map(({ object, label, sealedAt }) => ({
-        object: sealedAt === undefined ? object : (sealed[sealedAt] as KubernetesObject),
+        object:
+          sealedAt === undefined
+            ? object
+            : withReplacedValues(sealed[sealedAt] as KubernetesObject, namespace, kept),
         label,
         namespace,
         isSecret: sealedAt !== undefined,

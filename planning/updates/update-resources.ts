@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { dirname } from 'node:path';
 import { withAws } from '../../connections/aws.ts';
+import { describeImageTags } from '../../connections/ec2-readers.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
@@ -19,6 +20,10 @@ import {
   findObsoleteObjects,
   type ObsoleteObjects,
 } from '../../domain/zone/kubernetes/resource-changes.ts';
+import { KEEPS_VALUES_SINCE } from '../../domain/zone/kubernetes/kept-values.ts';
+import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
+import { zoneMigrationCommandLine } from '../../domain/zone/state/border-needs.ts';
+import { listedMachines, zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { redactChartValues } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import type { RenderedManifestOrChart } from '../../domain/zone/kubernetes/resource-stages.ts';
 import type { SettingsRequest } from '../../domain/zone/spec/settings-request.ts';
@@ -125,8 +130,14 @@ function render(
   { tool }: RequestDependencies,
   { written, file }: UpdatedZoneFile,
   upgrades: readonly string[] = [],
+  withoutLookup = false,
 ): Promise<RenderedResourceEntry[]> {
-  const helm = { program: () => tool('helm'), kubernetesVersion: written.kubernetes.version, upgrades };
+  const helm = {
+    program: () => tool('helm'),
+    kubernetesVersion: written.kubernetes.version,
+    upgrades,
+    withoutLookup,
+  };
   return withDownloadedPrivateCharts(written.resources ?? [], (entries) =>
     renderInitialResources(entries, dirname(file), helm),
   );
@@ -155,7 +166,9 @@ async function planChange(
   const upgrades = changed.flatMap(({ name }) =>
     named(spec.resources, name)?.chart && !added.includes(name) ? [name] : [],
   );
-  const upgraded = upgrades.length === 0 ? [] : await render(sources, zoneFile, upgrades);
+  const keepsValues = upgrades.some((name) => named(changed, name)?.generated?.kept.length);
+  const isBorderOld = keepsValues && (await hasBorderThatRenewsValues(sources, manifest, spec));
+  const upgraded = upgrades.length === 0 ? [] : await render(sources, zoneFile, upgrades, isBorderOld);
   const applied = changed.map((one) =>
     upgrades.includes(one.name) ? (named(upgraded, one.name) ?? one) : one,
   );
@@ -184,6 +197,26 @@ async function planChange(
         );
       }),
   };
+}
+
+/** True if a border's image, now or after this update, is too old to keep values. Warns unless it is known to be new enough. */
+async function hasBorderThatRenewsValues(
+  { context, progress }: RequestDependencies,
+  manifest: ZoneManifest,
+  { image }: ZoneSpec,
+): Promise<boolean> {
+  const borders = listedMachines(manifest).filter(({ role }) => role === 'border');
+  const ids = [...new Set([image.id, ...borders.map(({ imageId }) => imageId)])].flatMap((id) => id ?? []);
+  const images = await withAws(context, (aws) => describeImageTags(aws, ids));
+  const releases = ids.map((id) => zonewrightVersionOfImage(images.get(id) ?? {}));
+  const isOld = releases.some(
+    (release) => release !== undefined && isOlderRelease(release, KEEPS_VALUES_SINCE),
+  );
+  if (isOld || releases.includes(undefined))
+    progress(
+      `warning: a chart's generated passwords change if a border is older than zonewright ${KEEPS_VALUES_SINCE}; "${zoneMigrationCommandLine(manifest.zone)}" replaces such borders`,
+    );
+  return isOld;
 }
 
 /** Every rendering that may have put objects into the cluster, except those that stay as they are. */
@@ -255,9 +288,18 @@ function describeChange({ spec: before }: ZoneManifest, spec: ZoneSpec, change: 
     ...(before.resources ?? []).flatMap(({ name }) => (named(spec.resources, name) ? [] : [`− ${name}`])),
     ...(deleted.length === 0 ? [] : [`deleted from the cluster: ${deleted.map(label).join(', ')}`]),
     ...(kept.length === 0 ? [] : [`left in the cluster: ${kept.map(label).join(', ')}`]),
-    ...withSecrets.map(
-      ({ name }) => `the Secrets of ${name} are overwritten; a password that the chart generates changes`,
-    ),
+    ...withSecrets.map(describeSecrets),
   ];
   return ['resources:', ...(lines.length === 0 ? ['no object changes'] : lines).map((line) => `  ${line}`)];
+}
+
+function describeSecrets({
+  name,
+  generated: { kept, renewed } = { kept: [], renewed: [] },
+}: RenderedResourceEntry): string {
+  return [
+    `the Secrets of ${name} are overwritten`,
+    ...(kept.length === 0 ? [] : [`these generated values stay: ${kept.join(', ')}`]),
+    ...(renewed.length === 0 ? [] : [`these are generated again: ${renewed.join(', ')}`]),
+  ].join('; ');
 }

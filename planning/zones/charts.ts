@@ -18,6 +18,10 @@ import {
   type DocumentWithOrigin,
 } from '../kubernetes-manifests/files.ts';
 import { hookOf, hooksOfEvent } from '../../domain/zone/kubernetes/helm-hooks.ts';
+import { isSameSecret, secretValuesOf, type SecretValue } from '../../domain/zone/kubernetes/kept-values.ts';
+import { isKubernetesSecret } from '../../domain/zone/kubernetes/resource-secrets.ts';
+import { findGeneratedValues, objectsIn, type GeneratedValues } from './generated-values.ts';
+import { withLookupServer, type LookupResult } from './lookup-server.ts';
 
 export interface HelmSettings {
   /** Resolves the path of the `helm` binary. Called only if the zone has a chart. */
@@ -25,7 +29,11 @@ export interface HelmSettings {
   readonly kubernetesVersion: string;
   /** Names of the entries that are already installed, which are rendered as by `helm upgrade`. */
   readonly upgrades?: readonly string[];
+  /** Set if the zone's border is too old to keep generated values. `lookup` then finds nothing. */
+  readonly withoutLookup?: boolean;
 }
+
+export type RenderedChart = ObjectsByHelmInstallPhase<ObjectWithOrigin> & Omit<GeneratedValues, 'documents'>;
 
 /**
  * Renders what `helm install` or `helm upgrade` would apply, in Helm's install order.
@@ -38,37 +46,72 @@ export async function renderChart(
   folder: string,
   helm: HelmSettings,
   earlierApis: readonly string[] = [],
-): Promise<ObjectsByHelmInstallPhase<ObjectWithOrigin>> {
+): Promise<RenderedChart> {
   const action = helm.upgrades?.includes(source.name) ? 'upgrade' : 'install';
-  const render = (apis: readonly string[], ...options: string[]) =>
-    template(source, folder, helm, [
-      ...[...BUILT_IN_APIS, ...earlierApis, ...apis].map((api) => `--api-versions=${api}`),
-      ...(action === 'upgrade' ? ['--is-upgrade'] : []),
-      ...options,
-    ]);
-  const all = await render([], '--include-crds');
-  const templates = await render([]);
+  const apis = [...BUILT_IN_APIS, ...earlierApis];
+  const render = (...options: string[]) =>
+    template(source, folder, helm, [...apis.map((api) => `--api-versions=${api}`), ...options]);
+  const all = await render('--include-crds');
+  const templates = await render();
   // Find the end of crds/ by counting, because its files often contain "# Source:" lines of their own.
   const definitions = extractKubernetesObjects(all.slice(0, all.length - templates.length));
   // Helm installs crds/ before it renders the templates.
   const defined = definitions.flatMap(({ object }) => apisDefinedByCrd(object));
-  const documents = defined.length === 0 ? templates : await render(defined);
-  const nameFor = nameGenerator(source.name);
+  apis.push(...defined);
+  const installed = defined.length === 0 ? templates : await render();
+  const objects = objectsIn(installed);
+  const again = defined.length > 0 && objects.some(isKubernetesSecret) ? await render() : all;
+  // Helm refuses objects of a kind that the server does not have.
+  const served = [...apis, ...objects.map(({ apiVersion, kind }) => `${apiVersion}/${kind}`)];
+  const { documents, ...generated } = await findGeneratedValues({
+    namespace: source.namespace,
+    action,
+    installed: [installed, again],
+    upgradeWith: helm.withoutLookup
+      ? undefined
+      : (secrets) => upgradeWithLookup(source, folder, helm, served, secrets),
+  });
+  const applied = documents ?? (action === 'install' ? installed : await render('--is-upgrade'));
+  return { definitions, ...inPhases(applied, source, action, generated.kept), ...generated };
+}
+
+function inPhases(
+  documents: readonly DocumentWithOrigin[],
+  { name, namespace }: InitialResourceSource,
+  action: 'install' | 'upgrade',
+  kept: readonly SecretValue[],
+): ObjectsByHelmInstallPhase<ObjectWithOrigin> {
+  const nameFor = nameGenerator(name);
+  const holdsKeptValue = ({ object }: ObjectWithOrigin) =>
+    secretValuesOf([object], namespace).some((one) => kept.some((other) => isSameSecret(one, other)));
   const hooksOf = (event: string): HelmHook<ObjectWithOrigin>[] =>
     hooksOfEvent(
       event,
       documents,
       ({ value }) => value,
       (document) => extractKubernetesObjects([document], nameFor),
+      // The border reads a kept value only when it applies an object, so that Secret is updated in place.
+    ).map((hook) =>
+      action === 'upgrade' && hook.objects.some(holdsKeptValue) ? { ...hook, deleteBefore: false } : hook,
     );
   const ordinary = documents.filter(({ value }) => hookOf(value) === undefined);
   return {
-    definitions,
     preInstall: hooksOf(`pre-${action}`),
     objects: extractKubernetesObjects(ordinary, nameFor),
     postInstall: hooksOf(`post-${action}`),
   };
 }
+
+const upgradeWithLookup = (
+  source: InitialResourceSource,
+  folder: string,
+  helm: HelmSettings,
+  apis: readonly string[],
+  secrets: readonly SecretValue[],
+): Promise<LookupResult<DocumentWithOrigin[]>> =>
+  withLookupServer({ kubernetesVersion: helm.kubernetesVersion, apis, secrets }, (env) =>
+    template(source, folder, helm, ['--is-upgrade', '--dry-run=server', '--disable-openapi-validation'], env),
+  );
 
 /** Replaces the API server's random `generateName` suffix with a deterministic one, so retries create no duplicates. */
 function nameGenerator(release: string): (prefix: string) => string {
@@ -82,6 +125,7 @@ async function template(
   folder: string,
   helm: HelmSettings,
   options: readonly string[],
+  env: NodeJS.ProcessEnv = process.env,
 ): Promise<DocumentWithOrigin[]> {
   const where = /^(oci|https?):\/\//.test(chart) ? chart : resolve(folder, chart);
   const common = [`--namespace=${namespace}`, `--kube-version=${helm.kubernetesVersion}`, '--values=-'];
@@ -89,6 +133,7 @@ async function template(
   const rendering = promisify(execFile)(await helm.program(), args, {
     maxBuffer: MAX_RENDERED_RESOURCES_BYTES,
     timeout: 120_000,
+    env,
   });
   // Ignore EPIPE: if Helm exits before reading the values, its own error is reported below.
   rendering.child.stdin?.on('error', () => undefined).end(stringifyExactJson(values));

@@ -15,6 +15,13 @@ import {
   type InitialResourceSource,
 } from '../../domain/zone/kubernetes/initial-resources.ts';
 import {
+  withReplacedValues,
+  type KeptValue,
+  type KeptValues,
+  type Replacement,
+  type SecretValue,
+} from '../../domain/zone/kubernetes/kept-values.ts';
+import {
   hasRedactedChartValues,
   isKubernetesSecret,
   MAX_ENCRYPTED_RESOURCES_BYTES,
@@ -41,6 +48,8 @@ export interface RenderedResourceEntry extends RenderedResources {
   readonly secrets?: string;
   /** The file and name of each Secret, for use in error messages. */
   readonly secretNames: readonly string[];
+  /** Names the values that a chart generates in its Secrets: those that stay in an update, and those that change. */
+  readonly generated?: Readonly<Record<'kept' | 'renewed', readonly string[]>>;
   /** The objects that are too large to send to a border running 0.2.0. */
   readonly tooLargeInline: readonly string[];
 }
@@ -97,9 +106,9 @@ async function read(
     throw new InvalidInput(name, [{ path: 'values', value: source.values, expected }]);
   }
   const apis = [...existing].filter((what) => what.includes('/'));
-  const installation = chart
+  const { kept, renewed, ...installation } = chart
     ? await renderChart(source, folder, helm, apis)
-    : { objects: await readKubernetesManifests(path, folder) };
+    : { objects: await readKubernetesManifests(path, folder), kept: [], renewed: [] };
   // Helm accepts a chart that renders no objects, but kubectl rejects an empty manifest.
   if (!chart && installation.objects.length === 0)
     throw new InvalidInput(path, [{ path: 'path', value: path, expected: 'at least one object' }]);
@@ -110,7 +119,7 @@ async function read(
   };
   for (const what of document.objects.flatMap(providedNamespacesAndApis)) existing.add(what);
   const tooLargeInline = checkObjects(name, document);
-  const separated = separateSecrets(name, document);
+  const separated = separateSecrets(name, document, kept);
   const kinds = new Map<string, number>();
   for (const [at, { kind }] of document.objects.entries())
     if (document.origins[at] !== IMPLICIT_NAMESPACE_ORIGIN) kinds.set(kind, (kinds.get(kind) ?? 0) + 1);
@@ -121,9 +130,12 @@ async function read(
     kinds: Object.fromEntries(kinds),
     stages,
     ...separated,
+    generated: { kept: kept.map(nameOfValue), renewed: renewed.map(nameOfValue) },
     tooLargeInline,
   };
 }
+
+const nameOfValue = ({ name, key }: SecretValue): string => `${name}/${key}`;
 
 /**
  * Checks the sizes of an entry's objects, and returns the names of those that are too large for a Temporal payload.
@@ -158,13 +170,22 @@ function checkObjects(name: string, { objects, origins }: StagedManifestOrChart)
 function separateSecrets(
   entry: string,
   document: StagedManifestOrChart,
+  keptValues: readonly KeptValue[],
 ): Pick<RenderedResourceEntry, 'text' | 'secrets' | 'secretNames'> {
   const { objects, origins } = document;
   const secretNames = objects.flatMap((object, at) =>
     isKubernetesSecret(object) ? [`${origins[at]} (Secret ${object.metadata.name})`] : [],
   );
   if (secretNames.length === 0) return { text: stringifyExactJson(document), secretNames };
-  const placeholders = objects.map(redactSecretData);
+  const redactions = keptValues.map((one): Replacement => [one, btoa('(sealed)')]);
+  const placeholders = objects.map((object) => {
+    const redacted = withReplacedValues(object, document.namespace, redactions);
+    const isChanged = stringifyExactJson(redacted) !== stringifyExactJson(object);
+    return (
+      redactSecretData(isKubernetesSecret(object) ? object : redacted) ?? (isChanged ? redacted : undefined)
+    );
+  });
+  const kept: KeptValues[] = keptValues.length === 0 ? [] : [{ keptValues }];
   const positions = [...objects.keys()].filter((at) => placeholders[at] !== undefined);
   const stored: RenderedManifestOrChart = {
     ...document,
@@ -173,7 +194,7 @@ function separateSecrets(
   };
   return {
     text: stringifyExactJson(stored),
-    secrets: stringifyExactJson(positions.map((at) => objects[at])),
+    secrets: stringifyExactJson([...positions.map((at) => objects[at]), ...kept]),
     secretNames,
   };
 }

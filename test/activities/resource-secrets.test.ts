@@ -1,4 +1,5 @@
 /** Follows a Secret in the initial resources from Helm, via the zone store, pki worker and border, to an API server. */
+import { CreateTagsCommand, RegisterImageCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -30,6 +31,7 @@ import {
 } from '../../planning/zones/initial-resources.ts';
 import { awsConnectionOf } from '../../connections/roles.ts';
 import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
+import { RELEASE_TAG } from '../../domain/image/tags.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { AUTHORITY_IDS } from '../../domain/pki/authorities.ts';
 import { initialResourcesSchema } from '../../domain/zone/kubernetes/initial-resources.ts';
@@ -275,6 +277,42 @@ test('an update delivers changed Secrets to an active zone, deletes obsolete obj
   assert.deepEqual(await purge(), { deleted: 2 });
   await changeManifest({ settingsUpdate: undefined });
   await assert.rejects(purge(), /Cannot empty/);
+});
+
+test("an update's plan says which generated values stay, and that none does with an older border", async () => {
+  writeFileSync(
+    join(folder, 'chart/templates/all.yaml'),
+    `apiVersion: v1
+kind: Secret
+metadata: { name: db }
+data:
+  password: {{ dig "data" "password" (randAlphaNum 20 | b64enc) (lookup "v1" "Secret" "shop" "db") }}
+  session: {{ randAlphaNum 20 | b64enc }}`,
+  );
+  const { ec2 } = cloud.clients;
+  const { ImageId: id } = await ec2.send(new RegisterImageCommand({ Name: 'border' }));
+  const manifest = await changeManifest({});
+  const spec = { ...manifest.spec, image: { id }, resources: sourcesWith(PASSWORD).slice(0, 1) };
+  const context = {
+    aws: { region: REGION, endpoint: cloud.front.url, credentials: ADMIN },
+    store: { bucket },
+  };
+  const planWith = async (release) => {
+    await ec2.send(new CreateTagsCommand({ Resources: [id], Tags: [{ Key: RELEASE_TAG, Value: release }] }));
+    const warnings = [];
+    const sources = { context, tool: obtainToolByName, progress: (line) => warnings.push(line) };
+    const file = { file: join(folder, 'zone.yaml'), written: spec, spec };
+    const { lines } = await prepareResourcesUpdate(sources, { ...manifest, made: [] }, file, ['db']);
+    return [...warnings, lines.at(-1)].join('\n');
+  };
+  assert.equal(
+    await planWith('0.6.0'),
+    '  the Secrets of db are overwritten; these generated values stay: db/password; these are generated again: db/session',
+  );
+  assert.match(
+    await planWith('0.5.0'),
+    /"zonewright migrate zone06".*\n.*overwritten; these are generated again: db\/password, db\/session$/,
+  );
 });
 
 test('a machine that still runs with earlier settings gets its requests signed', async () => {
