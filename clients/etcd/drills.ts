@@ -35,7 +35,10 @@ export function drillLines(zone: string, drills: readonly DrillSummary[]): strin
     return [`Drill: none yet; "zonewright etcd drill ${zone}" measures the recovery time`];
   return drills.map(({ operation, state, startedAt, error = '', result }) => {
     const ending = state === 'failed' ? `failed: ${printable(error.split('\n')[0] ?? '')}` : state;
-    const outcome = result ? `recovered in ${recoveryTimeText(result)}` : ending;
+    const unready =
+      result?.withoutAws?.flatMap(({ service, problem }) => (problem === undefined ? [] : service)) ?? [];
+    const note = unready.length === 0 ? '' : `; not ready without access to AWS: ${unready.join(', ')}`;
+    const outcome = result ? `recovered in ${recoveryTimeText(result)}${note}` : ending;
     return `Drill ${operation}, ${formatTime(startedAt)}: ${outcome}`;
   });
 }

@@ -53,7 +53,7 @@ export const ACTIVE_AT_ONCE_NOTE =
 
 /** What a plan says about a restore with `isolated`. `isolation.ts` has the rules. */
 export const ISOLATION_NOTES: readonly string[] = [
-  'left out: PersistentVolumes, Ingresses, custom resources, admission webhooks, Jobs, objects that hold an AWS access key, workloads on the host network, and known DNS and cloud controllers such as external-dns',
-  'disarmed: LoadBalancer Services become ClusterIP Services, external-dns and IAM role annotations are removed, CronJobs are suspended, and claims get empty volumes that are deleted with the zone',
+  'left out: PersistentVolumes, Ingresses, custom resources, admission webhooks, Jobs, workloads on the host network, and known DNS and cloud controllers such as external-dns',
+  'disarmed: LoadBalancer Services become ClusterIP Services, external-dns and IAM role annotations are removed, AWS access keys are replaced by an invalid key, CronJobs are suspended, and claims get empty volumes that are deleted with the zone',
   'the other workloads run with their real Secrets and can reach the internet, including any database or API that those Secrets open',
 ];

@@ -137,7 +137,7 @@ function allowedNumbers(into: string | undefined, hosted: readonly number[]): nu
 }
 
 function isolationLines(
-  { sourceZone, leftOut, spec }: DrillOutline,
+  { sourceZone, leftOut, withoutAws = [], spec }: DrillOutline,
   { monthly }: Costs,
   timeoutMs: number,
 ): string[] {
@@ -155,6 +155,10 @@ function isolationLines(
       ? `  is in ${spec.network.vpc.id}, so services reach private addresses on those two ports too`
       : '  has its own VPC',
     ...Object.entries(leftOut).map(([service, why]) => `  does not start ${service}: ${why}`),
+    ...withoutAws.map(
+      ({ service }) =>
+        `  starts ${service} without its AWS role or key, and only reports whether its pods become ready`,
+    ),
     `  is destroyed at the end, also after a failure, an abort or ${formatDuration(timeoutMs)} without an answer from its services`,
     `  costs while it exists: ${hourly}`,
   ];

@@ -322,6 +322,10 @@ test("the zone file's resources come back only in their own zone or a drill, and
   ]);
 });
 
+const KEY_ID = `AKIA${'TEST'.repeat(4)}`;
+const KEY_SECRET = 'aB3/'.repeat(10);
+const COMMIT = 'a1'.repeat(20);
+
 test('an isolated restore leaves out or disarms whatever points at the cloud', async () => {
   const dns = 'annotations: { external-dns.alpha.kubernetes.io/hostname: shop.example.com, team: a }';
   await fill(
@@ -350,20 +354,44 @@ test('an isolated restore leaves out or disarms whatever points at the cloud', a
     ),
     yamlOf('Gadget example.com/v1', 'bucket'),
     yamlOf('Job batch/v1', 'mail', `spec: { ${podTemplate('mail', 'restartPolicy: Never')} }`),
-    yamlOf('Secret', 'aws', 'stringData: { id: AKIAIOSFODNN7EXAMPLE }'),
+    yamlOf(
+      'Secret',
+      'aws',
+      `stringData: { id: ${KEY_ID}, secret: ${KEY_SECRET}, file: "id=${KEY_ID}\\nsecret=${KEY_SECRET}\\n", database: hunter2, commit: ${COMMIT} }`,
+      `annotations: { kubectl.kubernetes.io/last-applied-configuration: ${btoa(KEY_ID)} }`,
+    ),
+    yamlOf('ConfigMap', 'aws', `data: { url: "s3://${KEY_ID}:${KEY_SECRET}@bucket" }`),
+    yamlOf(
+      'ServiceAccount',
+      'upload',
+      '',
+      'annotations: { eks.amazonaws.com/role-arn: "arn:aws:iam::1:role/a" }',
+    ),
     workload('Deployment', 'dns', 'dns', '', 'registry.k8s.io/external-dns/external-dns:v0.15.0'),
     workload('DaemonSet', 'agent', 'agent', 'hostNetwork: true'),
   );
 
   const plan = await restore(await backUp({ namespace: 'drill', isOtherZone: true, isolated: true }));
 
-  assert.deepEqual(plan.created.first, [
-    'Namespace drill',
-    'PersistentVolumeClaim drill/data',
-    'Service drill/web',
-    'CronJob drill/bill',
-    'Deployment drill/web',
-  ]);
+  const restored = ['Secret drill/aws', 'ConfigMap drill/aws', 'ServiceAccount drill/upload'];
+  assert.deepEqual(
+    plan.created.first.toSorted(),
+    [
+      ...restored,
+      'Namespace drill',
+      'PersistentVolumeClaim drill/data',
+      'Service drill/web',
+      'CronJob drill/bill',
+      'Deployment drill/web',
+    ].toSorted(),
+  );
+  const objects = await Promise.all(restored.map((name) => other.get(name)));
+  const values = Object.entries(fieldsAt(objects[0], 'data')).map(([key, value]) => [key, atob(value)]);
+  const seen = JSON.stringify([objects, values]);
+  for (const access of [KEY_ID, btoa(KEY_ID), KEY_SECRET, 'role-arn'])
+    assert.ok(!seen.includes(access), access);
+  const { id, database, commit } = Object.fromEntries(values);
+  assert.deepEqual([id, database, commit], ['AKIAIOSFODNN7EXAMPLE', 'hunter2', COMMIT]);
   const service = await other.get('Service drill/web');
   assert.equal(valueAt(service, 'spec', 'type'), 'ClusterIP');
   assert.deepEqual(Object.keys(service.metadata.annotations ?? {}), ['team', 'zonewright.dev/restored-by']);

@@ -304,6 +304,11 @@ suite('a drill', () => {
 
   test('reaches TLS services and services with a sign-in, and leaves out those that need the outside', async () => {
     const services = {
+      ...(await read([
+        JSON.parse(
+          JSON.stringify(deployment('agent')).replace(/"image":"[^"]+"/, '"image":"velero/velero:1"'),
+        ),
+      ])),
       api: {
         public_endpoints: [{ name: 'api', port: 80 }],
         service_credentials: [{ name: 'api', enable_server: true }],
@@ -320,7 +325,9 @@ suite('a drill', () => {
     };
     const hosts = { cidr: '192.168.7.0/24' };
     const { outline, services: started } = await drill(documentsOf(services, { ...PRODUCTION, hosts }));
-    assert.deepEqual(Object.keys(outline.leftOut), ['legacy', 'portal', 'shop', 'upload']);
+    assert.deepEqual(Object.keys(outline.leftOut), ['agent', 'legacy', 'portal', 'shop']);
+    assert.deepEqual(outline.withoutAws, [{ service: 'upload', name: 'upload', namespace: 'shop' }]);
+    assert.equal(started['upload'], undefined, 'its manifests stay out of the temporary zone');
     assert.equal(started['worker'].from.isRestored, true);
     assert.ok(outline.services.some(({ service }) => service === 'worker'));
     assert.deepEqual(

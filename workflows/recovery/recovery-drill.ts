@@ -6,26 +6,28 @@
  * 2. Create the temporary zone (CreateZone).
  * 3. Restore the Kubernetes objects in isolation (RestoreObjects), and start the services (ApplyServices).
  * 4. Check that the services answer through the zone's router, and then stay healthy for half a minute.
- * 5. Destroy the temporary zone (DestroyZone), also after a failure, an abort or the timeout.
+ * 5. Report whether the applications that have lost their AWS access become ready. They cannot fail the drill.
+ * 6. Destroy the temporary zone (DestroyZone), also after a failure, an abort or the timeout.
  */
 import {
   ApplicationFailure,
   CancellationScope,
   isCancellation,
   patched,
+  sleep,
   TemporalFailure,
 } from '@temporalio/workflow';
-import { formatDuration } from '../../domain/durations.ts';
+import { formatDuration, MINUTE } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
-import { reasonOf } from '../../domain/failures/failure.ts';
+import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { isStartedBySchedule } from '../../domain/operations/definition.ts';
-import type { DrillOutline } from '../../domain/plans/recovery/drill.ts';
+import type { DrillOutline, ServiceWithoutAws } from '../../domain/plans/recovery/drill.ts';
 import type { RecoveryReport } from '../../domain/recovery/report.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { markOperationApproved } from '../runtime/approval.ts';
 import { runChildOperation, runChildOperationNonCancellable } from '../runtime/child-operations.ts';
-import { NO_ROLLBACK_FAILURE_TYPE } from '../runtime/failure-types.ts';
+import { failureType, NO_ROLLBACK_FAILURE_TYPE } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { storePlanAndReturnSummary } from '../runtime/plan.ts';
 import { STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
@@ -51,6 +53,8 @@ export const recoveryDrill = (raw: unknown): Promise<RecoveryReport> =>
           report = await withBackupPinned(operation, plan, input.bucket, () =>
             withTimeout(input, () => rebuild(operation, plan, input)),
           );
+          if (plan.withoutAws && patched(CHECKS_WITHOUT_AWS))
+            report = { ...report, withoutAws: await checkWithoutAws(operation, plan.zone, plan.withoutAws) };
         } catch (error) {
           if (error instanceof TemporalFailure && !isKept(error))
             await destroyTemporaryZone(operation, plan.zone, input, error);
@@ -90,6 +94,40 @@ function soakServices(operation: Operation, { zone, services }: DrillOutline): P
   return operation.asStep('watch services', () =>
     pollUntilHealthyFor(histories, `the instances of ${zone}`, SOAK_SECONDS, GIVE_UP_SECONDS),
   );
+}
+
+/** Patch id. Older runs do not check applications that need AWS. */
+const CHECKS_WITHOUT_AWS = 'drill-without-aws';
+
+/** Their pods have been starting since the objects were restored. */
+const READY_WITHOUT_AWS_MS = 3 * MINUTE;
+
+/** Counts towards neither the recovery time nor the drill's timeout. */
+function checkWithoutAws(
+  operation: Operation,
+  zone: string,
+  services: readonly ServiceWithoutAws[],
+): Promise<NonNullable<RecoveryReport['withoutAws']>> {
+  const check = async ({ service, ...deployment }: ServiceWithoutAws) => {
+    const objects = [{ apiVersion: 'apps/v1', kind: 'Deployment', ...deployment }];
+    const then = 'the drill reports that, and continues';
+    const until = (what: string, giveUpMs: number) =>
+      operation.waitOrThrow['objects.ready'](
+        { objects },
+        { what: `${service} to ${what}`, zone, giveUpMs, then },
+      );
+    try {
+      await until('become ready', READY_WITHOUT_AWS_MS);
+      // A pod without a readiness probe is ready until it exits.
+      await sleep(SOAK_SECONDS * 1_000, { summary: `watching ${service}` });
+      await until('be ready again', 10_000);
+      return { service };
+    } catch (error) {
+      if (!(error instanceof TemporalFailure) || failureType(error) !== 'GaveUp') throw error;
+      return { service, problem: truncateMiddle(reasonOf(error), 200) };
+    }
+  };
+  return operation.asStep('check applications without AWS', () => Promise.all(services.map(check)));
 }
 
 /** Cancels `body` when the drill's time is up. A child operation that is cancelled rolls itself back first. */

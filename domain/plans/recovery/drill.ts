@@ -2,6 +2,8 @@
 import { ZonewrightError } from '../../errors.ts';
 import { parse } from '../../input/parse.ts';
 import { cidrsOverlap, formatCidr, nthSubnetOfCidr, parseCidr } from '../../network/cidr.ts';
+import { whyNotIsolated } from '../../objects/isolation.ts';
+import type { ServiceDeployment } from '../../services/spec/deployment.ts';
 import type { ServiceSpec } from '../../services/spec/service.ts';
 import type { ServicesSpec } from '../../services/spec/spec.ts';
 import { MAX_ZONES, zoneCidr } from '../../zone/layout/addresses.ts';
@@ -35,11 +37,23 @@ export interface DrillRequest {
   readonly mapRegistry?: RegistryMap | undefined;
 }
 
+export interface ServiceWithoutAws {
+  readonly service: string;
+  /** The name and the namespace of its Deployment. */
+  readonly name: string;
+  readonly namespace: string;
+}
+
 export interface DrillOutline extends RecoveryOutline {
   readonly spec: ZoneSpec;
   readonly facts: ZoneFacts;
   /** Why each service that the drill does not start is left out. */
   readonly leftOut: Readonly<Record<string, string>>;
+  /**
+   * The services whose application loses its AWS role or key. Their restored Deployments run, but are not released,
+   * because that would send their manifests, with the real keys, to the temporary zone.
+   */
+  readonly withoutAws?: readonly ServiceWithoutAws[];
 }
 
 /** @throws {ZonewrightError} `InvalidInput` if the backup cannot be rehearsed; `Conflict` if no zone number is free */
@@ -59,9 +73,9 @@ export function planDrill(
   const spec = temporarySpec(manifest, temporaryZoneNumber(manifest, zones, into), zones);
   const { resources: _resources, genesis: _genesis, ...inherited } = manifest.facts;
   const facts = { ...inherited, imageId, drill: { of: zone } };
-  const { services, leftOut } = drillServices(source.services, manifest.spec);
+  const { services, ...others } = drillServices(source.services, manifest.spec);
   const plan = planRecovery({ ...source, services }, { spec, facts, image, mapRegistry }, userDataOf, client);
-  return { ...plan, outline: { ...plan.outline, spec, facts, leftOut } };
+  return { ...plan, outline: { ...plan.outline, spec, facts, ...others } };
 }
 
 /** Keeps temporary zones from piling up if one could not be destroyed. */
@@ -185,13 +199,14 @@ function temporaryVpcCidr(spec: ZoneSpec, number: number, zones: readonly KnownZ
 function drillServices(
   all: ServicesSpec,
   { hosts, workers }: ZoneSpec,
-): { readonly services: ServicesSpec; readonly leftOut: DrillOutline['leftOut'] } {
+): { readonly services: ServicesSpec } & Pick<DrillOutline, 'leftOut' | 'withoutAws'> {
   const whyLeftOut = ({
     oauth2_clients: clients = [],
     scheduling_group: group,
     from,
   }: ServiceSpec): string | undefined => {
-    if (from?.usesAws) return 'its application needs access to AWS, which an isolated zone does not have';
+    if (from?.usesAws && !isRestoredInIsolation(from))
+      return "its pods could use the node's AWS credentials, or change DNS records or cloud resources";
     if (from && !from.application) return 'applying its manifests would undo the isolation of their objects';
     if (clients.length > 0) return 'it would register OAuth 2.0 clients with the real provider';
     const isOnlyOnHosts =
@@ -200,13 +215,20 @@ function drillServices(
   };
   const services: ServicesSpec = {};
   const leftOut: Record<string, string> = {};
+  const withoutAws: ServiceWithoutAws[] = [];
   for (const [service, spec] of Object.entries(all)) {
     const why = whyLeftOut(spec);
     const endpoints = spec.public_endpoints.map(({ enable_sso_proxy: _signIn, ...endpoint }) => endpoint);
     // Applying the Kubernetes manifests would undo the isolation, so the restored Deployment is only routed and waited for.
     const restored = spec.from && { from: { ...spec.from, isRestored: true as const } };
-    if (why === undefined) services[service] = { ...spec, public_endpoints: endpoints, ...restored };
-    else leftOut[service] = why;
+    if (why !== undefined) leftOut[service] = why;
+    else if (spec.from?.usesAws)
+      withoutAws.push({ service, name: spec.from.name, namespace: spec.from.namespace });
+    else services[service] = { ...spec, public_endpoints: endpoints, ...restored };
   }
-  return { services, leftOut };
+  return { services, leftOut, ...(withoutAws.length > 0 && { withoutAws }) };
 }
+
+const isRestoredInIsolation = ({ name, template }: ServiceDeployment): boolean =>
+  whyNotIsolated({ apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name }, spec: { template } }) ===
+  undefined;

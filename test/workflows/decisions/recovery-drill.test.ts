@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { MINUTE } from '../../../domain/durations.ts';
 import { zoneFacts } from '../../domain/zone-fixtures.ts';
+import { annotated, deployment, object, read } from '../../services/manifest-fixtures.ts';
 import { DEFAULT_REPLY, fails, inSequence } from './cloud.ts';
 import { decisionTable, type Case } from './decisions.ts';
 import { NO_ANSWER } from './run.ts';
@@ -10,6 +11,44 @@ import { activeZone } from './zones.ts';
 const world = withServices(activeZone(), WEB_AND_DB);
 const input = { bucket: zoneFacts().bucket, into: [4] };
 const silent = { 'services.answer': fails('NotYet', 'web: / returned HTTP 503') };
+
+const withAws = withServices(activeZone(), WEB_AND_DB);
+const role = annotated(object('ServiceAccount', 'upload'), { 'eks.amazonaws.com/role-arn': 'arn' });
+for (const [service, spec] of Object.entries(await read([deployment('upload'), deployment('thumbs'), role])))
+  withAws.services = { ...withAws.services, [service]: { ...withAws.services['web'], spec } };
+const unready = fails('NotYet', 'waiting for Deployment upload: 0 of 2 pods are available');
+const reportOf = async (run) =>
+  Object.fromEntries(
+    (await run.handle.result()).withoutAws.map(({ service, problem }) => [service, problem]),
+  );
+
+decisionTable({ type: 'RecoveryDrill', world: withAws, input, isAlone: true }, [
+  {
+    when: 'one of two services does not start without its AWS role, until after the timeout',
+    input: { timeoutMs: 2 * MINUTE },
+    answers: { 'objects.ready': ({ objects }) => (objects[0].name === 'upload' ? unready : DEFAULT_REPLY) },
+    then: 'done',
+    successor: 'destroyed',
+    check: async (run) => {
+      const { upload, ...others } = await reportOf(run);
+      assert.match(upload, /0 of 2 pods are available/);
+      assert.deepEqual(others, { thumbs: undefined });
+    },
+  },
+  {
+    when: 'services without their AWS role are ready at first, and then exit',
+    answers: { 'objects.ready': inSequence(DEFAULT_REPLY, DEFAULT_REPLY, unready) },
+    then: 'done',
+    successor: 'destroyed',
+    check: async (run) => assert.match((await reportOf(run)).upload, /to be ready again/),
+  },
+  {
+    when: 'it is aborted while it waits for them',
+    aborted: 'objects.ready',
+    then: 'Aborted',
+    successor: 'destroyed',
+  },
+]);
 
 decisionTable({ type: 'RecoveryDrill', world, input, isAlone: true }, [
   {
