@@ -22,6 +22,7 @@ import {
 import { TASK_QUEUES } from '../domain/queues.ts';
 import { MAX_ZONES } from '../domain/zone/layout/addresses.ts';
 import { workflowBundle } from './bundle.ts';
+import { RestoreDetector } from './database-restores.ts';
 import { writeLog, planStepLoggingInterceptor } from './log.ts';
 import { workerPlanning } from './planning.ts';
 import { startProofStoreLoop } from './proof-store.ts';
@@ -230,8 +231,10 @@ export async function createWorkers(config: WorkerProcessOptions): Promise<Creat
 export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
   installTemporalRuntime(config.metrics);
   const { workers, connection, bundle, tracing } = await createWorkers(config);
-  const running = Promise.all(workers.map((worker) => worker.run()));
   const ended = new AbortController();
+  // Before any worker polls, so that no operation of a restored database continues without asking.
+  const detector = config.hosts.includes('keeper') && (await startRestoreDetector(config, ended.signal));
+  const running = Promise.all(workers.map((worker) => worker.run()));
   if (config.hosts.includes('pki'))
     for (const loop of [runCertificateRenewalLoop, runOAuthCleanupLoop])
       void loop(clientsOf(config.context, 'pki'), config.context.store.bucket, ended.signal);
@@ -247,8 +250,20 @@ export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
   await running;
   ended.abort();
   await clusters;
+  if (detector) await detector.stopped;
   await connection.close();
   await tracing.stop();
+}
+
+/** Returns after the first check. */
+async function startRestoreDetector(
+  { context }: WorkerProcessOptions,
+  ended: AbortSignal,
+): Promise<{ readonly stopped: Promise<void> }> {
+  const client = await connectTemporal(context, await loadPayloadCodec(context, 'keeper'));
+  const detector = new RestoreDetector(clientsOf(context, 'keeper').s3, client, context.store.bucket);
+  await detector.check();
+  return { stopped: detector.run(ended).finally(() => client.connection.close()) };
 }
 
 /** Registers this version with Temporal, and returns once operations can start and continue on it. */

@@ -15,6 +15,17 @@ export async function getNamespaceId({ workflowService, options }: Client): Prom
   return namespaceInfo?.id ?? '';
 }
 
+/** Returns when the operation wrote its final record, if it has. */
+export async function timeOfFinalRecord(
+  s3: WorkerAwsClients['s3'],
+  bucket: string,
+  operation: string,
+  abortSignal: AbortSignal,
+): Promise<Date | undefined> {
+  const record = new HeadObjectCommand({ Bucket: bucket, Key: `${operationFolder(operation)}1.json` });
+  return (await undefinedIfNotFound(s3.send(record, { abortSignal })))?.LastModified;
+}
+
 interface Closing {
   readonly holders: readonly LockHolder[];
   /** Maximum time between an operation writing its record and its workflow closing. */
@@ -27,11 +38,7 @@ export const staleOperationDetector = (
   temporal: Client,
   bucket: string,
 ) => {
-  /** Returns when the operation wrote its final record, if it has. */
-  const endOf = async (operation: string, abortSignal: AbortSignal): Promise<Date | undefined> => {
-    const record = new HeadObjectCommand({ Bucket: bucket, Key: `${operationFolder(operation)}1.json` });
-    return (await undefinedIfNotFound(s3.send(record, { abortSignal })))?.LastModified;
-  };
+  const endOf = (operation: string, signal: AbortSignal) => timeOfFinalRecord(s3, bucket, operation, signal);
   return {
     /** Returns why the operation can never get the lock, or `undefined` if it can. */
     async whyNever(holding: LockState, request: LockRequest, signal: AbortSignal) {

@@ -2,6 +2,7 @@
  * Builds the IAM policies for zonewright's Temporal workers. Each kind of resource that zonewright manages (VPC,
  * subnet, instance and so on) declares the IAM actions needed to manage it, and the policies grant those actions.
  */
+import { RESTORE_MARKERS_FOLDER } from '../operations/restore-marker.ts';
 import { permissionsBoundaryArn } from '../aws/account-names.ts';
 import { ECR_PULL_ACTIONS } from '../aws/ecr.ts';
 import { partitionOf } from '../aws/partitions.ts';
@@ -156,7 +157,7 @@ const controlPlaneDenyStatements = (place: PolicyAccountContext): PolicyStatemen
 const FOLDERS: Readonly<Record<IamPolicyName, readonly string[]>> = {
   aws: ['*'],
   pki: ['zones/*', 'machines/*', 'secrets/*', 'approvals/*'],
-  keeper: ['zones/*/fence.json'],
+  keeper: ['zones/*/fence.json', `${RESTORE_MARKERS_FOLDER}*`],
   'zone-proxy': ['zones/*/pki/kubernetes/certificate.pem'],
   workflows: [],
   zone: ['*'],

@@ -96,6 +96,7 @@ test("a border uploads a backup in parts, and the workers' policies give them ac
   const place = { region: REGION, accountId: ACCOUNT, bucket: BUCKET };
   const keeper = await assumeRole('keeper', workerPolicy('keeper', place).Statement);
   assert.equal(await keeper.put('zones/zone03/fence.json'), 'no error');
+  assert.equal(await keeper.put('operations/.temporal/marker-1.json'), 'no error');
   const aws = await assumeRole('aws', workerPolicy('aws', place).Statement);
   assert.deepEqual(
     [await aws.put('zones/zone03/manifest.json'), await aws.get(key)],

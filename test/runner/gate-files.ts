@@ -6,6 +6,7 @@
  */
 export const GATE_FILES = {
   unit: {
+    'test/activities/chart-lookup.test.ts': 0.8,
     'test/activities/clean-up.test.ts': 0.5,
     'test/activities/etcd-member.test.ts': 0.6,
     'test/activities/faults.test.ts': 1.5,
@@ -97,6 +98,7 @@ export const GATE_FILES = {
     'test/clients/cli/users.test.ts': 1.5,
     'test/workers/version.test.ts': 1.9,
     'test/workers/zone-proxy-balancer.test.ts': 0.4,
+    'test/workflows/restored-database.test.ts': 2,
     'test/workflows/temporal-loss.test.ts': 1.7,
     'test/workflows/operation-server.test.ts': 0.7,
     'test/workflows/operation-signals.test.ts': 1.4,

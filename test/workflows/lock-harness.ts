@@ -30,6 +30,7 @@ import {
   registerTemporalWorkerVersion,
   workflowBundleVersion,
 } from '../../workers/version.ts';
+import { RestoreDetector } from '../../workers/database-restores.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { realServer } from './toy-runtime.ts';
@@ -72,10 +73,12 @@ export class LockHarness {
   /**
    * @param store an existing store; default: a new one
    * @param database Temporal's database file; default: an empty database in memory
+   * @param detectsRestores checks for a restore before the workers start, as a worker process does
    */
-  static async open(store?: Store, database?: string): Promise<LockHarness> {
+  static async open(store?: Store, database?: string, detectsRestores = false): Promise<LockHarness> {
     const env = await realServer([], undefined, database);
     const stage = new LockHarness(env, store ?? (await openStore()), store === undefined);
+    if (detectsRestores) await stage.checkForRestore();
     await stage.#start();
     return stage;
   }
@@ -140,6 +143,10 @@ export class LockHarness {
     await this.#running;
     if (this.#ownsStore) await this.#cloud.stop();
     await this.#env.teardown();
+  }
+
+  checkForRestore() {
+    return new RestoreDetector(this.#cloud.clients.s3, this.client, this.#bucket).check();
   }
 
   /** The keys of the operations' records. */

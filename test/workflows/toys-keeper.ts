@@ -79,3 +79,18 @@ export const ToyYielder = (raw: unknown): Promise<number> =>
     );
     return scheduleActivity<number>('toy.act', [{ lease: operation.lease }], SHORT_ACTIVITY_OPTIONS);
   });
+
+/** Takes two steps side by side after the signal `open`. With the service `lockless`, it takes no lock. */
+export function ToySteps(raw) {
+  let isOpen = false;
+  setHandler(defineSignal('open'), () => void (isOpen = true));
+  return runOperation(
+    raw.service === 'lockless' ? { ...row, conflicts: 'nothing' } : row,
+    raw,
+    async (operation) => {
+      await condition(() => isOpen);
+      const step = () => operation.waitIfPaused().then(() => 'stepped');
+      return Promise.all([step(), step()]);
+    },
+  );
+}

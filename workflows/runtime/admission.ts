@@ -18,7 +18,6 @@ import type { LockReply, LockBlocker } from '../../domain/lock/messages.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { lockReplySignal } from './messages.ts';
 import type { Operation } from './operation.ts';
-import { createDeclinedFailure } from './questions.ts';
 import { pollingOptions, STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
 import { scheduleActivityWithoutLockLease } from './activities.ts';
 import { PREEMPTION_REASON, urgencyOf } from '../../domain/lock/urgency.ts';
@@ -49,6 +48,7 @@ type FinalAnswer =
  * the operation and the lock manager never block on each other, and either can be temporarily unavailable.
  */
 export function createZoneLockClient(operation: Operation, abort: () => void): ZoneLockClient {
+  const { afterRestore } = operation;
   let asked = false;
   let isReleased = false;
   let isConfirmed = false;
@@ -90,14 +90,17 @@ export function createZoneLockClient(operation: Operation, abort: () => void): Z
     if (!answered() && by !== undefined) await waitInQueue(request.zone, by);
     asking.cancel();
     fence = fenceIn(end as FinalAnswer, request.zone);
-    if (end?.kind !== 'granted' || !end.mayBeRevived || isConfirmed) return;
+    afterRestore.awaitsLock = false;
+    const mayBeRevived = end?.kind === 'granted' && end.mayBeRevived && !isConfirmed;
+    if (!mayBeRevived && !afterRestore.isNeeded) return;
     isConfirmed = true;
-    await whileReleased(() => confirmAfterRestore(operation));
+    await whileReleased(() => afterRestore.askBeforeStart());
   };
   const whileReleased = async (wait: () => Promise<void>): Promise<void> => {
     const request = requestOf(operation);
     if (request === undefined) return wait();
     isReleased = true;
+    afterRestore.awaitsLock = true;
     await yieldLock({ ...request, wait: true });
     await wait();
     [end, by] = [undefined, undefined];
@@ -113,6 +116,7 @@ export function createZoneLockClient(operation: Operation, abort: () => void): Z
     restore(given) {
       asked = given !== undefined;
       fence = given;
+      afterRestore.awaitsLock = false;
     },
     async release() {
       const { id, endsZone, input } = operation;
@@ -133,17 +137,6 @@ export function createZoneLockClient(operation: Operation, abort: () => void): Z
       }
     },
   };
-}
-
-async function confirmAfterRestore(operation: Operation): Promise<void> {
-  const choice = await operation.ask({
-    id: 'revived',
-    text: "Temporal's database was restored from a backup, and a user may have terminated this operation after that backup. Continue it?",
-    choices: ['continue', 'abort'],
-    default: 'abort',
-  });
-  if (choice !== 'continue')
-    throw createDeclinedFailure("The operation was not continued after the restore of Temporal's database");
 }
 
 const yieldLock = (request: LockRequest): Promise<void> =>

@@ -59,6 +59,8 @@ const CONTROL_SIGNALS = 'control-signals';
 /** Patch id. Older runs refuse an abort while they pass a commit point. */
 const DEFERRED_ABORT = 'abort-after-commit-point';
 
+export const UNKNOWN_SIGNAL_REASON = 'There is no signal with this name';
+
 /** The status line that an aborted operation shows during its rollback. */
 export const ABORTED_OPERATION_STATUS_LINE = 'aborted: undoing what was done';
 
@@ -130,7 +132,7 @@ export function installOperationHandlers(
       }
     });
   }
-  setDefaultSignalHandler((name) => status.refuseSignal(name, 'There is no signal with this name'));
+  setDefaultSignalHandler((name) => status.refuseSignal(name, UNKNOWN_SIGNAL_REASON));
 }
 
 function createControls(status: OperationStatus, abort: () => void): Record<ControlName, Control> {

@@ -8,6 +8,7 @@ import {
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
 import { ANSWER_MESSAGES, CONTROLS } from '../../domain/operations/control-messages.ts';
+import { RESTORED_SIGNAL } from '../../domain/operations/restore-marker.ts';
 
 /** Queries that every operation answers. Clients call them by name. */
 export const explainQuery = defineQuery<Explanation>('explain');
@@ -17,6 +18,8 @@ export const progressQuery = defineQuery<OperationProgress>('progress');
 const CONTROL_NAMES = [...CONTROLS, ...ANSWER_MESSAGES];
 export const controlUpdates = CONTROL_NAMES.map((name) => defineUpdate<string, [unknown], typeof name>(name));
 export const controlSignals = CONTROL_NAMES.map((name) => defineSignal<[unknown], typeof name>(name));
+
+export const restoredSignal = defineSignal(RESTORED_SIGNAL);
 
 /** Messages between a zone's lock manager and the operations on that zone. */
 export const lockRequestSignal = defineSignal<[LockRequest]>(LOCK_MANAGER_MESSAGES.ask);

@@ -7,6 +7,7 @@ import type { OperationStatus } from './status.ts';
 import { Authorization } from './authorization.ts';
 import { failureType, foreignResourceIds } from './failure-types.ts';
 import { askUser, handleStepFailure, isSkip, type QuestionSpec, type QuestionContext } from './questions.ts';
+import { RestoreConfirmation } from './restored-database.ts';
 import { UndoStack } from './undo.ts';
 import { StopPoints } from './stop-points.ts';
 
@@ -27,6 +28,7 @@ export class RunControl implements QuestionContext {
   readonly undos = new UndoStack();
   /** Where the operation may stop. */
   readonly stops: StopPoints = new StopPoints(this);
+  readonly afterRestore: RestoreConfirmation;
   /** While `skippable` runs: the safety step's name, for the question that offers to skip it. */
   skipping: string | undefined;
   /** Set while the zone is of no use to any other operation, however urgent. */
@@ -47,6 +49,7 @@ export class RunControl implements QuestionContext {
     this.status = status;
     this.authorization = new Authorization(row, input, status);
     this.#onFailure = input.onFailure;
+    this.afterRestore = new RestoreConfirmation(this);
   }
 
   /** Runs `plan` before the zone lock is taken. Returns `undefined` if it has called `requireZoneLock`. */
@@ -123,6 +126,7 @@ export class RunControl implements QuestionContext {
   async waitIfPaused(): Promise<void> {
     const { status } = this;
     if (this.stops.mustPause()) await condition(() => !status.paused || this.#ending !== undefined);
+    if (this.afterRestore.isDue) await this.afterRestore.askMidway();
     if (this.#ending) throw this.#ending;
   }
 

@@ -91,6 +91,7 @@ export async function runOperation<S extends InputSchema, R, Plan, Checkpoint>(
   const { plan, afterFailure } = typeof workflow === 'function' ? {} : workflow;
   if (afterFailure) operation.afterFailure((end) => afterFailure(operation, input, end));
   installOperationHandlers(status, () => root.cancel(), operation.authorization.authorizeControl);
+  operation.afterRestore.installHandler();
   root.cancelRequested.catch(() => {
     if (operation.stops.abort() === 'now' && status.phase === 'running')
       status.undoing(ABORTED_OPERATION_STATUS_LINE);

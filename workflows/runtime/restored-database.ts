@@ -1,0 +1,89 @@
+/** What an operation asks when a restore of Temporal's database may have revived it after a user terminated it. */
+import { condition, patched, setHandler } from '@temporalio/workflow';
+import { isStartedBySchedule, isStartedByZoneWatch } from '../../domain/operations/definition.ts';
+import { isForAutoscaling } from '../../domain/autoscaling/watch.ts';
+import { UNKNOWN_SIGNAL_REASON } from './controls.ts';
+import { markFailureAsNoRollback } from './failure-types.ts';
+import { restoredSignal } from './messages.ts';
+import { askUser, createDeclinedFailure, type QuestionContext } from './questions.ts';
+
+/** Patch id. Older runs refuse the signal. */
+const HANDLES_RESTORE = 'asks-after-database-restore';
+
+const SITUATION =
+  "Temporal's database was restored from a backup, and a user may have terminated this operation after that backup.";
+const NOT_CONTINUED = "The operation was not continued after the restore of Temporal's database";
+
+export class RestoreConfirmation {
+  readonly #operation: QuestionContext;
+  /** True from the signal about a restore until the user has answered. */
+  isNeeded = false;
+  /** True while the operation does not hold the zone lock that it needs. It then asks when it is granted the lock. */
+  awaitsLock: boolean;
+  #isAsking = false;
+
+  constructor(operation: QuestionContext) {
+    this.#operation = operation;
+    this.awaitsLock = operation.row.conflicts !== 'nothing';
+  }
+
+  installHandler(): void {
+    const { status, input } = this.#operation;
+    setHandler(restoredSignal, () => {
+      if (!patched(HANDLES_RESTORE)) return status.refuseSignal(restoredSignal.name, UNKNOWN_SIGNAL_REASON);
+      // A schedule or a watch would start the same work again after a termination.
+      this.isNeeded = !(
+        isStartedBySchedule(input.actor) ||
+        isStartedByZoneWatch(input.actor) ||
+        isForAutoscaling(input)
+      );
+    });
+  }
+
+  /** True if an operation that is under way must ask now. It asks where a pause would stop it. */
+  get isDue(): boolean {
+    const { status, ending } = this.#operation;
+    return (
+      this.isNeeded &&
+      !this.awaitsLock &&
+      ending === undefined &&
+      status.phase !== 'undoing' &&
+      status.whyPauseWaits === undefined
+    );
+  }
+
+  /** Asks before the first step under a newly granted lock. */
+  async askBeforeStart(): Promise<void> {
+    const choice = await askUser(this.#operation, {
+      id: 'revived',
+      text: `${SITUATION} Continue it?`,
+      choices: ['continue', 'abort'],
+      default: 'abort',
+    });
+    if (choice !== 'continue') throw createDeclinedFailure(NOT_CONTINUED);
+    this.isNeeded = false;
+  }
+
+  /**
+   * Asks between two steps, once for all concurrent steps. The default undoes nothing, like a termination: the operation
+   * may have passed a commit point after the backup, and a rollback would then remove what is in use.
+   */
+  async askMidway(): Promise<void> {
+    while (this.#isAsking) await condition(() => !this.#isAsking);
+    if (!this.isDue) return;
+    this.#isAsking = true;
+    try {
+      const choice = await askUser(this.#operation, {
+        id: 'revived-midway',
+        text: `${SITUATION} Continue it, or end it and keep what it has done?`,
+        choices: ['continue', 'keep'],
+        default: 'keep',
+      });
+      this.isNeeded = false;
+      if (choice !== 'continue')
+        this.#operation.end(markFailureAsNoRollback(createDeclinedFailure(NOT_CONTINUED)));
+    } finally {
+      this.#isAsking = false;
+    }
+  }
+}
