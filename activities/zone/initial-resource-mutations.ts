@@ -9,7 +9,7 @@ import {
   secretValuesOf,
   withReplacedValues,
   type KeptValues,
-  type Replacement,
+  type ValueReplacement,
 } from '../../domain/zone/kubernetes/kept-values.ts';
 import { hasReadinessCheck } from '../../domain/zone/kubernetes/readiness.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
@@ -51,7 +51,7 @@ async function sealedObjects(
 async function readKeptValues(
   api: KubernetesObjectClient,
   sealed: readonly object[],
-): Promise<Replacement[]> {
+): Promise<ValueReplacement[]> {
   const { keptValues = [] } = (sealed.at(-1) ?? {}) as Partial<KeptValues>;
   const secrets = new Map(
     keptValues.map(({ namespace, name }) => [`${namespace}/${name}`, { namespace, name }]),

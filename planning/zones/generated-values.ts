@@ -13,27 +13,27 @@ import {
 import { extractKubernetesObjects, type DocumentWithOrigin } from '../kubernetes-manifests/files.ts';
 import type { LookupResult } from './lookup-server.ts';
 
-type Documents = readonly DocumentWithOrigin[];
+type Rendering = readonly DocumentWithOrigin[];
 
 export interface ChartRenderings {
   readonly namespace: string;
   readonly action: 'install' | 'upgrade';
   /** Two renderings as by `helm install` in an empty cluster. */
-  readonly installed: readonly [Documents, Documents];
+  readonly installed: readonly [Rendering, Rendering];
   /** Renders as by `helm upgrade` in a cluster that has these Secrets. Absent if the border cannot keep values. */
-  readonly upgradeWith: ((secrets: readonly SecretValue[]) => Promise<LookupResult<Documents>>) | undefined;
+  readonly upgradeWith: ((secrets: readonly SecretValue[]) => Promise<LookupResult<Rendering>>) | undefined;
 }
 
 export interface GeneratedValues {
   /** What to apply. Absent if `lookup` makes no difference. */
-  readonly documents?: Documents;
+  readonly documents?: Rendering;
   readonly kept: readonly KeptValue[];
   /** The generated values that change whenever the chart is applied. */
   readonly renewed: readonly SecretValue[];
 }
 
 /** Helm also prints hooks that never run, such as tests, which need not be valid objects. */
-export const objectsIn = (documents: Documents): KubernetesObject[] =>
+export const objectsIn = (documents: Rendering): KubernetesObject[] =>
   documents.flatMap((document) => {
     try {
       return extractKubernetesObjects([document]).map(({ object }) => object);
@@ -53,7 +53,7 @@ const unlessRefused = <T>(rendering: Promise<T> | undefined): Promise<T | undefi
 /** Lets the chart look up the Secrets that its installation would write, and compares what it makes of them. */
 export async function findGeneratedValues(chart: ChartRenderings): Promise<GeneratedValues> {
   const { namespace, action, installed, upgradeWith } = chart;
-  const valuesIn = (documents: Documents) => secretValuesOf(objectsIn(documents), namespace);
+  const valuesIn = (documents: Rendering) => secretValuesOf(objectsIn(documents), namespace);
   const [first, second] = [valuesIn(installed[0]), valuesIn(installed[1])];
   const generated = first.filter((one) => (valueUnderSameKey(one, second) ?? one.value) !== one.value);
   const upgrade = generated.length === 0 ? undefined : await unlessRefused(upgradeWith?.(first));

@@ -18,7 +18,7 @@ import {
   withReplacedValues,
   type KeptValue,
   type KeptValues,
-  type Replacement,
+  type ValueReplacement,
   type SecretValue,
 } from '../../domain/zone/kubernetes/kept-values.ts';
 import {
@@ -177,7 +177,7 @@ function separateSecrets(
     isKubernetesSecret(object) ? [`${origins[at]} (Secret ${object.metadata.name})`] : [],
   );
   if (secretNames.length === 0) return { text: stringifyExactJson(document), secretNames };
-  const redactions = keptValues.map((one): Replacement => [one, btoa('(sealed)')]);
+  const redactions = keptValues.map((one): ValueReplacement => [one, btoa('(sealed)')]);
   const placeholders = objects.map((object) => {
     const redacted = withReplacedValues(object, document.namespace, redactions);
     const isChanged = stringifyExactJson(redacted) !== stringifyExactJson(object);

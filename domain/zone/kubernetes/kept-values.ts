@@ -67,15 +67,18 @@ export const valueUnderSameKey = (one: SecretValue, all: readonly SecretValue[])
   all.find((other) => isSameSecret(one, other) && one.key === other.key)?.value;
 
 /** A value that the chart has rendered, and the Base64 value that takes its place. */
-export type Replacement = readonly [rendered: SecretValue, wanted: string];
+export type ValueReplacement = readonly [rendered: SecretValue, wanted: string];
 
 /** Pairs each kept value with the value that the cluster has under its key. A value that the cluster lacks stays new. */
-export function replacementsFor(kept: readonly KeptValue[], live: readonly SecretValue[]): Replacement[] {
+export function replacementsFor(
+  kept: readonly KeptValue[],
+  live: readonly SecretValue[],
+): ValueReplacement[] {
   // A certificate that an earlier stage has written is new too.
   const renewsCertificates = kept.some(
     (one) => one.isCertificate && (valueUnderSameKey(one, live) ?? one.value) === one.value,
   );
-  return kept.flatMap((one): Replacement[] => {
+  return kept.flatMap((one): ValueReplacement[] => {
     const wanted = one.isCertificate && renewsCertificates ? undefined : valueUnderSameKey(one, live);
     return wanted === undefined ? [] : [[one, wanted]];
   });
@@ -84,7 +87,7 @@ export function replacementsFor(kept: readonly KeptValue[], live: readonly Secre
 /** Replaces values in a text, both as they are and in Base64. The first replacement of a value wins. */
 function replaceIn(
   text: string,
-  replacements: readonly Replacement[],
+  replacements: readonly ValueReplacement[],
   decode: (base64: string) => string,
 ): string {
   return replacements
@@ -101,7 +104,7 @@ export const containsValue = (outer: SecretValue, inner: SecretValue): boolean =
   outer.value !== inner.value &&
   replaceIn(decodeValue(outer.value), [[inner, '']], decodeValue) !== decodeValue(outer.value);
 
-function replaceInFields(value: unknown, replacements: readonly Replacement[]): unknown {
+function replaceInFields(value: unknown, replacements: readonly ValueReplacement[]): unknown {
   if (typeof value === 'string')
     return replaceIn(value, replacements, (base64) => toText(decodeValue(base64)));
   if (Array.isArray(value)) return value.map((item) => replaceInFields(item, replacements));
@@ -115,7 +118,7 @@ function replaceInFields(value: unknown, replacements: readonly Replacement[]): 
 export function withReplacedValues(
   object: KubernetesObject,
   namespace: string,
-  replacements: readonly Replacement[],
+  replacements: readonly ValueReplacement[],
 ): KubernetesObject {
   if (replacements.length === 0) return object;
   if (!isKubernetesSecret(object)) return replaceInFields(object, replacements) as KubernetesObject;
