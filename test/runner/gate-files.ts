@@ -88,6 +88,7 @@ export const GATE_FILES = {
     'test/services/strategy.test.ts': 1.5,
     'test/services/traffic-table.test.ts': 1,
     'test/clients/slack/approvals.test.ts': 1.1,
+    'test/workers/database-restores.test.ts': 0.6,
     'test/workers/hand-written-inputs.test.ts': 0.8,
     'test/clients/slack/workflows.test.ts': 1,
     'test/toolchain/debian-archive.test.ts': 0.4,

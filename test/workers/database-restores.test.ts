@@ -1,0 +1,34 @@
+/** A real worker process marks Temporal's database when it stops, and checks that mark before it polls. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { RESTORE_MARKER_SCHEDULE } from '../../domain/operations/restore-marker.ts';
+import { zonewright } from '../clients/cli/cli.ts';
+import { untilValue } from '../waiting.ts';
+import { openEnvironment } from './environment.ts';
+import { startWorker } from './worker.ts';
+
+test('a worker tells an open operation about a database that lacks its mark, before it is ready', async (t) => {
+  const { toys, close } = await openEnvironment('restores-store');
+  const workers = [await startWorker(['--host', 'workflows,keeper'], toys.env)];
+  t.after(async () => {
+    for (const worker of workers) worker.signal('SIGKILL');
+    await close();
+  });
+  // Without an "aws" worker, the operation stays open.
+  await toys.client.workflow.start('CleanUp', {
+    workflowId: 'open',
+    taskQueue: 'zonewright',
+    args: [{ actor: 'alice', environment: 'test' }],
+  });
+  await untilValue(
+    () => toys.client.workflow.count("ZonewrightOperation IS NOT NULL AND ExecutionStatus = 'Running'"),
+    ({ count }) => count > 0,
+  );
+  assert.equal(await workers[0].stop(), 0);
+  assert.doesNotMatch(workers[0].log(), /restored/);
+  assert.doesNotMatch((await zonewright(['schedule', 'list'], { env: toys.env })).stdout, /marker/);
+
+  await toys.client.schedule.getHandle(RESTORE_MARKER_SCHEDULE).delete();
+  workers.push(await startWorker(['--host', 'keeper'], toys.env));
+  assert.match(workers[1].log(), /comes from a restored backup[^]*worker ready/);
+});
