@@ -1278,6 +1278,8 @@ export interface OperationResults {
       /** Which services have not recovered their instance count, and why. Absent if all have. */
       readonly notBack?: string;
     };
+    /** The machine was only started again, so `joined` and `removed` name the same instance. */
+    readonly restarted?: true;
   };
   readonly LabelNode: {
     readonly zone: string;
@@ -1514,6 +1516,11 @@ export interface OperationResults {
       readonly objects: number;
       readonly services: number;
     };
+    /** In a drill: the services that ran without their AWS role or key. `problem` is absent if their pods stayed ready. */
+    readonly withoutAws?: readonly {
+      readonly service: string;
+      readonly problem?: string;
+    }[];
   };
   readonly RecoveryDrill: {
     /** The zone that was built. */
@@ -1537,6 +1544,11 @@ export interface OperationResults {
       readonly objects: number;
       readonly services: number;
     };
+    /** In a drill: the services that ran without their AWS role or key. `problem` is absent if their pods stayed ready. */
+    readonly withoutAws?: readonly {
+      readonly service: string;
+      readonly problem?: string;
+    }[];
   };
   readonly CleanUp: {
     /** Operations that were terminated or timed out and now have a record, and those that Temporal no longer knows. */

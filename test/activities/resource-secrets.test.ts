@@ -1,5 +1,5 @@
 /** Follows a Secret in the initial resources from Helm, via the zone store, pki worker and border, to an API server. */
-import { CreateTagsCommand, RegisterImageCommand } from '@aws-sdk/client-ec2';
+import { CreateTagsCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -290,7 +290,7 @@ data:
   session: {{ randAlphaNum 20 | b64enc }}`,
   );
   const { ec2 } = cloud.clients;
-  const { ImageId: id } = await ec2.send(new RegisterImageCommand({ Name: 'border' }));
+  const id = cloud.front.sourceImageId;
   const manifest = await changeManifest({});
   const spec = { ...manifest.spec, image: { id }, resources: sourcesWith(PASSWORD).slice(0, 1) };
   const context = {
