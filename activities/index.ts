@@ -75,6 +75,7 @@ import { imageQueries } from './image/image-queries.ts';
 import type { storedResourceQueries } from './zone/initial-resource-queries.ts';
 import { renderedResourceQueries } from './zone/rendered-resource-queries.ts';
 import { instanceQueries, machineQueries } from './machine/machine-queries.ts';
+import { targetQueries } from './node/target-queries.ts';
 import { manifestQueries } from './zone/zone-manifest-queries.ts';
 import { borrowedBackupMutations } from './objects/borrowed-backup-mutations.ts';
 import type { objectRestoreQueries } from './objects/restore-queries.ts';
@@ -280,6 +281,7 @@ export const createAwsQueries = (
   ...instanceQueries(clients, settings),
   ...machineQueries(clients, settings),
   ...spotQueries(clients, settings),
+  ...targetQueries(clients, settings),
   ...manifestQueries(clients),
   ...objectSourceQueries(clients),
   ...recoveryQueries(clients),

@@ -35,6 +35,8 @@ export interface DrainInput extends PlannedNodeIdentity, SurgePodOptions, ScaleD
   readonly cordonedAt: string;
   /** The drain state that the caller last saw. The activity returns when it changes, or at once if it is omitted. */
   readonly known?: { readonly ready: boolean; readonly blocked: string };
+  /** Set until the caller has waited for the load balancers that the result's `loadBalancers` names. */
+  readonly reportsLoadBalancers?: boolean;
 }
 
 export interface DrainResult {
@@ -44,6 +46,8 @@ export interface DrainResult {
   readonly blocked: readonly BlockedPod[];
   /** When the last grace or drain period of the terminating pods ends, ISO 8601. */
   readonly until?: string;
+  /** The DNS names of load balancers that must drain the node before the drain can go on. Only AWS knows when they have. */
+  readonly loadBalancers?: readonly string[];
 }
 
 const DELAY_MS = 1_000;
@@ -86,7 +90,7 @@ export const drainMutations = (access: ServicesAccess) => ({
   /**
    * Takes a node out of load balancers and evicts its pods, respecting disruption budgets, router connection draining and
    * grace periods. Returns when the node is gone, when it is empty and its surge pods have stopped, when its readiness
-   * changes, or (rate-limited) when the blocked pods change.
+   * changes, when the caller must wait for load balancers, or (rate-limited) when the blocked pods change.
    */
   'node.drain': asActivity('drain the node', async (drain: DrainInput): Promise<DrainResult> => {
     const signal = Context.current().cancellationSignal;
@@ -117,9 +121,14 @@ async function advanceDrain(
       assertNodeMayGo(cluster, node, all),
       assertNewPodsFindNodes(cluster, drain.scaleDownSince),
     ]);
-  const balancers = await leaveLoadBalancers(cluster, node);
+  const found = await leaveLoadBalancers(cluster, node);
   const { free, waits } = await advanceSurgePods({ ...drain, cluster, access }, pods);
-  if (pods.length + waits.length === 0 && balancers === undefined) {
+  const isEmpty = pods.length + waits.length === 0;
+  // The repair of a node that is not ready does not wait for its connections.
+  if (drain.reportsLoadBalancers && ready && found?.dnsNames.length && (found.needsPods || isEmpty))
+    return { state: 'left', ready, blocked: [], loadBalancers: found.dnsNames };
+  const balancers = found?.until === undefined ? undefined : found;
+  if (isEmpty && balancers === undefined) {
     // The caller omits `known` once the drain has timed out.
     if (ready && drain.known !== undefined) requireUnmounted(node, all);
     return { state: 'empty', ready, blocked: [] };

@@ -9,17 +9,19 @@ export const EXCLUDED_LABEL = 'node.kubernetes.io/exclude-from-external-load-bal
 /** When a drain set the label. A label without this annotation is the user's own. */
 export const EXCLUDED_AT_ANNOTATION = 'zonewright.dev/excluded-at';
 
-/** The time that the controller and the load balancer get to drop a target. Neither reports that to Kubernetes. */
+/** The least time that the controller and the load balancer get to drop a target. Neither reports that to Kubernetes. */
 const DEREGISTRATION_MS = 60_000;
 
 export interface LoadBalancerWait {
-  /** ISO 8601. */
-  readonly until: string;
+  /** ISO 8601. Absent once that time has passed. */
+  readonly until?: string;
   /** True if a load balancer's connections can go only to the node's own pods, which must therefore stay. */
   readonly needsPods: boolean;
+  /** The DNS names of the load balancers, by which AWS can be asked about their targets. */
+  readonly dnsNames: readonly string[];
 }
 
-/** Labels the node if a Service has a load balancer. Returns `undefined` once there is nothing to wait for. */
+/** Labels the node if a Service has a load balancer. Returns `undefined` if none has. */
 export async function leaveLoadBalancers(
   { core }: KubernetesApis,
   { metadata }: V1Node,
@@ -27,7 +29,6 @@ export async function leaveLoadBalancers(
   const { name = '', labels = {}, annotations = {} } = metadata ?? {};
   const isExcluded = EXCLUDED_LABEL in labels;
   const since = isExcluded ? Date.parse(annotations[EXCLUDED_AT_ANNOTATION] ?? '') || 0 : temporalNow();
-  if (temporalNow() >= since + DEREGISTRATION_MS) return undefined;
   const { items } = await core.listServiceForAllNamespaces({ fieldSelector: 'spec.type=LoadBalancer' });
   const balanced = items.filter(
     ({ spec, status }) =>
@@ -39,9 +40,12 @@ export async function leaveLoadBalancers(
     annotations: { [EXCLUDED_AT_ANNOTATION]: new Date(since).toISOString() },
   };
   if (!isExcluded) await core.patchNode({ name, body: { metadata: marks }, fieldManager: 'zonewright' });
+  const until = since + DEREGISTRATION_MS;
+  const addresses = balanced.flatMap(({ status }) => status?.loadBalancer?.ingress ?? []);
   return {
-    until: new Date(since + DEREGISTRATION_MS).toISOString(),
+    ...(temporalNow() < until && { until: new Date(until).toISOString() }),
     needsPods: balanced.some(({ spec }) => spec?.externalTrafficPolicy === 'Local'),
+    dnsNames: [...new Set(addresses.flatMap(({ hostname }) => hostname ?? []))],
   };
 }
 

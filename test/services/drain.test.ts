@@ -354,3 +354,37 @@ test('a node leaves load balancers only if there are any, and an undo removes on
   await undo(node);
   assert.equal(await label(), 'mine');
 });
+
+test('a drain names its load balancers once it is empty, or before any eviction if they need the pods', async () => {
+  const [node] = nodes;
+  const named = { namespace: 'default', name: 'ingress' };
+  const report = async () => (await step(node, { reportsLoadBalancers: true })).loadBalancers;
+  const metadata = { namespace: 'default', name: 'proxy' };
+  const isEvicted = () =>
+    api.core.readNamespacedPod(metadata).then(
+      (pod) => pod.metadata.deletionTimestamp !== undefined,
+      () => true,
+    );
+  const setPolicy = (externalTrafficPolicy) =>
+    api.core.patchNamespacedService({ ...named, body: { spec: { externalTrafficPolicy } } });
+  await patchNode(node, { metadata: { labels: { [EXCLUDED_LABEL]: null } } });
+  const spec = {
+    nodeName: node,
+    terminationGracePeriodSeconds: 0,
+    containers: [{ name: 'a', image: 'a:1' }],
+  };
+  await api.core.createNamespacedPod({ ...metadata, body: { metadata, spec } });
+  await setPolicy('Local');
+  await cordon(node);
+  const cordonedAt = inSeconds(5);
+  await step(node, { cordonedAt });
+  await patchNode(node, { metadata: { annotations: { [EXCLUDED_AT_ANNOTATION]: inSeconds(-61) } } });
+  const held = await step(node, { cordonedAt, reportsLoadBalancers: true });
+  assert.deepEqual([held.state, held.loadBalancers, await isEvicted()], ['left', ['nlb.test'], false]);
+  await setPolicy('Cluster');
+  const evicting = await step(node, { cordonedAt, reportsLoadBalancers: true });
+  assert.deepEqual([evicting.loadBalancers, await isEvicted()], [undefined, true]);
+  await eventually('the node to be empty', async () => (await report())?.join() === 'nlb.test');
+  assert.equal((await step(node)).state, 'empty');
+  await undo(node);
+});

@@ -10,6 +10,7 @@ import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
+import { waitForLoadBalancers } from './load-balancers.ts';
 import { isMachineRunning } from './machine.ts';
 import { askWhetherToTerminate } from './terminate-fallback.ts';
 
@@ -36,19 +37,25 @@ export async function drainNode(
   deadlineMs: number,
 ): Promise<DrainOutcome> {
   const { machine, zone } = plan;
-  let order = drainRequest(operation, plan);
+  let order: DrainRequest = { ...drainRequest(operation, plan), reportsLoadBalancers: true };
   let until = Date.now() + deadlineMs;
   let known: Known = plan;
   for (let round = 1; ;) {
     const end = await drainUntil(operation, plan, { order, until, known });
-    if (end !== 'late') return end;
-    const left = await operation.mutate['node.drain'](
-      order,
-      `checking the remaining pods on ${machine}`,
-      zone,
-    );
+    if (end === 'empty' || end === 'dead') return end;
+    const left =
+      end === 'late'
+        ? await operation.mutate['node.drain'](order, `checking the remaining pods on ${machine}`, zone)
+        : end;
     if (left.state !== 'left') return 'empty';
     known = left;
+    // Needs no patch: only a border that got `reportsLoadBalancers` returns this field.
+    if (left.loadBalancers) {
+      await waitForLoadBalancers(operation, plan, left.loadBalancers, deadlineMs);
+      order = { ...order, reportsLoadBalancers: false };
+      until = Date.now() + deadlineMs;
+      continue;
+    }
     if (left.blocked.length === 0) {
       until = Math.max(Date.now() + RECHECK_MS, Date.parse(left.until ?? '') || 0);
       continue;
@@ -146,6 +153,7 @@ function askAboutBlockedPods(
   });
 }
 
+/** Returns the drain's result if it names load balancers to wait for. */
 async function drainUntil(
   operation: Operation,
   plan: RemovePlan,
@@ -154,7 +162,7 @@ async function drainUntil(
     until,
     ...before
   }: { readonly order: DrainRequest; readonly until: number; readonly known: Known },
-): Promise<DrainOutcome | 'late'> {
+): Promise<'empty' | 'dead' | 'late' | DrainResult> {
   const { machine, zone } = plan;
   const asks = order.terminatesAt === undefined;
   let { known } = before;
@@ -178,6 +186,7 @@ async function drainUntil(
     if (status === 'late') return 'late';
     // If the Node object was deleted, there are no pods left to evict.
     if (status.state !== 'left') return 'empty';
+    if (status.loadBalancers) return status;
     known = status;
     if (!status.ready && !(await isMachineRunning(operation, plan))) return 'dead';
   }

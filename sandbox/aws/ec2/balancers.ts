@@ -80,24 +80,40 @@ export class SimulatedLoadBalancers {
     });
   }
 
-  setTargets(group: string, addresses: readonly string[], isRegistered: boolean): void {
+  register(group: string, addresses: readonly string[]): void {
     const targets = this.#targets.get(group) ?? new Map<string, number>();
-    for (const address of addresses)
-      targets.set(address, isRegistered ? Infinity : Date.now() + this.#world.delays.natMs);
+    for (const address of addresses) targets.set(address, Infinity);
     this.#targets.set(group, targets);
   }
 
+  /**
+   * Registered targets drain for their group's deregistration delay, of which each minute takes the profile's `natMs`.
+   * https://docs.aws.amazon.com/elasticloadbalancing/latest/network/edit-target-group-attributes.html#deregistration-delay
+   */
+  async deregister(TargetGroupArn: string, addresses: readonly string[]): Promise<void> {
+    const attributes = await this.list('DescribeTargetGroupAttributes', 'Attributes', { TargetGroupArn });
+    const delay = attributes.find(({ Key }) => Key === 'deregistration_delay.timeout_seconds');
+    const until = Date.now() + (Number(delay?.['Value'] ?? 300) / 60) * this.#world.delays.natMs;
+    const targets = this.#targets.get(TargetGroupArn);
+    for (const address of addresses) if (targets?.get(address) === Infinity) targets.set(address, until);
+  }
+
   healthOf(group: string): { readonly address: string; readonly state: string }[] {
-    const served = this.#served.get(group);
     return [...(this.#targets.get(group) ?? [])]
       .filter(([, until]) => until > Date.now())
       .map(([address, until]) => ({
         address,
-        state:
-          until < Infinity
-            ? 'draining'
-            : (served?.node.stateOf(`${this.#hostOf(address)}:${served.port}`) ?? 'unused'),
+        state: until < Infinity ? 'draining' : this.#stateOfRegistered(group, address),
       }));
+  }
+
+  /** As on AWS, a target is `unused` if its group has no listener, or if its instance is stopped or terminated. */
+  #stateOfRegistered(group: string, address: string): string {
+    const served = this.#served.get(group);
+    const instanceState = this.#world.instances.get(address)?.state;
+    if (served === undefined || instanceState === 'stopped' || instanceState === 'terminated')
+      return 'unused';
+    return served.node.stateOf(`${this.#hostOf(address)}:${served.port}`) ?? 'unused';
   }
 
   /** Returns the IP address of a target, which is registered by IP address or by instance id. */

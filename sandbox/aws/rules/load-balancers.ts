@@ -80,7 +80,9 @@ async function change(
     const addresses = parseStructListParameter(params, 'Targets.member').map(
       (target) => target.get('Id') ?? '',
     );
-    balancers.setTargets(params.get('TargetGroupArn') ?? '', addresses, action === 'RegisterTargets');
+    const group = params.get('TargetGroupArn') ?? '';
+    if (action === 'RegisterTargets') balancers.register(group, addresses);
+    else await balancers.deregister(group, addresses);
   }
   await balancers.sync();
   return answer;

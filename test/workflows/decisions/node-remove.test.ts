@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import type { BlockedPod } from '../../../domain/zone/kubernetes/drain.ts';
 import { fails, inSequence, DEFAULT_REPLY, type Script } from './cloud.ts';
 import { decisionTable, type Case } from './decisions.ts';
@@ -33,6 +34,12 @@ const WEAKENED: Script = {
     },
   },
   'services.routed': fails('NotYet', '2 of 3 instances of web serve'),
+};
+
+/** The border holds the drain until the workflow has waited for a load balancer. */
+const BALANCED: Script = {
+  'node.drain': ({ reportsLoadBalancers }) =>
+    reportsLoadBalancers ? { state: 'left', loadBalancers: ['nlb.test'] } : DEFAULT_REPLY,
 };
 
 const beforeCommit = ['manifest.hold', `node-cordon.create ${WORKER}cordon`, 'node.drain'];
@@ -148,6 +155,40 @@ decisionTable({ type: 'NodeRemove', world, input }, [
     },
     then: 'done',
     gone: PARTS,
+  },
+
+  // Load balancers of Services.
+  {
+    when: 'a load balancer drains the node',
+    answers: {
+      ...BALANCED,
+      'node.targets': ({ instanceId, dnsNames }) =>
+        instanceId === input.instanceId && dnsNames[0] === 'nlb.test' ? DEFAULT_REPLY : fails('Conflict'),
+    },
+    then: 'done',
+    gone: PARTS,
+  },
+  {
+    when: 'a load balancer keeps the node, and the user aborts',
+    answers: { ...BALANCED, 'node.targets': fails('GaveUp', 'it is healthy in target group "web"') },
+    asks: { 'failure-1': 'wait', 'failure-2': 'abort' },
+    questionText: /it is healthy in target group "web"/,
+    then: 'Declined',
+  },
+  {
+    when: 'a load balancer keeps the node, and the user terminates it',
+    answers: { ...BALANCED, 'node.targets': fails('GaveUp') },
+    asks: { 'failure-1': 'terminate' },
+    then: 'done',
+    gone: PARTS,
+  },
+  {
+    when: 'the role may not read the targets of a load balancer',
+    answers: { ...BALANCED, 'node.targets': { unchecked: 'update the role' } },
+    then: 'done',
+    gone: PARTS,
+    check: async (run) =>
+      assert.match(JSON.stringify(await run.handle.query('progress')), /can be cut .*update the role/),
   },
 
   // Services that had instances on the node.

@@ -86,6 +86,7 @@ export const defaultResponses: Responses = {
   'services.withoutSurge': () => [],
   'node.drain': () => ({ state: 'empty', ready: true, blocked: [] }),
   'node.empty': nothing,
+  'node.targets': () => ({}),
   'nodes.list': () => [],
   'nodes.ready': nothing,
   'restored.add': nothing,
