@@ -3,10 +3,12 @@
  * the zone watch acts after 20 seconds instead of five minutes, with a higher daily limit, and the test triggers the backup schedule.
  */
 import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { assertRequests } from '../request-loss.ts';
 import { until } from '../waiting.ts';
-import { BUCKET, DOMAIN } from './account.ts';
+import { BUCKET, DOMAIN, setInYaml } from './account.ts';
 import { alice, ec2, s3, sandboxCall, state } from './like-aws/account.ts';
 import { REQUESTS_PER_SECOND, startLoad } from './like-aws/load.ts';
 import { pidsOf } from './like-aws/memory.ts';
@@ -165,6 +167,17 @@ for (const fault of Object.keys(FAULTS))
       const interrupts = role === 'border' || (role === 'worker' && fault !== 'is to be retired');
       await assertRecovers(t, () => FAULTS[fault](id), isReplaced, interrupts);
     });
+
+test("a mistake in the only director's settings is taken back", async () => {
+  const file = join(alice.folder, 'zone.yaml');
+  const before = readFileSync(file, 'utf8');
+  setInYaml(file, { 'kubernetes.apiServer': { 'feature-gates': ['Nonsense=true'] } });
+  const printed = await alice.run('zonewright zone update zone.yaml --yes', 1);
+  writeFileSync(file, before);
+  assert.match(printed, /unrecognized feature gate: Nonsense[^]*runs with its previous settings again/);
+  assert.match(await alice.run(KUBECTL), /hello.*Running/);
+  assert.match(await alice.run('zonewright zone update zone.yaml --plan'), /needs no changes/);
+});
 
 test('the repaired zone has not drifted, and can be restored', async () => {
   await alice.run('zonewright zone drift zone01');
