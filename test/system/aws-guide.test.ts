@@ -39,6 +39,9 @@ import { obtainToolByName } from '../../toolchain/index.ts';
 import { SNS } from '@aws-sdk/client-sns';
 import { CloudWatch } from '@aws-sdk/client-cloudwatch';
 
+// The disks of the last tests need this package's programs before QEMU starts.
+await obtainToolByName('qemu');
+
 const HOST = `hello.zone01.${DOMAIN}`;
 const APPLY = 'zonewright service apply services.yml --zone zone01 --yes';
 const UP = 'zonewright control-plane up --yes';
