@@ -79,8 +79,12 @@ export function instanceHandler({
       const launch = (one: RunInstancesRequest) =>
         ec2.send(new RunInstancesCommand(one), { abortSignal: context.signal });
       const run = () => launchFirstAvailable(request, plan, launch);
-      const { Instances = [] } = await retryWithinAttempt(run, LAUNCH_RETRIES);
-      return refOf(requireAwsResponseField(Instances[0], 'Instances'));
+      const { Instances = [] } = await retryWithinAttempt(run, LAUNCH_RETRIES).catch((error: unknown) => {
+        throw cloudErrorCode(error) === 'IdempotentInstanceTerminated' ? lostAtLaunch(error) : error;
+      });
+      const instance = requireAwsResponseField(Instances[0], 'Instances');
+      if (GONE.has(instance.State?.Name ?? '')) throw lostAtLaunch();
+      return refOf(instance);
     },
 
     /** Attaches the data volume and disables the source/destination check, because RunInstances can do neither. */
@@ -127,6 +131,10 @@ const LAUNCH_RETRIES = {
   attemptMs: PROFILE_PROPAGATION_MS,
   youngMs: PROFILE_PROPAGATION_MS,
 };
+
+/** A client token never launches a second instance. After this type of error, a retry of the step has a new token. */
+const lostAtLaunch = (cause?: unknown): ZonewrightError =>
+  new ZonewrightError('MachineFailed', 'Cannot create instance: it was terminated during its launch', { cause });
 
 const isTerminating = ({ State }: Instance): boolean => State?.Name === 'shutting-down';
 
