@@ -74,6 +74,7 @@ import { automationQueries, driftQueries } from './zone/drift-queries.ts';
 import { imageQueries } from './image/image-queries.ts';
 import type { storedResourceQueries } from './zone/initial-resource-queries.ts';
 import { renderedResourceQueries } from './zone/rendered-resource-queries.ts';
+import { joinReportQueries } from './machine/join-report-queries.ts';
 import { instanceQueries, machineQueries } from './machine/machine-queries.ts';
 import { targetQueries } from './node/target-queries.ts';
 import { manifestQueries } from './zone/zone-manifest-queries.ts';
@@ -279,6 +280,7 @@ export const createAwsQueries = (
   ...driftQueries(clients, handlers, settings),
   ...imageQueries(clients, settings),
   ...instanceQueries(clients, settings),
+  ...joinReportQueries(clients, settings),
   ...machineQueries(clients, settings),
   ...spotQueries(clients, settings),
   ...targetQueries(clients, settings),

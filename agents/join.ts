@@ -9,7 +9,7 @@ import { ensureMachineConfig } from './join/user-data.ts';
 import { MachineFiles } from './host/files.ts';
 import { readMachineMetadata, readUserData } from './host/metadata.ts';
 import { openStoreDirectOrViaRelay } from './host/relayed-store.ts';
-import { systemd } from './host/systemd.ts';
+import { journalOfUnit, systemd } from './host/systemd.ts';
 
 const files = new MachineFiles('/');
 const report = new JoinReport(readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim(), files);
@@ -21,6 +21,7 @@ try {
       report,
       readFacts: readMachineMetadata,
       openStore: openStoreDirectOrViaRelay,
+      readUnitLog: journalOfUnit,
       pollMs: 1000,
       healthMs: 300_000,
     });

@@ -194,13 +194,16 @@ export const createCompatibilityChecks = (
       Context.current().cancellationSignal,
     );
   },
-  afterPlanning: (zone, plan) =>
-    assertImagesCanJoinZone(
+  afterPlanning(zone, whole) {
+    // An update must be able to leave an outdated image, even though its fallback would launch that image.
+    const plan = { ...(whole as object), fallback: undefined };
+    return assertImagesCanJoinZone(
       clients,
       zone,
       imagesToLaunch(plan),
       Context.current().cancellationSignal,
       createsEncryptingDirector(plan),
       imagesToLaunch(plan, 'etcdQuotaGib'),
-    ),
+    );
+  },
 });

@@ -2,7 +2,6 @@
 import { Context } from '@temporalio/activity';
 import pMap from 'p-map';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { joinPhaseReportSchema, type JoinPhaseReport } from '../../domain/machine-config.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import {
   needsNextKey,
@@ -26,6 +25,7 @@ import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { etagWriteCondition, putObject, readObject } from '../cloud/store/objects.ts';
 import { encryptWithKmsDataKey } from '../cloud/store/sealing.ts';
+import { parseJoinReport } from '../machine/join-report-queries.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { HandlerSettings } from '../runtime/handler-types.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
@@ -171,7 +171,9 @@ async function deliverOrder(
   const entry = entryOf(manifest, certificatesStep(machine));
   const plan = parseStoredDocument(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
   const [{ bucket }, keys] = [plan, machineStoreKeys(plan)];
-  const report = reportIn((await readObject(clients.s3, { bucket, key: keys.phase }, signalOf()))?.text);
+  const report = parseJoinReport(
+    (await readObject(clients.s3, { bucket, key: keys.phase }, signalOf()))?.text,
+  );
   if (report?.phase === 'ready' && report.software?.rotationStep === order.step) return undefined;
   const object = await readObject(clients.s3, { bucket, key: keys.certificates }, signalOf());
   if (object === undefined)
@@ -186,12 +188,4 @@ async function deliverOrder(
   if (report === undefined || report.phase === 'ready')
     return `${machine} has not begun; if it is down, replace or remove it, and resume the rotation`;
   return `${machine} is at "${report.phase}"${report.detail ? ` (${report.detail.slice(0, 200)})` : ''}`;
-}
-
-function reportIn(text: string | undefined): JoinPhaseReport | undefined {
-  try {
-    return parseStoredJsonText(joinPhaseReportSchema, text ?? '', 'a join report');
-  } catch {
-    return undefined;
-  }
 }

@@ -32,6 +32,11 @@ const MIN_DELAY_MS = 10_000;
 export const commandOfUnit = async (unit: string): Promise<string> =>
   (await run('systemctl', ['show', '--property=ExecStart', '--value', unit])).stdout;
 
+/** Returns the last messages of a unit. They reach past the usage text that a program prints for a wrong flag. */
+export const journalOfUnit = async (unit: string): Promise<string> =>
+  (await run('journalctl', [`--unit=${unit}`, '--boot', '--lines=500', '--output=cat'], { timeout: 5_000 }))
+    .stdout;
+
 export const systemd: Systemd = {
   async enable(units) {
     await run('systemctl', ['enable', ...units]);

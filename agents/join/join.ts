@@ -31,6 +31,7 @@ import {
   ROTATION_STEP_PATH,
 } from './certificates.ts';
 import type { JoinDependencies } from './machine.ts';
+import { lastApiServerError } from './api-server-error.ts';
 import { mountDisks } from './disks.ts';
 import { hardenMachine } from './hardening.ts';
 import { restoreEtcd } from './restore.ts';
@@ -40,6 +41,7 @@ import {
   switchToEncryptedWrites,
 } from './secrets-encryption.ts';
 import {
+  API_SERVER_HEALTH_URL,
   CONTAINER_RUNTIME_UNITS,
   probeHealthEndpoint,
   healthCheckUrlsOf,
@@ -210,6 +212,9 @@ async function waitForHealth(machine: JoinDependencies, config: MachineConfig): 
     );
     problems.push(...results.filter((result) => result !== undefined));
     if (problems.length === 0) return;
+    const error =
+      problems.some((one) => one.startsWith(API_SERVER_HEALTH_URL)) && (await lastApiServerError(machine));
+    if (error) problems.unshift(`kube-apiserver exits with: ${error}`);
     await machine.report.detail(problems.join('; '));
     if (Date.now() > deadline) throw new Error(`The machine did not become healthy: ${problems.join('; ')}`);
     await sleep(machine.pollMs);

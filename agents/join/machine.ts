@@ -19,4 +19,6 @@ export interface JoinDependencies {
   readonly etcdutl?: string;
   /** Returns the command line of a unit (default: asks systemd). */
   readonly readUnitCommand?: (unit: string) => Promise<string>;
+  /** Returns the end of a unit's journal (default: the join reports no errors of the API server). */
+  readonly readUnitLog?: (unit: string) => Promise<string>;
 }

@@ -76,11 +76,13 @@ export function unitsToRestartOnRotation(
   return systemdUnitsOf(config, agents).filter((unit) => [...withCertificates, ...others].includes(unit));
 }
 
+export const API_SERVER_HEALTH_URL = 'https://127.0.0.1:6443/readyz';
+
 /** Local health endpoints that must return 200 before the machine reports that it is ready. */
 export function healthCheckUrlsOf({ role }: Pick<MachineConfig, 'role'>): readonly string[] {
   switch (role) {
     case 'director':
-      return ['http://127.0.0.1:2381/readyz', 'https://127.0.0.1:6443/readyz'];
+      return ['http://127.0.0.1:2381/readyz', API_SERVER_HEALTH_URL];
     case 'worker':
       return ['http://127.0.0.1:10248/healthz', 'http://127.0.0.1:10256/healthz'];
     case 'border':

@@ -47,7 +47,7 @@ export interface OperationInputs {
     readonly securityUpdates?: boolean | undefined;
     /** Make changes only in this weekly window, e.g. `Sat,Sun 02:00-06:00 Europe/Berlin`. */
     readonly window?: string | undefined;
-    /** Stop if workloads are not healthy this long after a wave of worker nodes (default: `10m`). */
+    /** Stop if workloads are not healthy this long after a wave of worker nodes (default: `10m`). Above `5m`, also how long the only director may take to start. */
     readonly healthTimeout?: string | undefined;
   };
   readonly UpgradeZone: {

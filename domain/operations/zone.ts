@@ -72,7 +72,7 @@ export const zoneOperations = {
         .text('Make changes only in this weekly window, e.g. `Sat,Sun 02:00-06:00 Europe/Berlin`.')
         .optional(),
       healthTimeout: short.duration(
-        'Stop if workloads are not healthy this long after a wave of worker nodes (default: `10m`).',
+        'Stop if workloads are not healthy this long after a wave of worker nodes (default: `10m`). Above `5m`, also how long the only director may take to start.',
       ),
     }),
 

@@ -35,6 +35,7 @@ import { onlyDirector, planRestore } from './etcd/restore.ts';
 import { assertDirectorLost } from './etcd/restore-checks.ts';
 import { withNamedOutages, type ControlPlaneState } from '../zone/state/control-plane.ts';
 import { planUpdate, summarizeUpdatePlan } from './zone/update.ts';
+import { planDirectorFallback } from './zone/director-fallback.ts';
 import { assertImageFitsUpdate } from './zone/upgrade-kubernetes.ts';
 import { planUpgrade } from './zone/upgrade.ts';
 import { needsWorkerNodeBatches, splitIntoWorkerNodeBatches } from './zone/waves.ts';
@@ -163,7 +164,8 @@ export const planners = {
     const plan = planForApproval(request, (client) => planUpdate(manifest, request, userData.node, client));
     await assertServicesAllowSettings(manifest, request.spec, () => sources.ground(zone));
     if (plan.kubernetes !== undefined) await assertImageFitsUpdate(manifest, request, sources.imageTags);
-    return { ...plan, ...waveSections(plan.moves, plan.waves), outline: summarizeUpdatePlan(plan) };
+    const whole = { ...plan, fallback: planDirectorFallback(manifest, request, plan, userData.node) };
+    return { ...whole, ...waveSections(plan.moves, plan.waves), outline: summarizeUpdatePlan(whole) };
   },
 
   MigrateZone: async (

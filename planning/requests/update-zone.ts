@@ -198,7 +198,13 @@ export async function recheck(
 }
 
 function withoutWorkflowSections(stored: StoredUpdatePlan): UpdatePlan {
-  const { outline: _outline, waveJoins: _joins, waveRemovals: _removals, ...plan } = stored;
+  const {
+    outline: _outline,
+    waveJoins: _joins,
+    waveRemovals: _removals,
+    fallback: _fallback,
+    ...plan
+  } = stored;
   return plan;
 }
 

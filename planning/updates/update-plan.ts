@@ -1,5 +1,6 @@
 /** Renders the plan of a zone update as text and as data for its diagram. */
 import { monthlyCosts, type Costs, type PriceList, unpricedInstanceTypes } from '../../domain/costs.ts';
+import { replacesOnlyDirector } from '../../domain/plans/zone/director-fallback.ts';
 import { createsEncryptingDirector } from '../../domain/image/encryption-support.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { addressOfMachineSlot } from '../../domain/zone/layout/addresses.ts';
@@ -73,6 +74,9 @@ export function updatePlanText(
           ),
           `monthly cost: ${approximateCost(costs.before)} now, ${approximateCost(costs.after)} after the update`,
         ]),
+    ...(moves.some((move) => replacesOnlyDirector(move) && move.remove?.instanceId)
+      ? [ONLY_DIRECTOR_LINE]
+      : []),
     ...waveLines(plan),
     ...kubernetesUpgradeLines(plan, manifest, removedApis),
     ...(plan.encryption === undefined ? [] : ENCRYPTION_LINES),
@@ -83,6 +87,9 @@ export function updatePlanText(
       : []),
   ].join('\n');
 }
+
+const ONLY_DIRECTOR_LINE =
+  'the Kubernetes API is down while the only director is replaced; if the new director does not come up, the update goes back to the settings of the old one';
 
 function waveLines({ waves }: UpdatePlan): string[] {
   const largest = Math.max(...waves.map(({ from, to }) => to - from));

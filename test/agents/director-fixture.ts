@@ -115,7 +115,7 @@ export async function openDirector(
     child.once('exit', () => {
       const restartPolicy = /^Restart=(.*)$/m.exec(unitText(unit))?.[1];
       if (!stopping && (restartPolicy === 'always' || child.exitCode !== 0))
-        setTimeout(() => startUnit(unit), 1000);
+        setTimeout(() => stopping || startUnit(unit), 1000);
     });
   }
 
@@ -147,14 +147,24 @@ export async function openDirector(
   };
 
   /** @throws {Error} with the last lines of each log */
-  async function runJoin(): Promise<void> {
+  async function runJoin(healthMs = 90_000): Promise<void> {
     const { files } = machine;
     const [readFacts, openStore] = [async () => facts, async () => store];
     const readUnitCommand = async (unit: string) => unitText(unit);
-    const waits = { pollMs: 500, healthMs: 90_000 };
+    const readUnitLog = async (unit: string) => readFileSync(join(machine.root, `${unit}.log`), 'utf8');
+    const waits = { pollMs: 500, healthMs };
     const report = new JoinReport('boot-1');
     try {
-      await joinZone({ files, systemd, report, readFacts, openStore, readUnitCommand, ...waits });
+      await joinZone({
+        files,
+        systemd,
+        report,
+        readFacts,
+        openStore,
+        readUnitCommand,
+        readUnitLog,
+        ...waits,
+      });
     } catch (error) {
       const log = spawnSync('sh', ['-c', `tail -n 15 ${machine.root}/*.log`], { encoding: 'utf8' }).stdout;
       throw new Error(`${String(error)}\n${log}`, { cause: error });

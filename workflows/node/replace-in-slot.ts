@@ -65,21 +65,21 @@ export const replaceWithoutHealthCheck: typeof deleteAndRecreate = (operation, i
 
 type ReplacementInput = RemoveMachineInput & { readonly directorsDown?: boolean };
 
-const hasNewMachine = (machine: string): string => `${machine} has a new machine`;
+export const hasNewMachine = (machine: string): string => `${machine} has a new machine`;
 
-async function deleteAndRecreate(
+const partsToDelete = (remove: RemovePlan, { parts }: StateOfMachineToRemove): ManifestEntry[] =>
+  parts.filter(({ step }) => remove.parts.some((part) => part.step === step));
+
+/** Deletes the old machine of a director or a border, which is the commit point. Returns the ledger for the new machine. */
+export async function emptySlot(
   operation: Operation,
   input: ReplacementInput,
-  { join, remove }: Omit<ReplacePlan, 'hash'>,
+  { join, remove }: Pick<ReplacePlan, 'join' | 'remove'>,
   found: StateOfMachineToRemove,
-) {
-  const { zone, domain, machine, instanceId, role } = remove;
-  const toDelete = found.parts.filter(({ step }) => remove.parts.some((part) => part.step === step));
-  if (role === 'worker') {
-    const removed = await removeMachine(operation, input, remove, { ...found, parts: toDelete });
-    return { zone, joined: await joinMachine(operation, input, join), removed };
-  }
+): Promise<ManifestEditor> {
+  const { zone, domain, machine, role } = remove;
   const place = { bucket: input.bucket, zone, domain, machine };
+  const toDelete = partsToDelete(remove, found);
   const manifest = createManifestEditor(operation, place, join.steps);
   await manifest.hold();
   await checkQuorumIfDirector(operation, remove, found);
@@ -94,6 +94,23 @@ async function deleteAndRecreate(
     );
     await deleteMachineFilesFromStore(operation, zone, toDelete);
   });
+  return manifest;
+}
+
+async function deleteAndRecreate(
+  operation: Operation,
+  input: ReplacementInput,
+  { join, remove }: Omit<ReplacePlan, 'hash'>,
+  found: StateOfMachineToRemove,
+) {
+  const { zone, domain, machine, instanceId, role } = remove;
+  const toDelete = partsToDelete(remove, found);
+  if (role === 'worker') {
+    const removed = await removeMachine(operation, input, remove, { ...found, parts: toDelete });
+    return { zone, joined: await joinMachine(operation, input, join), removed };
+  }
+  const place = { bucket: input.bucket, zone, domain, machine };
+  const manifest = await emptySlot(operation, input, { join, remove }, found);
   const create = (steps: typeof join.steps, refs: StepOutputs) =>
     applyPlan(operation, steps, { ledger: manifest, refs });
   const made = await create(

@@ -14,7 +14,8 @@
  * With a maintenance window, the update waits without the zone lock before steps 1 and 4, and before each machine or wave.
  * If a repair has replaced machines meanwhile, it plans its machine changes again: see `update-window.ts`.
  *
- * On failure only the current label change, machine or batch is rolled back. Finished changes are kept.
+ * On failure only the current label change, machine or batch is rolled back. Finished changes are kept. If no new director
+ * has worked yet, the zone manifest gets the directors' previous settings back. For a zone's only director, see `node/replace-only-director.ts`.
  */
 import { patched } from '@temporalio/workflow';
 import { operations, type InputOf } from '../../domain/operations.ts';
@@ -23,7 +24,7 @@ import type { ZoneUpdatePlanSummary } from '../../domain/plans/zone/update.ts';
 import { WORKER_NODE_BATCH_SIZE } from '../../domain/plans/zone/waves.ts';
 import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
-import { storePlanAndReturnSummary, readPlanItem } from '../runtime/plan.ts';
+import { storePlanAndReturnSummary, readPlanItem, readPlanSection } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import {
   continueAsNewIfHistoryIsLong,
@@ -54,6 +55,9 @@ import { checkEarlierWave, recordUncheckedWave } from './unchecked-wave.ts';
 import { beginInWindow, resumeInWindow } from './update-window.ts';
 import { removeMachine } from '../node/node-remove.ts';
 import type { UpdateZoneResult } from '../../domain/operations/zone.ts';
+import { replacesOnlyDirector } from '../../domain/plans/zone/director-fallback.ts';
+import { checkDirectorHealth } from '../node/director.ts';
+import { replaceOnlyDirector } from '../node/replace-only-director.ts';
 import { poolWatchesOf } from '../../domain/plans/zone/watches.ts';
 
 type Input = InputOf<'UpdateZone'>;
@@ -77,6 +81,12 @@ let taintedInThisRun: boolean | undefined;
 
 const isTainted = (operation: Update): boolean =>
   taintedInThisRun ?? operation.checkpoint?.isTainted ?? false;
+
+/** True while the zone manifest has settings that no director has run with. A repair or a restore would launch one with them. */
+let hasUntriedSettings = false;
+
+/** Patch id. Older runs leave a director that does not come up, and its settings in the zone manifest. */
+const FALLS_BACK = 'update-falls-back';
 
 const checkpoint = (operation: Update, state: Checkpoint, events?: number): Promise<void> =>
   continueAsNewIfHistoryIsLong(
@@ -144,7 +154,7 @@ async function changeMachines(
       const added = addedAt(outline, at);
       await (added > 1
         ? addWorkerNodes(operation, input, outline, at, added)
-        : runMove(operation, input, at));
+        : runMove(operation, input, outline, at));
       at += added;
     }
   }
@@ -157,7 +167,21 @@ async function cleanUp(operation: Update, input: Input, end: RollbackOutcome): P
   const wave = operation.checkpoint?.wave;
   if (wave) await forgetUndoneMachines(operation, input, wave, end);
   if (isTainted(operation)) await untaintNodes(operation, input.zone);
+  if (hasUntriedSettings && !end.kept) await recordPreviousSettings(operation, input);
 }
+
+async function recordPreviousSettings(operation: Update, input: Input): Promise<void> {
+  await operation.despiteEnding(async () => {
+    const { previous } = await readPlanSection(operation, 'UpdateZone', 'fallback');
+    await createManifestEditor(operation, input).specify(previous.spec, previous.imageId);
+  });
+  operation.wayBack =
+    'No new director has worked, so the zone manifest has the previous settings of the directors again. Run "zonewright zone update" with a corrected or the previous zone file.';
+}
+
+/** True if the first new director is among the machine changes from `at`, and its settings are recorded before it works. */
+const triesSettings = ({ fallbackMove = -1, kubernetes }: ZoneUpdatePlanSummary, at: number): boolean =>
+  at <= fallbackMove && kubernetes?.firstMoves === undefined && patched(FALLS_BACK);
 
 const isInWave = ({ waves = [] }: ZoneUpdatePlanSummary, at: number): boolean =>
   waves.some(({ from, to }) => from <= at && at < to);
@@ -188,7 +212,7 @@ async function replaceWorkerNodes(
     await replaceWave(operation, input, { index, size, hash }, wave, (progress, events) =>
       checkpoint(operation, { outline, done, wave: { ...progress, baseline } }, events),
     );
-  else await runMove(operation, input, done);
+  else await runMove(operation, input, outline, done);
   // A node that keeps its data volume joins last, and must stay if the check fails.
   if (moves[done]?.join === moves[done]?.remove) operation.commit(`${moves[done]?.join} has joined`);
   if (baseline) await waitForWorkloads(operation, input, baseline);
@@ -216,7 +240,9 @@ async function begin(operation: Update, input: Input, approved: ZoneUpdatePlanSu
   if (outline.encryption !== undefined) await startEncryptingSecrets(operation, input, outline.encryption);
   if (outline.kubernetes?.firstMoves === undefined) return { outline, done: 0, labelled: 0 };
   const kubernetes = { ...outline.kubernetes, backup };
-  await upgradeFirstDirector(operation, input, kubernetes, (at) => runMove(operation, input, at));
+  await upgradeFirstDirector(operation, input, kubernetes, (at, onceUp) =>
+    runMove(operation, input, outline, at, onceUp),
+  );
   return { outline: { ...outline, kubernetes }, done: outline.kubernetes.firstMoves, labelled: 0 };
 }
 
@@ -233,6 +259,8 @@ async function continueInWindow(
   // An abort could not remove the taints without the lock.
   if (isTainted(operation)) await taintOutdatedNodes(operation, input.zone, []);
   taintedInThisRun = false;
+  // An abort could not change the zone manifest without the lock either.
+  hasUntriedSettings = false;
   const revised = await resumeInWindow(operation, input, { window, opensMs, done });
   if ((revised ?? outline).moves.slice(done).some(({ remove }) => remove?.startsWith('director-')))
     await backUpEtcd(operation, input);
@@ -287,6 +315,7 @@ async function changeInPlace(
       applyBackupsChange(operation, input, backups),
     );
   if (outline.changesSettings) await startSettingsUpdate(operation, input);
+  hasUntriedSettings = triesSettings(outline, done);
   await manifest.specify(withEncryptSecrets(input.spec, outline.encryptSecrets), input.imageId);
   for (const { name, activity } of poolWatchesOf(input.spec))
     await operation.mutate[activity]({ zone }, `starting the ${name}`);
@@ -323,8 +352,31 @@ async function addWorkerNodes(
 }
 
 /** Joins, removes or replaces one machine. A replacement joins first, unless it reuses the old machine's address. */
-async function runMove(operation: Update, input: Input, at: number): Promise<void> {
-  const { join, remove, inSlot } = await readPlanItem(operation, 'UpdateZone', 'moves', at);
+async function runMove(
+  operation: Update,
+  input: Input,
+  outline: ZoneUpdatePlanSummary,
+  at: number,
+  onceUp?: () => Promise<void>,
+): Promise<void> {
+  hasUntriedSettings = triesSettings(outline, at);
+  const move = await readPlanItem(operation, 'UpdateZone', 'moves', at);
+  const { join, remove, inSlot } = move;
+  const fallsBack = at === outline.fallbackMove && replacesOnlyDirector(move) && input.onFailure !== 'keep';
+  if (join && remove && fallsBack && patched(FALLS_BACK)) {
+    const { relaunches } = await readPlanSection(operation, 'UpdateZone', 'fallback');
+    await replaceOnlyDirector(operation, input, {
+      join,
+      remove,
+      relaunches,
+      onceUp: async () => {
+        hasUntriedSettings = false;
+        await onceUp?.();
+      },
+      onFallback: () => (hasUntriedSettings = false),
+    });
+    return checkDirectorHealth(operation, join, 1);
+  }
   if (join && remove && inSlot) {
     await replaceMachineInPlace(
       operation,
@@ -332,10 +384,12 @@ async function runMove(operation: Update, input: Input, at: number): Promise<voi
       { join, remove, inSlot },
       await describeMachine(operation, input, remove),
     );
+    hasUntriedSettings = false;
     return;
   }
   if (join !== undefined) {
     await joinMachine(operation, input, join);
+    hasUntriedSettings = false;
     operation.commit(`${join.machine.name} has joined`);
   }
   if (remove !== undefined)

@@ -13,20 +13,27 @@ import {
 import type { Operation } from '../runtime/operation.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
 
-/** @param runMove runs the machine change at this index of the plan */
+/** @param runMove runs the machine change at this index of the plan. It calls `onceUp` if no old director is left to return to. */
 export async function upgradeFirstDirector(
   operation: Operation,
   { bucket, zone, spec, imageId }: InputOf<'UpdateZone'>,
   upgrade: KubernetesUpgradePlan,
-  runMove: (at: number) => Promise<void>,
+  runMove: (at: number, onceUp: () => Promise<void>) => Promise<void>,
 ): Promise<void> {
   const { to: version, backup, firstMoves = 0 } = upgrade;
   const manifest = createManifestEditor(operation, { bucket, zone });
   await manifest.hold();
   operation.wayBack = wayBackBeforeUpgrade(zone, upgrade);
-  for (let at = 0; at < firstMoves; at++) await runMove(at);
-  await manifest.recordKubernetesUpgrade({ version, image: spec.image, imageId, backup });
-  operation.commit(`the zone's Kubernetes version is ${version}`);
+  let isRecorded = false;
+  const record = async (): Promise<void> => {
+    if (isRecorded) return;
+    await manifest.recordKubernetesUpgrade({ version, image: spec.image, imageId, backup });
+    isRecorded = true;
+    operation.commit(`the zone's Kubernetes version is ${version}`);
+    setWayBackAfterUpgrade(operation, zone, upgrade);
+  };
+  for (let at = 0; at < firstMoves; at++) await runMove(at, record);
+  await record();
 }
 
 /** Makes a failure or an abort from now on say how to finish the upgrade, and how to return to the previous version. */

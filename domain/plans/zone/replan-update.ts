@@ -2,6 +2,7 @@
 import { ZonewrightError } from '../../errors.ts';
 import { isEqualJson } from '../../hash.ts';
 import type { RemovePlan } from '../node/remove.ts';
+import type { DirectorFallback } from './director-fallback.ts';
 import { waveSections } from './replacement-waves.ts';
 import { cannotContinueUpdate } from './update-assumptions.ts';
 import type { PlannedMachineChange } from './update-core.ts';
@@ -16,6 +17,7 @@ import type { PlanPath } from '../../store/plan.ts';
 /** An update's plan as it is stored. */
 export interface StoredUpdatePlan extends UpdatePlan, ReturnType<typeof waveSections> {
   readonly outline: ZoneUpdatePlanSummary;
+  readonly fallback?: DirectorFallback | undefined;
   /** The summary after each time that the machine changes were planned again. */
   readonly revisions?: readonly ZoneUpdatePlanSummary[];
 }
@@ -30,7 +32,11 @@ const FIXED_SECTIONS = ['rules', 'outside', 'tags', 'settings', 'watch', 'backup
  * @param done the number of finished machine changes, or `undefined` if the update has changed nothing yet
  * @throws {ZonewrightError} `Declined` if the fresh plan does more than was approved
  */
-export function replanUpdate(approved: StoredUpdatePlan, fresh: UpdatePlan, done?: number): StoredUpdatePlan {
+export function replanUpdate(
+  approved: StoredUpdatePlan,
+  fresh: UpdatePlan & Pick<StoredUpdatePlan, 'fallback'>,
+  done?: number,
+): StoredUpdatePlan {
   const from = done ?? 0;
   const changed = FIXED_SECTIONS.find((key) => !isEqualJson(approved[key] ?? null, fresh[key] ?? null));
   const { scaledNodes } = fresh;
@@ -51,7 +57,13 @@ export function replanUpdate(approved: StoredUpdatePlan, fresh: UpdatePlan, done
       .map((wave) => ({ ...wave, to: Math.min(wave.to, from) })),
     ...fresh.waves.map((wave) => ({ from: wave.from + from, to: wave.to + from })),
   ];
-  const plan = { ...(done === undefined ? fresh : approved), hash: approved.hash, moves, waves };
+  const fallback = fresh.fallback && {
+    ...fresh.fallback,
+    move: fresh.fallback.move + from,
+    // The zone manifest may have the new settings by now.
+    previous: (approved.fallback ?? fresh.fallback).previous,
+  };
+  const plan = { ...(done === undefined ? fresh : approved), hash: approved.hash, moves, waves, fallback };
   const revisions = [...(approved.revisions ?? []), summarizeUpdatePlan(plan)];
   return { ...plan, ...waveSections(moves, waves), outline: approved.outline, revisions };
 }

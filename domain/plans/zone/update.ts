@@ -363,6 +363,8 @@ export interface ZoneUpdatePlanSummary extends Pick<
   readonly waves?: readonly ReplacementWave[];
   /** True if the plan has `uncheckedWave`. */
   readonly checksEarlierWave?: true | undefined;
+  /** The `move` of the stored plan's `fallback`, if it has one. */
+  readonly fallbackMove?: number | undefined;
   /** For each machine change, the names of the machine that joins and the machine that is removed. */
   readonly moves: readonly { readonly join?: string; readonly remove?: string }[];
 }
@@ -525,7 +527,8 @@ export const summarizeUpdatePlan = ({
   encryption,
   backups,
   kubernetes,
-}: UpdatePlan): ZoneUpdatePlanSummary => ({
+  fallback,
+}: UpdatePlan & { readonly fallback?: { readonly move: number } | undefined }): ZoneUpdatePlanSummary => ({
   domain,
   hash,
   watch,
@@ -540,6 +543,7 @@ export const summarizeUpdatePlan = ({
   changesSettings: settings && true,
   changesOutside: outside && true,
   checksEarlierWave: uncheckedWave && true,
+  fallbackMove: fallback?.move,
   // Skip the backup if the director has no instance: it has no data to lose, and etcd might be down until it is
   // replaced.
   backsUp: moves.some(({ remove }) => remove?.role === 'director' && remove.instanceId !== ''),

@@ -55,6 +55,7 @@ export const defaultResponses: Responses = {
   'machines.watch': () => ({ active: true, machines: 1, off: [] }),
   'instance.state': ({ until }) => ({ state: until, code: '', reason: '' }),
   'instance.look': ({ instanceId }, world) => ({ state: world.stateOf(instanceId) }),
+  'machine.report': () => ({ isReady: true }),
   'instances.reboot': nothing,
   'instances.off': ({ instanceIds }, world) => ({
     gone: instanceIds.filter((id) => world.stateOf(id) === 'terminated'),
