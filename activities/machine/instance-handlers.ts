@@ -134,7 +134,9 @@ const LAUNCH_RETRIES = {
 
 /** A client token never launches a second instance. After this type of error, a retry of the step has a new token. */
 const lostAtLaunch = (cause?: unknown): ZonewrightError =>
-  new ZonewrightError('MachineFailed', 'Cannot create instance: it was terminated during its launch', { cause });
+  new ZonewrightError('MachineFailed', 'Cannot create instance: it was terminated during its launch', {
+    cause,
+  });
 
 const isTerminating = ({ State }: Instance): boolean => State?.Name === 'shutting-down';
 

@@ -200,6 +200,17 @@ suite('resource handlers for machines', () => {
     await deleteUntilGone(handlerRunner('instance', handler).delete, { owner, plan });
   });
 
+  test('reports an instance that was terminated before its step returned, so that a retry launches another', async () => {
+    const handler = instanceHandler(cloud.clients);
+    const instance = handlerRunner('instance', handler);
+    const input = { owner: uniqueOwner('lost'), plan };
+    const lost = await handler.create(plan, contextOf(input.owner, 1));
+    await handler.remove(lost, plan, contextOf(input.owner, 1));
+    await assert.rejects(instance.create(input, { attempt: 2 }), { type: 'MachineFailed' });
+    const next = await instance.create({ ...input, owner: { ...input.owner, incarnation: 2 } });
+    assert.notEqual(next.id, lost.id);
+  });
+
   test('sends the same RunInstances request in every attempt', async () => {
     const sent: unknown[] = [];
     const handler = instanceHandler({
