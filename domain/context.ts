@@ -222,6 +222,10 @@ const contextFields = z.strictObject({
         description:
           'PEM file of the private key of the proxy\'s own CA. If set, the proxy creates and renews all four files, so it needs no public certificate. Default: you supply "certFile" and "keyFile".',
       }),
+      formerNamespaces: z.array(z.string().min(1, 'the name of a Temporal namespace')).exactOptional().meta({
+        description:
+          'Earlier values of "temporal.namespace", which existing borders and users still send. The proxy replaces them with the present name. Default: none.',
+      }),
       users: usersListenerSchema.exactOptional().meta({
         description:
           'A second listener, through which the users in "people" reach Temporal with their AWS identity. Default: none.',
@@ -411,6 +415,8 @@ export const contextSchema = contextFields
     for (const issue of approvalPolicyIssues(approvals, people))
       context.addIssue({ code: 'custom', ...issue });
   });
+
+export const temporalSettingsSchema = contextFields.shape.temporal.unwrap();
 
 export type ContextFile = z.output<typeof contextSchema>;
 

@@ -47,6 +47,7 @@ export async function run(): Promise<never> {
     identity,
     temporal: new TemporalConnectionPool(connection.options),
     namespace: temporal.namespace,
+    formerNamespaces: zoneProxy.formerNamespaces,
     apiKey: temporalConnectionOptions(context).apiKey,
     codec,
   };

@@ -47,6 +47,7 @@ export async function startListenerFixture() {
       identity,
       codec,
       namespace: 'default',
+      formerNamespaces: ['former'],
       temporal: new TemporalConnectionPool((temporal.connection as Connection).options),
       tokens: new TokenVerifier(new STSClient(cloud.aws), audience, () => Date.now() + proxy.clockAheadMs),
       context: { people, approvals, temporal: { ui: `http://127.0.0.1:${uiPort}` } },

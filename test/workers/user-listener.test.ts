@@ -1,7 +1,7 @@
 /** What users can and cannot do through the zone proxy. No Temporal worker runs, so started workflows stay open. */
 import { STSClient } from '@aws-sdk/client-sts';
 import { status } from '@grpc/grpc-js';
-import { Connection } from '@temporalio/client';
+import { Client, Connection } from '@temporalio/client';
 import { defaultPayloadConverter } from '@temporalio/common';
 import protos from '@temporalio/proto';
 import assert from 'node:assert/strict';
@@ -468,4 +468,15 @@ test('the Temporal UI gives a user no more than the API does', async (t) => {
     /Only pages of this/,
   );
   await refused(serveTemporalUi(pipeline.connection, 0), /use the Temporal UI/);
+});
+
+test('a context that names a former namespace reaches the present one, with the same rights', async () => {
+  const former = ({ connection }) => new Client({ connection, namespace: 'former' });
+  await start(former(alice), 'CheckDrift', 'drift-after-a-move', { zone: 'zone03' });
+  assert.equal((await direct.workflow.getHandle('drift-after-a-move').describe()).type, 'CheckDrift');
+  await alice.connection.operatorService.listSearchAttributes({ namespace: 'former' });
+  await assert.rejects(
+    start(former(vera), 'DestroyZone', 'destroy-after-a-move', { zone: 'zone03' }),
+    (error) => /vera/.test(error.cause?.details),
+  );
 });

@@ -76,7 +76,12 @@ suite('the zone proxy', { timeout: deadlineMs(120) }, () => {
     const credentials = { accessKeyId, secretAccessKey };
     context = {
       temporal: { address: env.address, namespace: NAMESPACE },
-      zoneProxy: { ...zoneProxyFiles(home), address: '127.0.0.1:1', listen: '127.0.0.1:0' },
+      zoneProxy: {
+        ...zoneProxyFiles(home),
+        address: '127.0.0.1:1',
+        listen: '127.0.0.1:0',
+        formerNamespaces: ['former'],
+      },
       aws: { region: REGION, endpoint: store.endpoint, credentials },
       store: { bucket: BUCKET },
       environment: { name: 'prod', domain: 'prod.example.com' },
@@ -193,6 +198,28 @@ suite('the zone proxy', { timeout: deadlineMs(120) }, () => {
     await scheduleActivity('zone03', 'honest');
     await worker.runUntil(ended('honest'));
     await connection.close();
+  });
+
+  test('serves a border that still names a former namespace, and holds it to its own zone', async (t) => {
+    const [connection, direct] = [
+      await NativeConnection.connect(access('zone03')),
+      await connectAs('zone03'),
+    ];
+    t.after(() => Promise.all([connection.close(), direct.close()]));
+    const look = async () => heartbeat('half way');
+    const namespace = 'former';
+    const worker = await Worker.create({
+      connection,
+      namespace,
+      taskQueue: zoneQueue('zone03'),
+      activities: { look },
+    });
+    await scheduleActivity('zone03', 'moved');
+    await worker.runUntil(ended('moved'));
+    await assert.rejects(
+      direct.workflowService.pollActivityTaskQueue({ namespace, taskQueue: { name: zoneQueue('zone04') } }),
+      { code: 7 },
+    );
   });
 
   test("limits a border's certificate to the activity tasks of its own zone", async () => {

@@ -6,6 +6,7 @@ import {
   type ServiceError,
   type handleUnaryCall,
 } from '@grpc/grpc-js';
+import protos from '@temporalio/proto';
 import type { TemporalConnectionPool } from './upstream.ts';
 
 export const WORKFLOW_SERVICE = '/temporal.api.workflowservice.v1.WorkflowService/';
@@ -16,7 +17,35 @@ export type Sender = (method: string, request: Buffer) => Promise<Buffer>;
 export interface Upstream {
   readonly temporal: TemporalConnectionPool;
   readonly namespace: string;
+  readonly formerNamespaces?: readonly string[] | undefined;
   readonly apiKey?: string | undefined;
+}
+
+interface RequestType {
+  decode(bytes: Uint8Array): { readonly namespace?: string };
+  encode(message: { readonly namespace: string }): { finish(): Uint8Array };
+}
+
+const { workflowservice, operatorservice } = protos.temporal.api;
+const REQUEST_TYPES = { ...operatorservice.v1, ...workflowservice.v1 } as unknown as Partial<
+  Record<string, RequestType>
+>;
+
+/** Replaces a former name of the namespace, before the request is checked. In protobuf, a field's last occurrence wins. */
+export function withPresentNamespace(
+  method: string,
+  bytes: Buffer,
+  { namespace, formerNamespaces = [] }: Upstream,
+): Buffer {
+  const type = REQUEST_TYPES[`${method}Request`];
+  if (type === undefined || formerNamespaces.length === 0) return bytes;
+  try {
+    const isFormer = formerNamespaces.includes(type.decode(bytes).namespace ?? '');
+    return isFormer ? Buffer.concat([bytes, type.encode({ namespace }).finish()]) : bytes;
+  } catch {
+    // The check refuses a malformed request.
+    return bytes;
+  }
 }
 
 /** The request headers that are forwarded to Temporal. All others are dropped. */

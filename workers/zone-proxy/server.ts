@@ -9,6 +9,7 @@ import { decryptTask, encryptRequest, retryRequest } from './payloads.ts';
 import {
   senderFor,
   serveMethod,
+  withPresentNamespace,
   WORKFLOW_SERVICE,
   type IncomingCall,
   type Sender,
@@ -77,7 +78,10 @@ function forward(
       secret: secrets.current,
       accepted: secrets.accepted,
     };
-    const allowed = zone === undefined ? undefined : filter.request(call.request, caller);
+    const allowed =
+      zone === undefined
+        ? undefined
+        : filter.request(withPresentNamespace(name, call.request, options), caller);
     if (allowed === undefined) throw refusal(name, 'a border may only use the task queue of its own zone');
     const request = await encryptRequest(name, allowed, codec);
     if (request === undefined) throw refusal(name, 'a border must not send encrypted payloads');

@@ -5,7 +5,9 @@ import { ownCaFiles } from '../../project/templates.ts';
 /** Where the machine serves the Temporal UI to the proxy, and `zonewright temporal ui` to a user. */
 export const TEMPORAL_UI = 'http://localhost:8233';
 
-type ZoneProxySettings = Required<Omit<NonNullable<ContextFile['zoneProxy']>, 'checkReachability'>>;
+type ZoneProxySettings = Required<
+  Omit<NonNullable<ContextFile['zoneProxy']>, 'checkReachability' | 'formerNamespaces'>
+>;
 
 /** The `zoneProxy` of a context whose control plane has this Elastic IP address. */
 export function zoneProxyAt(address: string, contextName: string): ZoneProxySettings {

@@ -11,7 +11,14 @@ import { GET_UI_PAGE, GET_CALLER_ADDRESS } from '../../../domain/users/protocol.
 import { UserRights } from '../../../domain/users/rights.ts';
 import { writeLog } from '../../log.ts';
 import { ZoneCertificateProvider, type ServerIdentity } from '../door.ts';
-import { senderFor, serveMethod, WORKFLOW_SERVICE, type IncomingCall, type Upstream } from '../relay.ts';
+import {
+  senderFor,
+  serveMethod,
+  withPresentNamespace,
+  WORKFLOW_SERVICE,
+  type IncomingCall,
+  type Upstream,
+} from '../relay.ts';
 import { CHANGING_CALLS, READING_CALLS, RESPONSES_TO_CONFINED_USERS } from './calls.ts';
 import { Refusal } from './refusal.ts';
 import type { TokenVerifier } from './tokens.ts';
@@ -59,12 +66,15 @@ export async function openUserListener(options: UserListenerOptions): Promise<Us
     for (const method of methodsOf(service))
       serveMethod(server, path + method, (incoming) =>
         asUser(incoming, method, options, (call) =>
-          forward(method, incoming.request, { ...call, send: senderFor(incoming, options, path) }),
+          forward(method, withPresentNamespace(method, incoming.request, options), {
+            ...call,
+            send: senderFor(incoming, options, path),
+          }),
         ),
       );
   serveMethod(server, GET_UI_PAGE, (incoming) =>
     asUser(incoming, 'the request', options, async (call) => {
-      const page = await fetchUiPage(options.context.temporal.ui, incoming.request.toString(), call);
+      const page = await fetchUiPage(options.context.temporal, incoming.request.toString(), call);
       return Buffer.from(JSON.stringify(page));
     }),
   );

@@ -3,6 +3,8 @@
  * requests. `zonewright temporal ui` turns the UI's other requests into gRPC calls, which are checked as usual.
  */
 import { status } from '@grpc/grpc-js';
+import type { ContextFile } from '../../../domain/context.ts';
+import { withoutCredentials } from '../../../domain/text/url-credentials.ts';
 import { isLoopbackAddress } from '../../../domain/network/host-port.ts';
 import type { UiPage } from '../../../domain/users/protocol.ts';
 import { QUERY_WORKFLOW_ID_PREFIX } from '../../../domain/users/query-workflows.ts';
@@ -18,16 +20,17 @@ const CLUSTER_DATA = /^\/api\/v1\/(settings|cluster-info|system-info|namespaces)
 /** The query parameters that could select another namespace or workflow than the path does. */
 const OVERRIDING_PARAMETER = /^id$|namespace|workflow_?id/i;
 
-/** @param ui `temporal.ui` in the proxy's context */
 export async function fetchUiPage(
-  ui: string | undefined,
+  { ui, embedded }: ContextFile['temporal'],
   path: string,
   { rights, namespace }: UserCall,
 ): Promise<UiPage> {
   if (rights.isConfined) throw new Refusal(rights.denial('use the Temporal UI, which shows every operation'));
   if (ui === undefined || !isLoopbackAddress(new URL(ui).host))
     throw new Refusal(
-      'it runs no Temporal UI; set "temporal.ui" in its context to a loopback URL such as "http://localhost:8233"',
+      embedded
+        ? 'it runs no Temporal UI; set "temporal.ui" in its context to a loopback URL such as "http://localhost:8233"'
+        : `it runs no Temporal UI; open ${ui === undefined ? 'the UI of its Temporal cluster or of Temporal Cloud' : withoutCredentials(ui)}`,
       status.FAILED_PRECONDITION,
     );
   const url = URL.parse(path, ui);
