@@ -6,7 +6,7 @@ import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { Installer, ControlPlaneAccount } from './installer.ts';
 import { readStatus, withSafeguardWarnings } from './status.ts';
-import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
+import type { ControlPlaneStatus, UpResult } from '../../domain/control-plane/results.ts';
 import { readMachineLog } from './machine-log.ts';
 import { renderUserData } from './machine.ts';
 import { reconnect } from './zones.ts';
@@ -66,15 +66,17 @@ export async function finish(installer: Installer, status: ControlPlaneStatus): 
 export async function deployOrGoBack(
   installer: Installer,
   deploy: typeof deployInPlace,
-  change: Pick<Installation, 'unfinished' | 'wanted'>,
+  change: Pick<Installation, 'unfinished' | 'wanted' | 'moving'>,
   lastHealthy: Deployment,
-): Promise<ControlPlaneStatus> {
+): Promise<UpResult> {
   const { unfinished, adoptedVolume, volumeNumber } = installer.record;
-  async function complete(healthy: ControlPlaneStatus): Promise<ControlPlaneStatus> {
+  async function complete(healthy: ControlPlaneStatus): Promise<UpResult> {
+    // The former Temporal cannot manage an adopted zone, so the way back is closed first.
+    if (installer.record.moving)
+      return { ...(await finish(installer, healthy)), next: await reconnect(installer) };
     // A failed `up` can have left a new volume or address.
-    if (unfinished === 'up' || adoptedVolume !== volumeNumber)
-      for (const line of await reconnect(installer)) installer.progress(line);
-    return finish(installer, healthy);
+    const next = unfinished === 'up' || adoptedVolume !== volumeNumber ? await reconnect(installer) : [];
+    return { ...(await finish(installer, healthy)), next };
   }
   let status: ControlPlaneStatus;
   try {
@@ -90,11 +92,11 @@ export async function deployOrGoBack(
         });
       },
     );
-    await complete(restored);
+    const { next } = await complete(restored);
     throw new ClientError(
       'failed',
       `The ${change.unfinished} failed, so the control plane went back to ${lastHealthy.imageId} and its earlier settings`,
-      { cause: error },
+      { cause: error, ...(next.length > 0 && { expectation: `these further steps: ${next.join(' ')}` }) },
     );
   }
   return complete(status);

@@ -12,7 +12,11 @@ import {
 import { join, dirname } from 'node:path';
 import { parseDocument, type Document } from 'yaml';
 import { contextPath, type ZonewrightContext } from '../../connections/contexts.ts';
-import { type ServerSettings, sharedContextOf } from '../../domain/control-plane/installation.ts';
+import {
+  type ServerSettings,
+  externalTemporalOf,
+  sharedContextOf,
+} from '../../domain/control-plane/installation.ts';
 import { dataFolder } from '../serve/data-folder.ts';
 import { TEMPORAL_UI, zoneProxyAt } from './state/addresses.ts';
 
@@ -26,7 +30,11 @@ export function connectedContext(
   address: string,
 ): ZonewrightContext {
   const { payloadEncryption: _, ...context } = own;
-  const { ca, namespace, contextFiles } = settings;
+  const { ca, contextFiles } = settings;
+  const { namespace, ui } = externalTemporalOf(settings) ?? {
+    namespace: settings.namespace,
+    ui: TEMPORAL_UI,
+  };
   const save = (name: string, text = ''): string => {
     const path = join(dataFolder(context.name), 'control-plane', name);
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
@@ -46,7 +54,7 @@ export function connectedContext(
       namespace,
       awsIdentity: true,
       tls: { caFile },
-      ui: TEMPORAL_UI,
+      ...(ui !== undefined && { ui }),
     },
     zoneProxy: { address: proxy.address, caFile },
   };

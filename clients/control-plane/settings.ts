@@ -55,7 +55,7 @@ export function serverContextOf(
   return { context: shared, contextFiles };
 }
 
-function readText(path: string): string {
+export function readText(path: string): string {
   try {
     const bytes = readFileUpToLimit(path);
     if (bytes.length > USER_INPUT_LIMITS.fileBytes)

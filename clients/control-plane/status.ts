@@ -42,6 +42,7 @@ export async function readStatus(
     problems,
     warnings: [...(report?.warnings ?? []), ...(report?.overdueBackups ?? []), ...warnings],
     usage: report?.usage ?? null,
+    temporal: report?.temporal ?? null,
     address: record.address ?? null,
     release: wanted.release,
     imageId: wanted.imageId,
@@ -64,6 +65,9 @@ export async function withSafeguardWarnings(
   return { ...status, warnings: [...status.warnings, ...(await safeguardWarnings(account, record))] };
 }
 
+const UNADOPTED =
+  'the zones are not adopted yet after the move to another Temporal; if that command was interrupted, run "zonewright control-plane update"';
+
 export async function safeguardWarnings(
   account: ControlPlaneAccount,
   record: Installation,
@@ -76,7 +80,8 @@ export async function safeguardWarnings(
       .then((email) => alertWarnings(account, email))
       .catch((error: unknown) => `cannot check the alarms: ${reasonOf(error)}`),
   ]);
-  return found.flat();
+  const isUnadopted = record.moving && record.unfinished === undefined;
+  return [...found.flat(), ...(isUnadopted ? [UNADOPTED] : [])];
 }
 
 /** A replacement has the number of the lost instance, whose last report is still in the bucket. */
@@ -122,13 +127,21 @@ async function checkFromOutside(
   }
 }
 
+function temporalLines({ temporal, databaseCopiedAt }: ControlPlaneStatus): string[] {
+  if (temporal?.address) return [`temporal  namespace "${temporal.namespace}" at ${temporal.address}`];
+  return [
+    ...(temporal?.version ? [`temporal  embedded, ${temporal.version}`] : []),
+    `database  ${databaseCopiedAt === null ? 'not copied by this machine yet' : `copied to the bucket at ${databaseCopiedAt}`}`,
+  ];
+}
+
 export const statusText = (status: ControlPlaneStatus): string =>
   [
     `health    ${status.healthy ? 'healthy' : status.problems.join('; ')}`,
     `address   ${status.address ?? 'none yet'}`,
     `release   ${status.release} (${status.imageId})`,
     `instance  ${status.instanceId ?? 'none'}, ${status.instanceType} in ${status.availabilityZone}`,
-    `database  ${status.databaseCopiedAt === null ? 'not copied by this machine yet' : `copied to the bucket at ${status.databaseCopiedAt}`}`,
+    ...temporalLines(status),
     ...(status.usage
       ? [
           `in use    ${status.usage.memoryPercent}% of the memory, ${status.usage.dataVolumePercent}% of the data volume, ${status.usage.rootVolumePercent}% of the root volume`,

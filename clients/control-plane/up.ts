@@ -10,7 +10,9 @@ import {
   type Deployment,
   type Installation,
   type ServerSettings,
-  CONTROL_PLANE_KEYS,
+  databaseKeys,
+  externalTemporalOf,
+  temporalIdOf,
 } from '../../domain/control-plane/installation.ts';
 import { CONTROL_PLANE_MACHINE, CONTROL_PLANE_ROLE } from '../../domain/control-plane/machine.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
@@ -176,7 +178,7 @@ async function planRecovery(
       },
     );
   const { instanceType = lastHealthy.instanceType } = options;
-  if (options.restoreDatabase) await assertHasDatabaseCopy(account);
+  if (options.restoreDatabase) await assertHasDatabaseCopy(account, await readSettings(account, lastHealthy));
   // The damaged database stays on its volume.
   const placement = {
     ...(await planPlacement(account, instanceType, options.availabilityZone)),
@@ -203,13 +205,25 @@ async function planRecovery(
   };
 }
 
-async function assertHasDatabaseCopy({ aws, bucket }: ControlPlaneAccount): Promise<void> {
-  if ((await listObjects(aws, bucket, CONTROL_PLANE_KEYS.database)).length > 0) return;
-  throw new ClientError(
-    'refused',
-    `Cannot restore the database: "${bucket}/${CONTROL_PLANE_KEYS.database}" does not exist`,
-    { expectation: "that object; restore it from the bucket's old versions" },
-  );
+async function assertHasDatabaseCopy(
+  { aws, bucket }: ControlPlaneAccount,
+  settings: ServerSettings,
+): Promise<void> {
+  const external = externalTemporalOf(settings);
+  if (external !== undefined)
+    throw new ClientError(
+      'refused',
+      `Cannot restore the database: the control plane uses the Temporal at ${external.address}`,
+      {
+        expectation:
+          'an embedded Temporal; if this one is lost, run "zonewright control-plane update --new-database --abandon"',
+      },
+    );
+  const { database } = databaseKeys(temporalIdOf(settings));
+  if ((await listObjects(aws, bucket, database)).length > 0) return;
+  throw new ClientError('refused', `Cannot restore the database: "${bucket}/${database}" does not exist`, {
+    expectation: "that object; restore it from the bucket's old versions",
+  });
 }
 
 async function start(

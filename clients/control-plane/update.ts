@@ -12,7 +12,7 @@ import type { ControlPlaneChange, Installer } from './installer.ts';
 import { readServerFiles, serverContextOf, settingsDifferences, storeSettings } from './settings.ts';
 import { readSettings } from '../../connections/control-plane/documents.ts';
 import { readStatus } from './status.ts';
-import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
+import type { UpResult } from '../../domain/control-plane/results.ts';
 import {
   type ServerSettings,
   sharedContextOf,
@@ -22,30 +22,47 @@ import { contextPath } from '../../connections/contexts.ts';
 import { personWithArn } from '../../domain/access.ts';
 import { rulesOf, isConfinedUser } from '../../domain/approvals/permissions.ts';
 import { InvalidInput } from '../../domain/errors.ts';
+import { ClientError } from '../../connections/errors.ts';
+import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
+import { asksForMove, moveLines, withChosenTemporal, type MoveOptions } from './move.ts';
 import { sharedRoleWarnings } from './first-user.ts';
 
-export interface UpdateOptions {
+export interface UpdateOptions extends MoveOptions {
   readonly files?: string;
 }
 
 export const planUpdate = (
   installer: Installer,
   options: UpdateOptions,
-): Promise<ControlPlaneChange<ControlPlaneStatus>> =>
-  planNewSettings(installer, async (before) => ({
-    ...before,
-    ...serverContextOf(installer.account, iamNamingOf(sharedContextOf(before).aws).regionalNames === true),
-    files: options.files === undefined ? before.files : readServerFiles(options.files),
-  }));
+): Promise<ControlPlaneChange<UpResult>> =>
+  planNewSettings(
+    installer,
+    async (before) => ({
+      ...before,
+      ...serverContextOf(installer.account, iamNamingOf(sharedContextOf(before).aws).regionalNames === true),
+      files: options.files === undefined ? before.files : readServerFiles(options.files),
+    }),
+    options,
+  );
 
 export async function planNewSettings(
   installer: Installer,
   change: (before: ServerSettings) => Promise<ServerSettings>,
-): Promise<ControlPlaneChange<ControlPlaneStatus>> {
+  move: MoveOptions = {},
+): Promise<ControlPlaneChange<UpResult>> {
   const { account, record } = installer;
   const lastHealthy = requireLastHealthy(record, 'update');
   const before = await readSettings(account, lastHealthy);
-  const after = await change(before);
+  if (asksForMove(move) && isOlderRelease(lastHealthy.release, '0.6.0'))
+    throw new ClientError(
+      'refused',
+      `Cannot move a control plane with zonewright ${lastHealthy.release} to another Temporal`,
+      {
+        expectation: '"zonewright control-plane upgrade" first',
+      },
+    );
+  const begun = record.moving ? await readSettings(account, record.wanted) : before;
+  const after = withChosenTemporal(await change(before), begun, move);
   const [was, now] = [sharedContextOf(before), sharedContextOf(after)];
   assertNoUserIsFreed(was, now, contextPath(account.context.name));
   // After these commands the instance may be missing, or run another image.
@@ -54,7 +71,7 @@ export async function planNewSettings(
   const { instanceState } = await readStatus(account, record);
   if (!replaces && instanceState !== 'running')
     throw needsUpError('update', `its instance is ${instanceState}`);
-  const differences = settingsDifferences(before, after);
+  const differences = [...settingsDifferences(before, after), ...moveLines(before, begun, after)];
   return {
     plan: [
       ...(differences.length === 0 ? ['the settings do not change'] : differences),
@@ -68,7 +85,7 @@ export async function planNewSettings(
       return deployOrGoBack(
         installer,
         replaces ? deployOnNewInstance : deployInPlace,
-        { unfinished: 'update', wanted },
+        { unfinished: 'update', wanted, ...(asksForMove(move) && { moving: true }) },
         lastHealthy,
       );
     },

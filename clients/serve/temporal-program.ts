@@ -22,12 +22,12 @@ interface Program {
 }
 
 const DATABASE = 'temporal.db';
-const KEPT_PROGRAM = 'bin/temporal';
+export const KEPT_PROGRAM = 'bin/temporal';
 /** Three lines: the version that the toolchain pinned at the last start, and the path and version of the program. */
 const RECORD = 'temporal.version';
 
 /** Undefined if the program does not run on this machine. */
-function versionOf(path: string): string | undefined {
+export function versionOf(path: string): string | undefined {
   const { status, stdout } = spawnSync(path, ['--version'], { encoding: 'utf8' });
   return status === 0 ? stdout.split('\n')[0] : undefined;
 }

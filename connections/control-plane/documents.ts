@@ -25,7 +25,10 @@ export const readInstallation = ({ aws, bucket }: Bucket): Promise<Installation 
 export const readReport = (store: Bucket): Promise<MachineReport | undefined> =>
   readSealedDocument(store, CONTROL_PLANE_KEYS.report, machineReportSchema);
 
-export async function readSettings(store: Bucket, { settings: id }: Deployment): Promise<ServerSettings> {
+export async function readSettings(
+  store: Bucket,
+  { settings: id }: Pick<Deployment, 'settings'>,
+): Promise<ServerSettings> {
   const settings = await readSealedDocument(store, settingsKey(id), serverSettingsSchema);
   if (settings !== undefined) return settings;
   throw new ClientError(

@@ -1,6 +1,7 @@
 /** What the bucket holds about an installed control plane. Every command continues from here, on any computer. */
 import { z } from 'zod';
 import type { ContextFile } from '../context.ts';
+import { declareStoredFormat } from '../store/formats.ts';
 
 export const CONTROL_PLANE_FOLDER = 'control-plane/';
 /** The only folder to which the control plane's machine writes. */
@@ -10,8 +11,16 @@ export const CONTROL_PLANE_KEYS = {
   installation: `${CONTROL_PLANE_FOLDER}installation.json`,
   lock: `${CONTROL_PLANE_FOLDER}lock.json`,
   report: `${MACHINE_OUTPUT_FOLDER}report.sealed`,
-  database: `${MACHINE_OUTPUT_FOLDER}temporal.db.sealed`,
 } as const;
+
+/** Begins the keys of the copies of every embedded Temporal. */
+export const DATABASE_COPIES_PREFIX = `${MACHINE_OUTPUT_FOLDER}temporal`;
+
+/** The copy of an embedded Temporal's database, and of its program if the image has another. */
+export function databaseKeys(temporalId: string): { readonly database: string; readonly program: string } {
+  const stem = DATABASE_COPIES_PREFIX + (temporalId && `-${temporalId}`);
+  return { database: `${stem}.db.sealed`, program: `${stem}.program.sealed` };
+}
 
 export const settingsKey = (id: string): string => `${CONTROL_PLANE_FOLDER}settings/${id}.sealed`;
 
@@ -47,6 +56,8 @@ export const installationSchema = z.object({
   volumeNumber: z.number(),
   /** The number of the last volume whose Temporal was known to have the state of all zones. */
   adoptedVolume: z.number().optional(),
+  /** Set from the start of a move to another Temporal until the zones are adopted, whichever Temporal then serves. */
+  moving: z.literal(true).optional(),
   /** The ids of the AWS resources, by step. */
   resources: z.record(z.string(), z.string()),
   /** The Elastic IP address. */
@@ -54,11 +65,29 @@ export const installationSchema = z.object({
 });
 export type Installation = z.output<typeof installationSchema>;
 
+/** The Temporal to which the control plane has moved. */
+const movedTemporalSchema = z.object({
+  /** Changes with each move, but not with new credentials. */
+  id: z.string(),
+  /** `temporal` as in a context, with the texts of the files that it names. Absent for an embedded Temporal. */
+  external: z
+    .object({ settings: z.record(z.string(), z.unknown()), files: z.record(z.string(), z.string()) })
+    .optional(),
+  /** Borders and users may still send these names. */
+  formerNamespaces: z.array(z.string()),
+  /** Whether the move may leave a Temporal that does not work. */
+  abandonsFormer: z.boolean(),
+});
+export type MovedTemporal = z.output<typeof movedTemporalSchema>;
+
 export const serverSettingsSchema = z.object({
-  format: z.literal(1),
+  /** 2 with `temporal`, because an older release would start the first embedded Temporal instead. */
+  format: z.literal([1, 2]),
   /** The context, without the keys that differ between computers. */
   context: z.record(z.string(), z.unknown()),
+  /** The namespace of an embedded Temporal. */
   namespace: z.string(),
+  temporal: movedTemporalSchema.optional(),
   ca: z.object({ certificatePem: z.string(), keyPem: z.string() }),
   /** The texts of the files that the context names, and of those from `--files`, by their names on the machine. */
   contextFiles: z.record(z.string(), z.string()),
@@ -68,7 +97,15 @@ export const serverSettingsSchema = z.object({
     .object({ botToken: z.string(), appToken: z.string(), policy: z.record(z.string(), z.unknown()) })
     .optional(),
 });
+declareStoredFormat(serverSettingsSchema, { newest: 2 });
 export type ServerSettings = z.output<typeof serverSettingsSchema>;
+
+/** Empty for the embedded Temporal with which the control plane was installed. */
+export const temporalIdOf = ({ temporal }: ServerSettings): string => temporal?.id ?? '';
+
+/** Undefined for an embedded Temporal. */
+export const externalTemporalOf = ({ temporal }: ServerSettings): ContextFile['temporal'] | undefined =>
+  temporal?.external?.settings as ContextFile['temporal'] | undefined;
 
 export type SharedContext = Omit<ContextFile, 'temporal' | 'zoneProxy'>;
 
@@ -89,7 +126,10 @@ export const machineReportSchema = z.object({
   usage: z
     .object({ memoryPercent: z.number(), rootVolumePercent: z.number(), dataVolumePercent: z.number() })
     .optional(),
-  /** How often `serve` and its processes have exited since they were started with these settings. */
+  temporal: z
+    .object({ address: z.string().nullable(), namespace: z.string(), version: z.string().nullable() })
+    .optional(),
+  /** How often `serve` and its processes have exited since they were started with these settings, or a move has failed. */
   restarts: z.number(),
   databaseCopiedAt: z.string().optional(),
   log: z.array(z.string()),

@@ -6,6 +6,14 @@ export interface MachineUsage {
   readonly dataVolumePercent: number;
 }
 
+export interface TemporalInUse {
+  /** Null for the embedded Temporal. */
+  readonly address: string | null;
+  readonly namespace: string;
+  /** The version of the embedded Temporal's program. */
+  readonly version: string | null;
+}
+
 export interface ControlPlaneStatus {
   readonly healthy: boolean;
   readonly problems: readonly string[];
@@ -13,6 +21,8 @@ export interface ControlPlaneStatus {
   readonly warnings: readonly string[];
   /** How full the memory and the disks are; null if the machine has not reported it. */
   readonly usage: MachineUsage | null;
+  /** Null if the machine has not reported it. */
+  readonly temporal: TemporalInUse | null;
   /** The Elastic IP address; null if the first `up` did not get that far. */
   readonly address: string | null;
   readonly release: string;

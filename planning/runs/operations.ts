@@ -76,6 +76,8 @@ export async function listOperations(client: Client, filter: OperationFilter): P
 const IS_OPERATION = `(${SEARCH_ATTRIBUTES.operation} IS NOT NULL OR WorkflowType IN ('${Object.keys(OPERATION_TRAITS).join("', '")}'))`;
 const OPEN = "ExecutionStatus = 'Running'";
 
+export const OPEN_OPERATIONS_QUERY = `${IS_OPERATION} AND ${OPEN}`;
+
 function queryOf({ zone, type, actor: by, state, outcome, since, until, all }: OperationFilter): string {
   const terms = [IS_OPERATION, EXCLUDE_CONTINUED_AS_NEW_FILTER];
   const add = (what: string, value: string | undefined) => {

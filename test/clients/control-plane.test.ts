@@ -1,6 +1,8 @@
 /** The parts of `zonewright control-plane` that need no machine: the lock, the copy of the database, and the settings. */
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { DatabaseSync } from 'node:sqlite';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -8,6 +10,8 @@ import { CreateAliasCommand, CreateKeyCommand } from '@aws-sdk/client-kms';
 import { GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
+import { DatabaseCopier } from '../../clients/control-plane/instance/database-copier.ts';
+import { programForDatabase } from '../../clients/serve/temporal-program.ts';
 import { copyDatabase, restoreDatabaseIfMissing } from '../../clients/control-plane/instance/database.ts';
 import { serverContextOf, settingsDifferences } from '../../clients/control-plane/settings.ts';
 import { InstallationLock } from '../../clients/control-plane/state/lock.ts';
@@ -94,6 +98,41 @@ test('Temporal opens a copy that was taken while it wrote, and a truncated copy 
   );
   await assert.rejects(restoreDatabaseIfMissing(store, scratch, program, quiet));
   assert.equal(existsSync(join(scratch, 'temporal.db')), false);
+});
+
+test('after a change of the schema, the copy comes back with the program that opens it', async () => {
+  const [lost, restored] = [join(scratch, 'older'), join(scratch, 'older-restored')];
+  await withTemporal(lost, ({ client }) =>
+    client.workflow.start('Waits', { workflowId: 'old', taskQueue: 'none' }),
+  );
+  const template = join(scratch, 'newer.db');
+  cpSync(lost, `${lost}-copy`, { recursive: true });
+  const database = new DatabaseSync(join(`${lost}-copy`, 'temporal.db'), {
+    enableDoubleQuotedStringLiterals: true,
+  });
+  database.exec(`CREATE TABLE added (id); VACUUM INTO '${template}'`);
+  database.close();
+  const install = (version, before = '') => {
+    const text = `#!/bin/sh\n[ "$1" = --version ] && exec echo ${version}\n${before}\nexec '${program}' "$@"\n`;
+    writeFileSync(join(scratch, `temporal-${version}`), text, { mode: 0o755 });
+    return join(scratch, `temporal-${version}`);
+  };
+  const older = install('older');
+  const newer = install(
+    'newer',
+    `for one; do case $one in --db-filename=*) cp -n '${template}' "\${one#*=}";; esac; done`,
+  );
+  await programForDatabase(lost, async () => older, quiet);
+
+  const copier = new DatabaseCopier(store, { id: 'a1', folder: lost, program: newer }, assert.fail);
+  await copier.copyIfDue(true);
+  assert.equal(copier.version, 'older');
+  assert.match(copier.warnings[0], /"newer" of this release cannot open.*--new-database/);
+  mkdirSync(restored);
+  assert.equal(await restoreDatabaseIfMissing(store, restored, newer, quiet, 'another'), false);
+  assert.equal(await restoreDatabaseIfMissing(store, restored, newer, quiet, 'a1'), true);
+  const chosen = await programForDatabase(restored, async () => newer, quiet);
+  assert.equal(execFileSync(chosen, ['--version'], { encoding: 'utf8' }), 'older\n');
 });
 
 test("the installer's workflows do not run on an ordinary control plane", () =>

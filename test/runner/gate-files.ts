@@ -213,6 +213,7 @@ export const GATE_FILES = {
     'test/system/control-plane.test.ts': 15.7,
     'test/system/unattended.test.ts': 27,
     'test/system/no-domain.test.ts': 8,
+    'test/system/temporal-move.test.ts': 18,
     'test/system/own-machine.test.ts': 4.3,
     'test/system/tutorial.test.ts': 4.5,
     'test/system/real-kernel.test.ts': 23.3,

@@ -39,10 +39,19 @@ export function addControlPlaneCommands(program: CliCommand): void {
     "print the latest lines of the servers' log, and the console of a machine that does not report",
   );
   command('context', 'print the settings with which the control plane runs');
-  change('update', 'give the control plane your context, and go back if that is not healthy').option(
-    '--files <folder>',
-    `${FILES} (default: the present files)`,
-  );
+  change('update', 'give the control plane your context, and go back if that is not healthy')
+    .option('--files <folder>', `${FILES} (default: the present files)`)
+    .option(
+      '--temporal <file>',
+      'move to the Temporal cluster or Temporal Cloud in the "temporal" section of this file, or renew its credentials',
+    )
+    .addOption(
+      new Option('--new-database', 'move to an embedded Temporal with an empty database').conflicts(
+        'temporal',
+      ),
+    )
+    .option('--abandon', 'move even if the present Temporal does not work; its open operations are lost')
+    .example('control-plane update --temporal temporal.yaml');
   change(
     'slack',
     'run the Slack bot on the control plane; asks for its tokens, or reads SLACK_BOT_TOKEN and SLACK_APP_TOKEN',

@@ -1,9 +1,10 @@
 /** Copies the embedded Temporal's database to the bucket, and restores it on an empty volume. */
 import { existsSync } from 'node:fs';
-import { rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { chmod, mkdir, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { backup, DatabaseSync } from 'node:sqlite';
-import { CONTROL_PLANE_KEYS } from '../../../domain/control-plane/installation.ts';
+import { databaseKeys } from '../../../domain/control-plane/installation.ts';
+import { KEPT_PROGRAM } from '../../serve/temporal-program.ts';
 import { readSchema, schemaDifference, schemaOfProgram } from '../../serve/temporal-schema.ts';
 import {
   downloadSealedFile,
@@ -18,19 +19,38 @@ const DATABASE = 'temporal.db';
 const ALL_PAGES = 2 ** 31 - 1;
 
 /** Temporal can keep writing meanwhile. A damaged database does not replace the last copy. */
-export function copyDatabase(store: Bucket, folder: string): Promise<void> {
+export function copyDatabase(store: Bucket, folder: string, temporalId = ''): Promise<void> {
   return withScratchDatabase(folder, async (copy) => {
     const database = new DatabaseSync(join(folder, DATABASE), { readOnly: true });
     await backup(database, copy, { rate: ALL_PAGES }).finally(() => database.close());
     await assertIntact(copy);
-    await uploadSealedFile(store, CONTROL_PLANE_KEYS.database, copy);
+    await uploadSealedFile(store, databaseKeys(temporalId).database, copy);
   });
+}
+
+/** Copies the program that `serve` has kept. After a change of Temporal's schema, the image's program cannot open the database. */
+export const copyProgram = (store: Bucket, folder: string, temporalId = ''): Promise<void> =>
+  uploadSealedFile(store, databaseKeys(temporalId).program, join(folder, KEPT_PROGRAM));
+
+/** Puts the copied program where `serve` looks for it. Returns undefined if there is no copy. */
+async function restoreProgram(
+  store: Bucket,
+  folder: string,
+  temporalId: string,
+): Promise<string | undefined> {
+  const kept = join(folder, KEPT_PROGRAM);
+  await mkdir(dirname(kept), { recursive: true });
+  // An existing file can be a hard link to another program.
+  await rm(kept, { force: true });
+  if (!(await downloadSealedFile(store, databaseKeys(temporalId).program, kept))) return undefined;
+  await chmod(kept, 0o700);
+  return kept;
 }
 
 /**
  * Restores the last copy, unless the folder has a database.
  *
- * @param program the Temporal that is to open the database
+ * @param program the image's Temporal; if it cannot open the copy, the copied program is restored too
  * @returns whether a copy was restored
  */
 export async function restoreDatabaseIfMissing(
@@ -38,11 +58,15 @@ export async function restoreDatabaseIfMissing(
   folder: string,
   program: string,
   log: (line: string) => void,
+  temporalId = '',
 ): Promise<boolean> {
   if (existsSync(join(folder, DATABASE))) return false;
   return withScratchDatabase(folder, async (copy) => {
-    if (!(await downloadSealedFile(store, CONTROL_PLANE_KEYS.database, copy))) return false;
-    const difference = schemaDifference(await readSchema(copy), await schemaOfProgram(program));
+    if (!(await downloadSealedFile(store, databaseKeys(temporalId).database, copy))) return false;
+    const schema = await readSchema(copy);
+    let difference = schemaDifference(schema, await schemaOfProgram(program));
+    const restored = difference && (await restoreProgram(store, folder, temporalId));
+    if (restored) difference = schemaDifference(schema, await schemaOfProgram(restored));
     if (difference !== undefined) {
       log(`warning: starting with an empty database instead of the copy, because Temporal ${difference}`);
       return false;

@@ -4,19 +4,25 @@ import { dirname, join, resolve, relative } from 'node:path';
 import { parseEnv } from 'node:util';
 import { stringify } from 'yaml';
 import { modulePath } from '../../../bin/installation.ts';
-import { contextPath } from '../../../connections/contexts.ts';
+import { contextPath, type ZonewrightContext } from '../../../connections/contexts.ts';
 import {
   type MachineReport,
   type ServerSettings,
+  externalTemporalOf,
   sharedContextOf,
+  temporalIdOf,
 } from '../../../domain/control-plane/installation.ts';
+import type { ContextFile } from '../../../domain/context.ts';
+import { mapTemporalFiles } from '../../../domain/control-plane/temporal-files.ts';
 import type { HealthReport } from '../../serve/health.ts';
 import type { ProcessDefinition, SupervisedProcess } from '../../serve/supervised-process.ts';
 import { TEMPORAL_UI, zoneProxyAt } from '../state/addresses.ts';
 import { slackWarnings, slackEnvironment, withSlackBot } from './slack.ts';
 import { withEmailReceiver } from './email.ts';
 
-export const CONTEXT_NAME = 'control-plane';
+/** Each Temporal has a context of its own, and so a data folder. A move therefore leaves the former database as it is. */
+export const contextNameOf = (temporalId: string): string => `control-plane${temporalId && `-${temporalId}`}`;
+
 const HEALTH_ADDRESS = '127.0.0.1:9466';
 /** The unit's working directory, against which the relative paths in the settings resolve. */
 const FILES_FOLDER = '/run/zonewright-server';
@@ -31,17 +37,40 @@ function write(path: string, text: string): string {
   return path;
 }
 
+/** Returns `temporal` for the machine's context, and writes the files that it names. */
+function prepareTemporal(settings: ServerSettings, folder: string): ContextFile['temporal'] {
+  const external = externalTemporalOf(settings);
+  if (external === undefined)
+    return { address: 'localhost:7233', namespace: settings.namespace, embedded: true, ui: TEMPORAL_UI };
+  const files = settings.temporal?.external?.files ?? {};
+  return mapTemporalFiles(external, (name) =>
+    write(join(folder, '.temporal', temporalIdOf(settings), name), files[name] ?? ''),
+  );
+}
+
+/** A context for calls to Temporal that read no payload. */
+export function temporalContextOf(
+  settings: ServerSettings,
+  folder: string = FILES_FOLDER,
+): ZonewrightContext {
+  const { aws, store, environment } = sharedContextOf(settings);
+  const name = contextNameOf(temporalIdOf(settings));
+  return { name, aws, store, environment, temporal: prepareTemporal(settings, folder) };
+}
+
 /** Writes the files that `serve` reads, and returns its process. */
 export function prepareServe(settings: ServerSettings, address: string): ProcessDefinition {
-  const { namespace, ca, contextFiles, files, slack } = settings;
+  const { ca, contextFiles, files, slack } = settings;
   const context = slack ? withSlackBot(sharedContextOf(settings)) : sharedContextOf(settings);
-  const zoneProxy = zoneProxyAt(address, CONTEXT_NAME);
-  const temporal = { address: 'localhost:7233', namespace, embedded: true, ui: TEMPORAL_UI };
+  const contextName = contextNameOf(temporalIdOf(settings));
+  const { formerNamespaces = [] } = settings.temporal ?? {};
+  const zoneProxy = { ...zoneProxyAt(address, contextName), formerNamespaces };
+  for (const name of readdirSync(FILES_FOLDER)) rmSync(join(FILES_FOLDER, name), { recursive: true });
+  const temporal = prepareTemporal(settings, FILES_FOLDER);
   const aws = { ...context.aws, ...AWS_ENDPOINT };
-  write(contextPath(CONTEXT_NAME), stringify({ ...context, aws, temporal, zoneProxy }));
+  write(contextPath(contextName), stringify({ ...context, aws, temporal, zoneProxy }));
   write(zoneProxy.caKeyFile, ca.keyPem);
   write(zoneProxy.caFile, ca.certificatePem);
-  for (const name of readdirSync(FILES_FOLDER)) rmSync(join(FILES_FOLDER, name), { recursive: true });
   for (const [name, text] of Object.entries({ ...files, ...contextFiles }))
     write(join(FILES_FOLDER, name), text);
   const env = parseEnv(files['serve.env'] ?? '');
@@ -56,7 +85,7 @@ export function prepareServe(settings: ServerSettings, address: string): Process
       ...env,
       ...process.env,
       ...slackEnvironment(settings, (name, text) => write(join(FILES_FOLDER, name), text)),
-      ZONEWRIGHT_CONTEXT: CONTEXT_NAME,
+      ZONEWRIGHT_CONTEXT: contextName,
     },
     ready: /^Serving context /,
   };

@@ -1,12 +1,18 @@
 /** Runs `serve` with the settings that the bucket names, copies its database, and reports its health to the bucket. */
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   CONTROL_PLANE_KEYS,
   REPORT_INTERVAL_MS,
-  type Deployment,
   type MachineReport,
+  type ServerSettings,
+  externalTemporalOf,
   sharedContextOf,
+  temporalIdOf,
 } from '../../../domain/control-plane/installation.ts';
+import { configHome } from '../../../connections/contexts.ts';
+import type { TemporalInUse } from '../../../domain/control-plane/results.ts';
+import { ZONEWRIGHT_VERSION } from '../../../domain/release.ts';
 import { MINUTE } from '../../../domain/durations.ts';
 import { reasonOf } from '../../../domain/failures/failure.ts';
 import { obtainToolByName } from '../../../toolchain/index.ts';
@@ -14,14 +20,21 @@ import { dataFolder } from '../../serve/data-folder.ts';
 import { STOP_GRACE_MS, SupervisedProcess } from '../../serve/supervised-process.ts';
 import { readInstallation, readSettings } from '../../../connections/control-plane/documents.ts';
 import { writeSealedDocument, type Bucket } from '../../../connections/control-plane/sealed-objects.ts';
-import { copyDatabase, restoreDatabaseIfMissing } from './database.ts';
-import { CONTEXT_NAME, healthOf, prepareServe, type MachineHealth } from './serve-process.ts';
+import { DatabaseCopier } from './database-copier.ts';
+import { restoreDatabaseIfMissing } from './database.ts';
+import { Mover } from './mover.ts';
+import {
+  contextNameOf,
+  temporalContextOf,
+  healthOf,
+  prepareServe,
+  type MachineHealth,
+} from './serve-process.ts';
 import type { CloudWatch } from '@aws-sdk/client-cloudwatch';
 import { readUsage } from './usage.ts';
 import { METRIC_NAMESPACE, alarmMetricsOf } from '../../../domain/control-plane/alarms.ts';
 
 const CHECK_MS = 5_000;
-const COPY_INTERVAL_MS = 15 * MINUTE;
 /** Operations in a restored database must not continue before the lost machine's last AWS requests have finished. */
 const QUIET_MS = MINUTE;
 const LOG_LINES = 1_000;
@@ -34,12 +47,16 @@ export class Supervisor {
   readonly #store: Bucket;
   readonly #machineNumber: number;
   readonly #cloudWatch: CloudWatch;
+  readonly #mover: Mover;
+  /** Stored settings never change. */
+  readonly #knownSettings = new Map<string, ServerSettings>();
   readonly #lines: string[] = [];
   #serve: { readonly process: SupervisedProcess; readonly startedWith: string } | undefined;
   #settings = '';
-  #copiedAt: Date | undefined;
-  #copyProblems: string[] = [];
-  #nextCopyAt = 0;
+  #address = '';
+  #temporal: Omit<TemporalInUse, 'version'> | undefined;
+  /** Undefined with an external Temporal. */
+  #copier: DatabaseCopier | undefined;
   #checkedAt = performance.now();
   #hasAlarms = false;
   #reported = { at: 0, summary: '' };
@@ -48,6 +65,14 @@ export class Supervisor {
     this.#cloudWatch = cloudWatch;
     this.#store = store;
     this.#machineNumber = machineNumber;
+    this.#mover = new Mover({
+      stateFile: join(configHome(), 'temporal-in-use.json'),
+      log: this.#log,
+      readSettings: (id) => this.#readSettings(id),
+      contextOf: temporalContextOf,
+      serve: async (id) => healthOf(await this.#serveWith(id)),
+      stop: () => this.#stopServe(),
+    });
   }
 
   get isStuck(): boolean {
@@ -75,34 +100,56 @@ export class Supervisor {
   async #check(): Promise<MachineHealth | 'replaced'> {
     const installation = await readInstallation(this.#store);
     if (installation?.address === undefined) throw new Error('the bucket does not name an address yet');
-    if (installation.machineNumber !== this.#machineNumber) {
+    const { machineNumber, address, wanted, lastHealthy } = installation;
+    if (machineNumber !== this.#machineNumber) {
       await this.#shutDown();
       return 'replaced';
     }
-    const { problems, ...others } = await healthOf(
-      await this.#serveWith(installation.wanted, installation.address),
-    );
-    // Without a first healthy start, the database might be empty or half made.
-    if (problems.length === 0 || this.#copiedAt !== undefined) await this.#copyIfDue();
-    return { problems: [...problems, ...this.#copyProblems], ...others };
+    this.#settings = wanted.settings;
+    this.#address = address;
+    const {
+      problems,
+      warnings = [],
+      ...others
+    } = await this.#mover.converge(wanted.settings, lastHealthy?.settings);
+    await this.#copier?.copyIfDue(problems.length === 0);
+    return {
+      ...others,
+      problems: [...problems, ...(this.#copier?.problems ?? [])],
+      warnings: [...warnings, ...(this.#copier?.warnings ?? [])],
+    };
   }
 
-  async #serveWith(wanted: Deployment, address: string): Promise<SupervisedProcess> {
-    const startedWith = `${wanted.settings} at ${address}`;
-    this.#settings = wanted.settings;
+  async #readSettings(id: string): Promise<ServerSettings> {
+    const settings = this.#knownSettings.get(id) ?? (await readSettings(this.#store, { settings: id }));
+    this.#knownSettings.set(id, settings);
+    return settings;
+  }
+
+  async #serveWith(id: string): Promise<SupervisedProcess> {
+    const startedWith = `${id} at ${this.#address}`;
     if (this.#serve?.startedWith === startedWith) return this.#serve.process;
-    const settings = await readSettings(this.#store, wanted);
+    const settings = await this.#readSettings(id);
     this.#hasAlarms = sharedContextOf(settings).alerts !== undefined;
     await this.#stopServe();
-    this.#log(`starting release ${wanted.release} with settings ${startedWith}`);
-    const serve = new SupervisedProcess(prepareServe(settings, address), this.#log);
-    const program = await obtainToolByName('temporal');
-    if (await restoreDatabaseIfMissing(this.#store, dataFolder(CONTEXT_NAME), program, this.#log))
-      await sleep(Math.max(0, QUIET_MS - performance.now()));
+    this.#log(`starting release ${ZONEWRIGHT_VERSION} with settings ${startedWith}`);
+    const serve = new SupervisedProcess(prepareServe(settings, this.#address), this.#log);
+    const external = externalTemporalOf(settings);
+    this.#temporal = { address: external?.address ?? null, namespace: (external ?? settings).namespace };
+    if (external === undefined) await this.#prepareDatabase(temporalIdOf(settings));
+    else this.#copier = undefined;
     // A failure shows in the process's status, and the process is restarted.
     serve.start().catch(() => undefined);
     this.#serve = { process: serve, startedWith };
     return serve;
+  }
+
+  async #prepareDatabase(id: string): Promise<void> {
+    const [folder, program] = [dataFolder(contextNameOf(id)), await obtainToolByName('temporal')];
+    if (this.#copier?.temporal.id !== id)
+      this.#copier = new DatabaseCopier(this.#store, { id, folder, program }, this.#log);
+    if (await restoreDatabaseIfMissing(this.#store, folder, program, this.#log, id))
+      await sleep(Math.max(0, QUIET_MS - performance.now()));
   }
 
   async #stopServe(): Promise<void> {
@@ -114,24 +161,7 @@ export class Supervisor {
   async #shutDown(): Promise<void> {
     if (this.#serve === undefined) return;
     await this.#stopServe();
-    this.#nextCopyAt = 0;
-    if (this.#copiedAt !== undefined) await this.#copyIfDue();
-  }
-
-  async #copyIfDue(): Promise<void> {
-    if (Date.now() < this.#nextCopyAt) return;
-    const began = new Date();
-    try {
-      await copyDatabase(this.#store, dataFolder(CONTEXT_NAME));
-      this.#copiedAt = began;
-      this.#copyProblems = [];
-      this.#nextCopyAt = Date.now() + COPY_INTERVAL_MS;
-    } catch (error) {
-      const problem = `cannot copy Temporal's database to the bucket: ${reasonOf(error)}`;
-      this.#log(problem);
-      this.#copyProblems = [problem];
-      this.#nextCopyAt = Date.now() + MINUTE;
-    }
+    await this.#copier?.copyAtShutdown();
   }
 
   async #report(health: MachineHealth): Promise<void> {
@@ -142,7 +172,8 @@ export class Supervisor {
       format: 1,
       at: new Date().toISOString(),
       ...state,
-      databaseCopiedAt: this.#copiedAt?.toISOString(),
+      databaseCopiedAt: this.#copier?.copiedAt?.toISOString(),
+      temporal: this.#temporal && { ...this.#temporal, version: this.#copier?.version ?? null },
       usage: readUsage(),
       log: this.#lines,
     };
