@@ -191,6 +191,18 @@ test('going back finds the former Temporal unchanged, and clears the new one', a
   const schedules = await machine.in('old', schedulesOf);
   assert.deepEqual(await machine.problemsOf('next', 'old'), []);
   assert.ok(BACKUP.id in (await machine.in('next', schedulesOf)));
+  await machine.in('next', (client) => startIn(client, 'BakeAmi', 'bake'));
+  const withoutNotifier = new Mover({
+    ...machine,
+    serve: async () => ({ problems: ['notify exited with code 2'], restarts: 3 }),
+  });
+  await until('the list', 30, () =>
+    machine.in('next', async (client) => (await client.workflow.count()).count > 0),
+  );
+  assert.match(
+    (await withoutNotifier.converge('old', 'old')).problems[0],
+    /waits for open operations: "bake"/,
+  );
   machine.broken = ['next'];
   assert.deepEqual(await machine.problemsOf('old', 'old'), []);
   assert.deepEqual(await machine.in('old', schedulesOf), schedules);

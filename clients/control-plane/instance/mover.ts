@@ -52,6 +52,8 @@ const MAX_FAILURES = 3;
 /** Longer than `serve` takes to start. */
 const BROKEN_AFTER_MS = 2 * MINUTE;
 const MAX_NAMED = 5;
+/** Operations run without these processes, so the move still waits for them. */
+const AUXILIARY_PROBLEM = /^(metrics|notify|slack) /;
 
 /** Temporal's client takes memory that the machine cannot spare beside an embedded Temporal. */
 const loadCalls = () => import('./namespace.ts');
@@ -138,7 +140,7 @@ export class Mover {
     const namespaceId = isGoingBack ? undefined : await this.#prepareTarget(state, to);
     const next = { ...state, namespaceId, schedules: isGoingBack ? [] : state.schedules };
     if (namespaceId !== undefined && namespaceId === state.namespaceId) return next;
-    if (health.problems.length > 0) {
+    if (health.problems.some((problem) => !AUXILIARY_PROBLEM.test(problem))) {
       const problems = `the present servers are not healthy (${health.problems.join('; ')})`;
       if (!this.#isBroken(health)) return `the move waits, because ${problems}`;
       if (isGoingBack || to.temporal?.abandonsFormer) return next;
