@@ -12,7 +12,10 @@ import {
   type MachineReport,
   type ServerSettings,
 } from '../../domain/control-plane/installation.ts';
+import { declareStoredFormat } from '../../domain/store/formats.ts';
 import { readSealedDocument, type Bucket } from './sealed-objects.ts';
+
+declareStoredFormat(serverSettingsSchema, { newest: 2 });
 
 export const readInstallation = ({ aws, bucket }: Bucket): Promise<Installation | undefined> =>
   readDocument(

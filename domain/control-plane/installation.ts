@@ -1,7 +1,6 @@
 /** What the bucket holds about an installed control plane. Every command continues from here, on any computer. */
 import { z } from 'zod';
 import type { ContextFile } from '../context.ts';
-import { declareStoredFormat } from '../store/formats.ts';
 
 export const CONTROL_PLANE_FOLDER = 'control-plane/';
 /** The only folder to which the control plane's machine writes. */
@@ -97,7 +96,6 @@ export const serverSettingsSchema = z.object({
     .object({ botToken: z.string(), appToken: z.string(), policy: z.record(z.string(), z.unknown()) })
     .optional(),
 });
-declareStoredFormat(serverSettingsSchema, { newest: 2 });
 export type ServerSettings = z.output<typeof serverSettingsSchema>;
 
 /** Empty for the embedded Temporal with which the control plane was installed. */

@@ -13,7 +13,9 @@ import { Worker } from '@temporalio/worker';
 import { DatabaseCopier } from '../../clients/control-plane/instance/database-copier.ts';
 import { programForDatabase } from '../../clients/serve/temporal-program.ts';
 import { copyDatabase, restoreDatabaseIfMissing } from '../../clients/control-plane/instance/database.ts';
-import { serverContextOf, settingsDifferences } from '../../clients/control-plane/settings.ts';
+import { serverContextOf, settingsDifferences, storeSettings } from '../../clients/control-plane/settings.ts';
+import { withChosenTemporal } from '../../clients/control-plane/move.ts';
+import { readSettings } from '../../connections/control-plane/documents.ts';
 import { InstallationLock } from '../../clients/control-plane/state/lock.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
@@ -133,6 +135,13 @@ test('after a change of the schema, the copy comes back with the program that op
   assert.equal(await restoreDatabaseIfMissing(store, restored, newer, quiet, 'a1'), true);
   const chosen = await programForDatabase(restored, async () => newer, quiet);
   assert.equal(execFileSync(chosen, ['--version'], { encoding: 'utf8' }), 'older\n');
+});
+
+test('the settings of a moved control plane can be read again', async () => {
+  const ca = { certificatePem: '', keyPem: '' };
+  const installed = { format: 1, context: {}, namespace: 'default', ca, contextFiles: {}, files: {} };
+  const moved = withChosenTemporal(installed, installed, { newDatabase: true });
+  assert.deepEqual(await readSettings(store, { settings: await storeSettings(store, moved) }), moved);
 });
 
 test("the installer's workflows do not run on an ordinary control plane", () =>

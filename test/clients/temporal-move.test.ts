@@ -17,9 +17,7 @@ import { SupervisedProcess } from '../../clients/serve/supervised-process.ts';
 import { setUpTemporalNamespace } from '../../clients/setup/temporal.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { temporalConnectionOptions } from '../../connections/temporal.ts';
-import { serverSettingsSchema } from '../../domain/control-plane/installation.ts';
 import { scheduleOptions } from '../../domain/schedules.ts';
-import { parseStoredDocument } from '../../domain/store/formats.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { until } from '../waiting.ts';
 import { silenceSdkLogs } from '../workflows/sdk-logs.ts';
@@ -266,11 +264,7 @@ const CLOUD = {
 test('an API key reaches the machine but not the plan, and a new key is no move', () => {
   const withKey = (before, begun, key) => {
     writeFileSync(join(scratch, 'api.key'), `${key}\n`);
-    return parseStoredDocument(
-      serverSettingsSchema,
-      withChosenTemporal(before, begun, fileWith(CLOUD)),
-      'settings',
-    );
+    return withChosenTemporal(before, begun, fileWith(CLOUD));
   };
   const first = withKey(INSTALLED, INSTALLED, 'first secret');
   assert.deepEqual([first.format, first.temporal.formerNamespaces], [2, ['default']]);
