@@ -204,7 +204,7 @@ suite('resource handlers for machines', () => {
     const handler = instanceHandler(cloud.clients);
     const instance = handlerRunner('instance', handler);
     const input = { owner: uniqueOwner('lost'), plan };
-    const lost = await handler.create(plan, contextOf(input.owner, 1));
+    const lost = await instance.create(input);
     await handler.remove(lost, plan, contextOf(input.owner, 1));
     await assert.rejects(instance.create(input, { attempt: 2 }), { type: 'MachineFailed' });
     const next = await instance.create({ ...input, owner: { ...input.owner, incarnation: 2 } });
