@@ -57,7 +57,7 @@ export function kubeletConfig(
     rotateCertificates: false,
     seccompDefault: true,
     serverTLSBootstrap: false,
-    // The kubelet would stop pods while routers still send them traffic. zonewright-pods.service stops them later.
+    // zonewright-pods.service stops the pods instead. `agents/shutdown/stop-pods.ts` says why.
     shutdownGracePeriod: '0s',
     tlsCertFile: '/etc/kubernetes/pki/kubelet-server.crt',
     tlsPrivateKeyFile: '/etc/kubernetes/pki/kubelet-server.key',

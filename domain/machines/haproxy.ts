@@ -1,6 +1,7 @@
 /** The routers (HAProxy): one on each border, and optionally one on each worker node. */
 import { z } from 'zod';
 import type { Agent, AgentSettings } from './agent.ts';
+import { SHUTDOWN_TIMEOUT_SECONDS } from './shutdown.ts';
 import { signInAgent } from './sign-in.ts';
 
 const FOLDER = '/var/lib/zonewright-router';
@@ -79,7 +80,7 @@ export const nodeRouter = {
       ...RUN,
       '# Pods that end with their machine still ask others meanwhile.',
       `ExecStop=+/bin/sh -c 'test "$$(systemctl is-system-running)" != stopping || while systemctl is-active zonewright-pods.service | grep -qxE "active|deactivating"; do sleep 0.2; done'`,
-      'TimeoutStopSec=40',
+      `TimeoutStopSec=${SHUTDOWN_TIMEOUT_SECONDS}`,
     ],
   },
 } as const satisfies Agent;

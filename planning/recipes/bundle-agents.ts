@@ -25,8 +25,11 @@ export const agentEntryModules = (agents: Agents): Readonly<Record<string, strin
     Object.entries(agents).flatMap(([name, { program }]) => (program === undefined ? [] : [[name, program]])),
   );
 
-/** Programs that are bundled for machines but are not agents, because systemd does not start them. */
-const ON_DEMAND_PROGRAMS = { 'ecr-credentials': 'agents/ecr-credentials.ts' };
+/** Programs that are bundled for machines but are not agents, because they run only on demand. */
+const ON_DEMAND_PROGRAMS = {
+  'ecr-credentials': 'agents/ecr-credentials.ts',
+  'stop-pods': 'agents/stop-pods.ts',
+};
 
 const TARGETS = { x86_64: 'x86_64-unknown-linux-gnu', arm64: 'aarch64-unknown-linux-gnu' } as const;
 

@@ -10,7 +10,7 @@ import { moveWritableDiskLayer, machineDiskPaths, prepareDisk } from './disk.ts'
 import type { MachineDisk } from './disk.ts';
 import { MachineError } from './errors.ts';
 import { NSPAWN_REBOOT_EXIT_CODE, launchMachine } from './launch.ts';
-import type { ExitReason, MachineSpec, Machines } from './model.ts';
+import { HALT_SECONDS, type ExitReason, type MachineSpec, type Machines } from './model.ts';
 import { pollUntilTrue, containerInitPid, processStartTimeInTicks } from './processes.ts';
 import { RunningMachine } from './running-machine.ts';
 import { Volumes } from './volumes.ts';
@@ -61,7 +61,7 @@ class SystemdMachines implements Machines {
       const machine = this.#running.get(instanceId);
       if (machine === undefined)
         throw new MachineError(`Cannot reboot machine "${instanceId}": it is not running`);
-      await this.#stop(instanceId, 30);
+      await this.#stop(instanceId, HALT_SECONDS);
       await this.#boot(machine.spec);
     });
   }

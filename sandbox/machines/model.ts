@@ -80,3 +80,6 @@ export interface MetadataSource {
   facts(vpcId: string, privateIp: string): Promise<InstanceMetadata | undefined>;
   credentials(instanceId: string): Promise<RoleCredentials | undefined>;
 }
+
+/** How long a machine that is stopped or rebooted gets to shut down: longer than a pod's default grace period. */
+export const HALT_SECONDS = 45;

@@ -1,4 +1,5 @@
 /** The delays, quotas and rate limits of the simulated account, selected by `zonewright sandbox up --aws <profile>`. */
+import { HALT_SECONDS } from '../../machines/model.ts';
 
 /** Simulated AWS delays for operations that the sandbox could finish instantly. */
 export interface AwsDelays {
@@ -66,7 +67,7 @@ const usual: AwsProfile = {
     policyMs: 0,
     detachedMs: 0,
     terminatedMs: 10 * 60_000,
-    haltSeconds: 30,
+    haltSeconds: HALT_SECONDS,
     volumeMs: 1_000,
   },
   windowMs: 2_000,
