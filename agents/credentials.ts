@@ -5,6 +5,7 @@ import { authorityProfile } from '../domain/pki/authorities.ts';
 import { servicesCaCertificateStoreKey } from '../domain/zone/steps/access-steps.ts';
 import { ServiceCredentials } from './credentials/credentials.ts';
 import { ServiceSecrets } from './credentials/secrets.ts';
+import { StandbyServices } from './credentials/standby.ts';
 import { ReconcileTrigger, runReconcileLoop } from './discovery/reconcile-loop.ts';
 import { MachineFiles } from './host/files.ts';
 import { KubernetesApi } from './host/kubernetes.ts';
@@ -14,6 +15,7 @@ import { openStoreDirectOrViaRelay } from './host/relayed-store.ts';
 
 /** Resync interval. It can be long, because certificates are renewed months before they expire. */
 const INTERVAL_MS = 60_000;
+const STANDBY_INTERVAL_MS = 30_000;
 const AFTER_FAILURE_MS = 5_000;
 
 const config = readMachineConfig();
@@ -34,15 +36,17 @@ await runUntilStopped(async (signal) => {
     const text = await store.get(servicesCaCertificateStoreKey({ facts: { storePrefix }, zone }));
     if (text !== undefined) files.write({ path: authorityProfile('services', domain).path, text });
   }
+  const standby = new StandbyServices(store);
   const credentials = new ServiceCredentials({
     files,
     store,
     pods,
+    standby,
     domain,
     host,
     endpoints: cluster.discovery.endpoints,
   });
-  const secrets = new ServiceSecrets({ files, store, pods });
+  const secrets = new ServiceSecrets({ files, store, pods, standby });
   const roundOf = (what: string, reconciler: { readonly round: () => Promise<number | undefined> }) =>
     reconciler.round().catch((error: unknown) => {
       console.error(`cannot update ${what}: ${(error as Error).message}`);
@@ -53,7 +57,12 @@ await runUntilStopped(async (signal) => {
     return Math.min(...due.map((at = Infinity) => at));
   };
   const rounds = runReconcileLoop({ trigger, signal, everyMs: INTERVAL_MS }, round);
-  await Promise.all([pods.follow(signal), rounds]).catch((error: unknown) => {
+  const standbyRounds = runReconcileLoop(
+    { trigger: new ReconcileTrigger(), signal, everyMs: STANDBY_INTERVAL_MS },
+    () =>
+      roundOf('the standby list', { round: async () => void ((await standby.refresh()) && trigger.fire()) }),
+  );
+  await Promise.all([pods.follow(signal), rounds, standbyRounds]).catch((error: unknown) => {
     if (!signal.aborted) throw error;
   });
 });

@@ -28,7 +28,7 @@ import { workerPlanning } from './planning.ts';
 import { startProofStoreLoop } from './proof-store.ts';
 import { runStorePruningLoop } from './store-pruning.ts';
 import { payloadEncryptionOptions } from './payload-encryption.ts';
-import { runOAuthCleanupLoop, runCertificateRenewalLoop } from './renewals.ts';
+import { runOAuthCleanupLoop, runCertificateRenewalLoop, runStandbyListLoop } from './renewals.ts';
 import { installTemporalRuntime } from './runtime.ts';
 import type { WorkerTracing } from './spans.ts';
 import { createWorkerTracing } from './tracing.ts';
@@ -236,7 +236,7 @@ export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
   const detector = config.hosts.includes('keeper') && (await startRestoreDetector(config, ended.signal));
   const running = Promise.all(workers.map((worker) => worker.run()));
   if (config.hosts.includes('pki'))
-    for (const loop of [runCertificateRenewalLoop, runOAuthCleanupLoop])
+    for (const loop of [runCertificateRenewalLoop, runOAuthCleanupLoop, runStandbyListLoop])
       void loop(clientsOf(config.context, 'pki'), config.context.store.bucket, ended.signal);
   if (config.hosts.includes('pki'))
     await startProofStoreLoop(clientsOf(config.context, 'pki'), config.context, ended.signal);

@@ -19,6 +19,7 @@ import { ZonewrightError } from '../domain/errors.ts';
 import { TAG_PREFIX } from '../domain/resources/resource.ts';
 import { manifestKey } from '../domain/zone/state/zone-manifest.ts';
 import { writeLog } from './log.ts';
+import { StandbyLists } from './standby-lists.ts';
 
 type Signer = Pick<WorkerAwsClients, 'ec2' | 's3' | 'kms'>;
 
@@ -29,6 +30,7 @@ type Signer = Pick<WorkerAwsClients, 'ec2' | 's3' | 'kms'>;
 const PAUSE_MS = 20_000;
 const BUSY_PAUSE_MS = 2_000;
 const BUSY_MS = 60_000;
+const STANDBY_PAUSE_MS = 30_000;
 const CLEANUP_PAUSE_MS = 60_000;
 
 export interface RenewalResult {
@@ -76,6 +78,21 @@ export async function runOAuthCleanupLoop(
     ]);
     if (!signal.aborted) logProblems(problems);
     await sleep(CLEANUP_PAUSE_MS, undefined, { signal }).catch(() => undefined);
+  }
+}
+
+/** Tells worker nodes which secrets and credentials to request in advance. */
+export async function runStandbyListLoop(
+  clients: Signer,
+  bucket: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const logProblems = problemLogger('cannot update the standby lists of worker nodes');
+  const lists = new StandbyLists(clients, bucket);
+  while (!signal.aborted) {
+    const problems = await lists.update(signal).catch((error: unknown) => [String(error)]);
+    if (!signal.aborted) logProblems(problems);
+    await sleep(STANDBY_PAUSE_MS, undefined, { signal }).catch(() => undefined);
   }
 }
 

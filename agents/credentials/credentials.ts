@@ -22,6 +22,7 @@ import type { NodePods } from '../host/pods.ts';
 import type { MachineStore } from '../host/store.ts';
 import { PendingCredentialRequests } from './pending-requests.ts';
 import { credentialFileOwner } from './owner.ts';
+import type { StandbyServices } from './standby.ts';
 import { UnusedFolderCleaner } from './unused-folders.ts';
 import { collectCredentialRequestsOfPods } from './pod-requests.ts';
 
@@ -29,6 +30,7 @@ export interface CredentialsOptions {
   readonly files: MachineFiles;
   readonly store: MachineStore;
   readonly pods: Pick<NodePods, 'all' | 'hasSynced'>;
+  readonly standby?: Pick<StandbyServices, 'all'>;
   /** The zone's domain. */
   readonly domain: string;
   readonly host: Pick<MachineFacts, 'instanceId' | 'role' | 'privateIp'>;
@@ -51,24 +53,27 @@ export class ServiceCredentials {
     this.#unused = new UnusedFolderCleaner(options.files, NODE_CREDENTIALS_DIR);
   }
 
-  /** Syncs the certificate files with what this node's pods need. Returns when to poll again if a request is pending. */
+  /** Syncs the certificate files with what this node's pods and standby services need. Returns when to poll for a response. */
   async round(now = Date.now()): Promise<number | undefined> {
-    const { files, domain, host, pods } = this.#options;
+    const { files, domain, host, pods, standby } = this.#options;
     const wanted = collectCredentialRequestsOfPods(
       pods.all(),
       CREDENTIALS_ANNOTATION,
       credentialsAnnotationSchema,
       ({ service, credentials }) => credentialsFolder(service, credentials),
     );
-    const all = [...wanted.values()];
-    const profiles = all.flatMap(({ service, credentials }) =>
+    const needed = new Map<string, Omit<CredentialsAnnotation, 'users'>>(wanted);
+    for (const { service, credentials: generations } of standby?.all() ?? [])
+      for (const credentials of generations)
+        needed.set(credentialsFolder(service, credentials), { service, credentials });
+    const profiles = [...needed.values()].flatMap(({ service, credentials }) =>
       certificateProfilesOfService(host, service, credentials),
     );
     const missing = await ensureKeysAndListCertsToRequest(files, domain, profiles);
     const pending = missing.length === 0 ? [] : await this.#obtain(missing, now);
     writeRenewalMetrics(files, 'credentials', profiles);
-    for (const one of all) this.#writeMountedFiles(one);
-    if (pods.hasSynced) this.#unused.remove(new Set(wanted.keys()), now);
+    for (const one of wanted.values()) this.#writeMountedFiles(one);
+    if (pods.hasSynced) this.#unused.remove(new Set(needed.keys()), now);
     return this.#requests.nextPollAt(
       pending.map(({ profile }) => profile.id),
       now,

@@ -7,12 +7,14 @@ import {
   secretsAnnotationSchema,
   type SecretsAnnotation,
 } from '../../domain/services/spec/secrets.ts';
+import type { StandbyService } from '../../domain/services/state/standby.ts';
 import type { MachineFiles } from '../host/files.ts';
 import type { NodePods } from '../host/pods.ts';
 import { SealedSecrets } from '../host/sealed-secrets.ts';
 import type { MachineStore } from '../host/store.ts';
 import { PendingCredentialRequests } from './pending-requests.ts';
 import { credentialFileOwner } from './owner.ts';
+import type { StandbyServices } from './standby.ts';
 import { UnusedFolderCleaner } from './unused-folders.ts';
 import { collectCredentialRequestsOfPods } from './pod-requests.ts';
 
@@ -20,6 +22,7 @@ export interface SecretsOptions {
   readonly files: MachineFiles;
   readonly store: MachineStore;
   readonly pods: Pick<NodePods, 'all' | 'hasSynced'>;
+  readonly standby?: Pick<StandbyServices, 'all'>;
 }
 
 /** Manages the secrets of this node's services. Decrypted secrets stay in memory, so a reboot decrypts them again. */
@@ -27,6 +30,10 @@ export class ServiceSecrets {
   readonly #options: SecretsOptions;
   readonly #sealed: SealedSecrets;
   readonly #requests = new PendingCredentialRequests();
+  /** Tracked apart from the pods' requests, so that their backoff never delays a pod. */
+  readonly #standbyRequests = new PendingCredentialRequests();
+  /** The entries of the current standby list whose secrets are in the sealed response. */
+  readonly #delivered = new WeakSet<StandbyService>();
   readonly #unused: UnusedFolderCleaner;
 
   constructor(options: SecretsOptions) {
@@ -50,9 +57,33 @@ export class ServiceSecrets {
     const pending = new Set<string>();
     for (const [folder, one] of missing)
       if (!(await this.#writeMountedFiles(folder, one))) pending.add(one.service);
-    for (const service of pending) await this.#request(service, now);
+    for (const service of pending) await this.#request(this.#requests, service, now);
     if (pods.hasSynced) this.#unused.remove(new Set(wanted.keys()), now);
-    return this.#requests.nextPollAt([...pending].map(requestIdForServiceSecrets), now);
+    const next = this.#requests.nextPollAt([...pending].map(requestIdForServiceSecrets), now);
+    const nextForStandby = await this.#requestForStandby(now);
+    return next ?? nextForStandby;
+  }
+
+  /** Has the secrets of standby services sealed for this node. They are written to files only when a pod arrives. */
+  async #requestForStandby(now: number): Promise<number | undefined> {
+    const pending: string[] = [];
+    for (const one of this.#options.standby?.all() ?? []) {
+      if (one.secrets.length === 0 || this.#delivered.has(one)) continue;
+      const id = requestIdForServiceSecrets(one.service);
+      const values = await this.#sealed.read(one.service);
+      const isDelivered = one.secrets.every(({ name, version }) =>
+        values.some((value) => value.name === name && value.version === (version ?? value.version)),
+      );
+      if (isDelivered) {
+        this.#delivered.add(one);
+        this.#standbyRequests.remove(id);
+        console.log(`the secrets of ${one.service} are on standby`);
+      } else {
+        await this.#request(this.#standbyRequests, one.service, now);
+        pending.push(id);
+      }
+    }
+    return this.#standbyRequests.nextPollAt(pending, now);
   }
 
   /** Writes the files that containers mount. Returns false, and writes nothing, until all secrets are available. */
@@ -77,10 +108,10 @@ export class ServiceSecrets {
     return true;
   }
 
-  async #request(service: string, now: number): Promise<void> {
+  async #request(requests: PendingCredentialRequests, service: string, now: number): Promise<void> {
     const id = requestIdForServiceSecrets(service);
-    if (!this.#requests.isDue(id, now)) return;
+    if (!requests.isDue(id, now)) return;
     await this.#sealed.ask(service);
-    this.#requests.recordSent(id, now);
+    requests.recordSent(id, now);
   }
 }

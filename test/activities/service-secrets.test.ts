@@ -16,9 +16,11 @@ import { machineCertificatesHandler } from '../../activities/pki/machine-certifi
 import { deliverMetricGateSecrets } from '../../activities/pki/gate-secrets.ts';
 import { secretsForMachine } from '../../activities/pki/placed-services.ts';
 import { deliverSecrets } from '../../activities/pki/service-secrets.ts';
+import { StandbyLists } from '../../workers/standby-lists.ts';
+import { StandbyServices } from '../../agents/credentials/standby.ts';
 import { ServiceSecrets } from '../../agents/credentials/secrets.ts';
 import { ensureKey, createSigningRequest } from '../../agents/host/key-pairs.ts';
-import { podSchema } from '../../agents/host/pods.ts';
+import { podSchema, type Pod } from '../../agents/host/pods.ts';
 import { SealedSecrets } from '../../agents/host/sealed-secrets.ts';
 import type { MachineStore } from '../../agents/host/store.ts';
 import { completePlaceholder } from '../../clients/cli/shell/completion.ts';
@@ -32,6 +34,8 @@ import {
   secretEncryptionContext,
   storedSecretSchema,
 } from '../../domain/services/state/secret-versions.ts';
+import { NODE_SECRETS_DIR } from '../../domain/services/spec/secrets.ts';
+import { servicesRecordKey } from '../../domain/services/state/record.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { createIamRolesForTemporalWorkers, workerRoleArns } from '../../sandbox/worker-roles.ts';
 import { MetricGateSecrets } from '../../workers/gate-secrets.ts';
@@ -268,6 +272,51 @@ suite('service secrets', () => {
     await secrets.round();
     assert.equal(readFileSync(runs[0]?.seen ?? '', 'utf8'), VALUE);
     assert.throws(() => readFileSync(runs[1]?.seen ?? ''), { code: 'ENOENT' });
+  });
+
+  test('gives a standby node its secrets in advance, so that an instance starts there without the signer', async (t) => {
+    const [{ version = '' } = {}] = await versionsOf('db-password');
+    const given = { name: 'db-password', version, mode: '0400' };
+    const before = (await read(servicesRecordKey(ZONE))) ?? '';
+    t.after(() => put(servicesRecordKey(ZONE), before));
+    // Both are assigned to another machine, and this node is not in the group of `vault`.
+    await recordServices(cloud, bucket, ZONE, { shop: 'i-0', vault: 'i-0' }, { secrets: [given] }, {});
+    await admit();
+    const recorded = JSON.parse((await read(servicesRecordKey(ZONE))) ?? '');
+    recorded.services.vault.placement.group = 'guarded';
+    await put(servicesRecordKey(ZONE), JSON.stringify(recorded));
+    const root = makeRoot(machineConfig('worker'));
+    t.after(() => root.remove());
+    const store = storeOf(worker.plan);
+    const [lists, standby] = [new StandbyLists(roles.pki!, bucket), new StandbyServices(store)];
+    const pods: Pod[] = [];
+    const secrets = new ServiceSecrets({
+      files: root.files,
+      store,
+      standby,
+      pods: { all: () => pods, hasSynced: true },
+    });
+
+    assert.deepEqual([await lists.update(signal), await standby.refresh()], [[], true]);
+    assert.deepEqual(
+      standby.all().map(({ service }) => service),
+      ['shop'],
+    );
+    await sleep(1_000); // S3 timestamps have a resolution of one second
+    assert.notEqual(await secrets.round(), undefined);
+    assert.deepEqual((await signCertificateRenewalRequests(roles.pki!, bucket, signal)).problems, []);
+    assert.equal(await secrets.round(), undefined);
+    assert.deepEqual(root.files.list(NODE_SECRETS_DIR), []);
+
+    const containers = [{ name: 'app', image: 'app:1', user: process.getuid?.() || 65_534, volumes: {} }];
+    const { metadata, volumes } = credentialAndSecretMounts('shop', { containers, secrets: [given] });
+    const about = { namespace: 'default', name: 'shop', uid: 'shop', resourceVersion: '1', ...metadata };
+    pods.push(podSchema.parse({ metadata: about, spec: { containers: [{}] } }));
+    await secrets.round();
+    assert.equal(root.files.read(`${volumes[0]?.hostPath.path}/db-password`), VALUE);
+
+    await recordServices(cloud, bucket, ZONE, {});
+    assert.deepEqual([await lists.update(signal), await standby.refresh(), standby.all()], [[], true, []]);
   });
 
   test('delivers the latest OpenID client secret to a border if sign-in is configured', async (t) => {

@@ -20,6 +20,7 @@ import {
   type Credential,
 } from '../../domain/services/spec/credentials.ts';
 import { credentialAndSecretMounts } from '../../domain/services/kubernetes/node-mounts.ts';
+import type { StandbyService } from '../../domain/services/state/standby.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import {
   DOMAIN,
@@ -43,6 +44,7 @@ let authorities: Authorities;
 let root: ReturnType<typeof makeRoot>;
 let store: MemoryStore;
 let pods: Pod[];
+let standby: StandbyService[];
 let credentials: ServiceCredentials;
 
 before(async () => {
@@ -53,6 +55,7 @@ beforeEach((context) => {
   if ('after' in context) context.after(() => root.remove());
   store = memoryStore();
   pods = [];
+  standby = [];
   credentials = createAgent();
 });
 
@@ -64,6 +67,7 @@ const createAgent = (files = root.files) =>
     host,
     endpoints: ['https://172.16.0.70:2389'],
     pods: { all: () => pods, hasSynced: true },
+    standby: { all: () => standby },
   });
 
 const credentialsOf = (more: object = {}): readonly Credential[] =>
@@ -270,4 +274,19 @@ test('a removed service’s keys are deleted after the rollback window, and an i
   await credentials.round(now + 49 * HOUR);
   assert.deepEqual(root.files.list(`${NODE_CREDENTIALS_DIR}/web`), []);
   assert.equal(requestsIn(store).size, 2);
+});
+
+test('a standby node keeps certificates ready, and a pod that arrives days later needs no zone store', async () => {
+  standby = [{ service: 'web', secrets: [], credentials: [credentialsOf()] }];
+  const now = Date.now();
+  await credentials.round(now);
+  sign('web', credentialsOf());
+  await credentials.round(now);
+  await credentials.round(now + 72 * HOUR);
+  const { pod, seen } = podOf('web', credentialsOf());
+  assert.equal(existsSync(seen), false);
+  store.objects.clear();
+  pods.push(pod);
+  assert.equal(await credentials.round(now + 72 * HOUR), undefined);
+  assert.match(pairOf(seen, 'server').cert.toString(), /BEGIN CERTIFICATE/);
 });

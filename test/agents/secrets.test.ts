@@ -13,6 +13,7 @@ import {
   requestIdForServiceSecrets,
   type SecretValues,
 } from '../../domain/services/spec/secrets.ts';
+import type { StandbyService } from '../../domain/services/state/standby.ts';
 import { machineConfig, makeRoot, memoryStore, requestsIn, type MemoryStore } from './machine-fixture.ts';
 
 const USER = process.getuid?.() || 65_534;
@@ -30,8 +31,8 @@ beforeEach((context) => {
   pods = [];
   secrets = createAgent();
 });
-const createAgent = () =>
-  new ServiceSecrets({ files: root.files, store, pods: { all: () => pods, hasSynced: true } });
+const createAgent = (standby = { all: (): StandbyService[] => [] }) =>
+  new ServiceSecrets({ files: root.files, store, standby, pods: { all: () => pods, hasSynced: true } });
 
 /** Adds a pod that uses a secret, and returns the path of the file that its container mounts. */
 function addPod(version: string, service = 'web', mode = '0400'): string {
@@ -124,4 +125,19 @@ test('a removed service’s secrets are deleted after the rollback window', asyn
   assert.ok(existsSync(secretPath), 'the secrets are kept for a rollback');
   await secrets.round(now + 49 * HOUR);
   assert.deepEqual(root.files.list(`${NODE_SECRETS_DIR}/web`), []);
+});
+
+test('a standby node requests each new version of a secret in advance', async () => {
+  let listed: StandbyService[] = [];
+  secrets = createAgent({ all: () => listed });
+  for (const version of [OLD, NEW]) {
+    listed = [{ service: 'web', secrets: [{ name: 'token', version }], credentials: [] }];
+    await secrets.round();
+    respond(version);
+    store.objects.delete(store.keys.request(requestIdForServiceSecrets('web')));
+    assert.equal(await secrets.round(), undefined);
+  }
+  const secretPath = addPod(NEW);
+  await secrets.round();
+  assert.deepEqual([readFileSync(secretPath, 'utf8'), requestsIn(store).size], [`value ${NEW}`, 0]);
 });

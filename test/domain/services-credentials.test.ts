@@ -12,7 +12,7 @@ import {
 import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { statefulSet } from '../../domain/services/kubernetes/objects.ts';
 import {
-  isAssignedOrStandbyNode,
+  assignedAndStandbyNodeIds,
   placeService,
   placementAfterNodeRemoval,
 } from '../../domain/services/spec/placement.ts';
@@ -167,14 +167,22 @@ test("certificates are issued to a service's nodes and to their substitutes, eve
         const open = remaining.filter(({ instanceId }) => isOpen(instanceId));
         for (const id of Object.values(placementAfterNodeRemoval('web', placement, open).nodes)) {
           substitutes.add(id);
-          assert.ok(isAssignedOrStandbyNode('web', placement, workers, id), `${id} for ${leaving}`);
-          assert.ok(isAssignedOrStandbyNode('web', recorded, remaining, id), `${id} once ${leaving} is gone`);
+          assert.ok(
+            assignedAndStandbyNodeIds('web', placement, workers).includes(id),
+            `${id} for ${leaving}`,
+          );
+          assert.ok(
+            assignedAndStandbyNodeIds('web', recorded, remaining).includes(id),
+            `${id} once ${leaving} is gone`,
+          );
         }
       }
   }
   assert.ok(substitutes.size > 4);
   assert.ok(
-    workers.some(({ instanceId }) => !isAssignedOrStandbyNode('web', placement, workers, instanceId)),
+    workers.some(
+      ({ instanceId }) => !assignedAndStandbyNodeIds('web', placement, workers).includes(instanceId),
+    ),
   );
 });
 

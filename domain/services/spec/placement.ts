@@ -107,20 +107,17 @@ export function placementAfterNodeRemoval(
 const STANDBY_NODES = 3;
 
 /**
- * True if a node runs a service or is one of its standby nodes. Standby nodes can get its credentials and secrets too,
+ * The instance ids of the nodes that run a service, and of its standby nodes. Standby nodes get its credentials and secrets too,
  * so that an evicted instance can start there.
  */
-export const isAssignedOrStandbyNode = (
+export const assignedAndStandbyNodeIds = (
   service: string,
   placement: Placement,
   workers: readonly WorkerNode[],
-  instanceId: string,
-): boolean =>
+): readonly string[] =>
   placement.anyNode
-    ? workerNodesInGroup(workers, placement.group).some((worker) => worker.instanceId === instanceId)
-    : [...Object.values(placement.nodes), ...standbyNodeIds(service, placement, workers)].includes(
-        instanceId,
-      );
+    ? workerNodesInGroup(workers, placement.group).map(({ instanceId }) => instanceId)
+    : [...Object.values(placement.nodes), ...standbyNodeIds(service, placement, workers)];
 
 export function standbyNodeIds(
   service: string,

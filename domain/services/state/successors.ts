@@ -5,7 +5,7 @@
  */
 import type { Placement } from '../../resources/service-placement.ts';
 import {
-  isAssignedOrStandbyNode,
+  assignedAndStandbyNodeIds,
   placementAfterNodeRemoval,
   workerNodesInGroup,
   type WorkerNode,
@@ -28,22 +28,27 @@ function unassignedAmong(
   return [...new Set(ids)].flatMap((id) => free.filter(({ instanceId }) => instanceId === id));
 }
 
-/** True if a node may request a service's credentials and secrets. */
-export function isEligibleNode(
+/** The instance ids of the nodes that may request a service's credentials and secrets. */
+export function eligibleNodeIds(
   { services, successors }: Placed,
   service: string,
   workers: readonly WorkerNode[],
-  instanceId: string,
-): boolean {
+): ReadonlySet<string> {
   const placement = services[service]?.placement;
-  if (placement === undefined) return false;
-  return (
-    isAssignedOrStandbyNode(service, placement, workers, instanceId) ||
-    unassignedAmong(own(successors, service) ?? [], placement, workers).some(
-      (one) => one.instanceId === instanceId,
-    )
-  );
+  if (placement === undefined) return new Set();
+  const chosen = unassignedAmong(own(successors, service) ?? [], placement, workers);
+  return new Set([
+    ...assignedAndStandbyNodeIds(service, placement, workers),
+    ...chosen.map(({ instanceId }) => instanceId),
+  ]);
 }
+
+export const isEligibleNode = (
+  record: Placed,
+  service: string,
+  workers: readonly WorkerNode[],
+  instanceId: string,
+): boolean => eligibleNodeIds(record, service, workers).has(instanceId);
 
 /**
  * Records new takeover nodes, and replaces each assigned node that is gone: by a takeover node, or else by a standby node.
