@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { test } from 'node:test';
 import { parse, stringify } from 'yaml';
+import { RESTORE_MARKER_SCHEDULE } from '../../domain/operations/restore-marker.ts';
 import { splitHostPort } from '../../domain/network/host-port.ts';
 import { TEMPORAL_SERVICE_ADDRESS } from '../../sandbox/network/model.ts';
 import { SANDBOX_KUBERNETES } from '../../toolchain/index.ts';
@@ -62,8 +63,9 @@ async function assertZoneIsManaged() {
 async function runningInCluster() {
   const client = cluster.client(NAMESPACE);
   const workflows = client.workflow.list({ query: "ExecutionStatus = 'Running'" });
+  const ids = await Array.fromAsync(client.schedule.list(), ({ scheduleId }) => scheduleId);
   return {
-    schedules: (await Array.fromAsync(client.schedule.list(), ({ scheduleId }) => scheduleId)).toSorted(),
+    schedules: ids.filter((id) => id !== RESTORE_MARKER_SCHEDULE).toSorted(),
     workflows: await Array.fromAsync(workflows, ({ workflowId }) => workflowId),
   };
 }
