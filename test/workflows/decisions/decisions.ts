@@ -28,6 +28,8 @@ export interface Case<T extends OperationType = OperationType> {
   readonly aborted?: string;
   readonly paused?: string;
   readonly cancelled?: string;
+  /** The call during which the operation learns that Temporal's database was restored. */
+  readonly restored?: string;
   readonly then: 'done' | FailureType;
   /** Must match the failure message. */
   readonly message?: RegExp;
@@ -78,8 +80,9 @@ export function decisionTable<T extends OperationType>(setting: Setting<T>, case
 }
 
 const startCase = <T extends OperationType>({ type, world, input }: Setting<T>, one: Case<T>) => {
-  const { answers, asks, aborted, paused, cancelled } = one;
-  const during = aborted ?? paused ?? cancelled;
+  const { answers, asks, aborted, paused, cancelled, restored } = one;
+  const during = aborted ?? paused ?? cancelled ?? restored;
+  const by = aborted ? 'abort' : paused ? 'pause' : cancelled ? 'cancel' : 'restore';
   return server.start({
     type,
     answers,
@@ -88,8 +91,7 @@ const startCase = <T extends OperationType>({ type, world, input }: Setting<T>, 
     world: world.copy(),
     choices: { approve: 'approve', ...asks },
     input: { ...locationOf(type), ...input, ...one.input },
-    interrupted:
-      during === undefined ? undefined : { during, by: aborted ? 'abort' : paused ? 'pause' : 'cancel' },
+    interrupted: during === undefined ? undefined : { during, by },
   });
 };
 

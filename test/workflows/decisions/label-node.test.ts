@@ -25,6 +25,20 @@ decisionTable({ type: 'LabelNode', world: activeZone(), input }, [
     left: [LABELS],
   },
   {
+    when: "Temporal's database is restored midway and the question times out",
+    restored: 'manifest.hold',
+    asks: { 'revived-midway': NO_ANSWER },
+    then: 'Declined',
+    changes: ['manifest.hold'],
+  },
+  {
+    when: "Temporal's database is restored midway and the user continues it",
+    restored: 'manifest.hold',
+    asks: { 'revived-midway': 'continue' },
+    then: 'done',
+    left: [LABELS],
+  },
+  {
     when: 'the machine is not a Kubernetes node',
     input: { machine: 'border-0' },
     then: 'Conflict',

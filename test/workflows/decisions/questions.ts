@@ -17,6 +17,7 @@ export const QUESTIONS: Readonly<Record<string, Offer>> = {
   drain: { choices: ['wait', 'skip-budgets', 'terminate', 'abort'], default: 'abort' },
   'refused-objects': { choices: ['retry', 'continue', 'stop'], default: 'stop' },
   revived: { choices: ['continue', 'abort'], default: 'abort' },
+  'revived-midway': { choices: ['continue', 'keep'], default: 'keep' },
   released: { choices: ['wait', 'leave'], default: 'leave' },
   destroy: { choices: ['approve', 'keep', 'roll-back'], default: 'keep' },
   'no-way-back': { choices: ['restore', 'abort'], default: 'abort' },

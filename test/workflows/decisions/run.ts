@@ -2,6 +2,7 @@ import { WorkflowFailedError, type ApplicationFailure, type WorkflowHandle } fro
 import protos from '@temporalio/proto';
 import type { Explanation, OperationQuestion } from '../../../domain/explain.ts';
 import type { OperationType } from '../../../domain/operations.ts';
+import { RESTORED_SIGNAL } from '../../../domain/operations/restore-marker.ts';
 import { TASK_QUEUES, zoneQueue } from '../../../domain/queues.ts';
 import { isDeclared } from './declared.ts';
 import { Cloud, type Fault, type Script } from './cloud.ts';
@@ -33,7 +34,7 @@ export interface Operation {
   readonly interrupted?: { readonly during: string; readonly by: Interrupter } | undefined;
 }
 
-export type Interrupter = 'abort' | 'cancel' | 'pause';
+export type Interrupter = 'abort' | 'cancel' | 'pause' | 'restore';
 
 /** One running operation under test. */
 export class Run {
@@ -88,6 +89,7 @@ export class Run {
     const { noReturn, state: now } = await explain();
     // It has succeeded, and is deleting its temporary resources.
     if (now === 'undoing') return [];
+    if (by === 'restore') return this.handle.signal(RESTORED_SIGNAL).then(() => []);
     if (by === 'cancel') await this.handle.cancel();
     else await this.control(by);
     this.#isPaused = by === 'pause';

@@ -177,9 +177,9 @@ const stepsWithoutBackupsOfChildren = ({ cloud: { world }, handle }) =>
 const versionsOf = ({ services }) => Object.values(services).map(({ version }) => version);
 
 /** A case that succeeds without a fault or an interruption of its own. */
-const isScenario = ({ then, aborted, cancelled, paused, faults, asks = {} }) =>
+const isScenario = ({ then, aborted, cancelled, paused, restored, faults, asks = {} }) =>
   then === 'done' &&
-  (aborted ?? cancelled ?? paused ?? faults) === undefined &&
+  (aborted ?? cancelled ?? paused ?? restored ?? faults) === undefined &&
   !Object.keys(asks).some((question) => question.startsWith('failure-'));
 
 const sampledTypes = new Set<string>();
