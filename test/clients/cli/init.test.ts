@@ -474,7 +474,7 @@ test(
     };
     const { plan, needs } = await planOperation(sources, 'CreateZone', { file: zoneFile });
     assert.match(plan, /^Zone zone01\.prod\.example\.com in us-east-1/);
-    assert.match(plan, /Kubernetes 1\.34\.3/);
+    assert.match(plan, /Kubernetes 1\.36\.3/);
     assert.match(
       needs?.bake.plan ?? '',
       new RegExp(`^source +${release}: debian-12-amd64-20260821-2577,`, 'm'),
