@@ -178,7 +178,7 @@ export const recipeFileSchema = recipeSchema.extend({
     }),
   kubernetes: supportedKubernetesVersion.optional().meta({
     description:
-      'The version of the Kubernetes programs. A zone file and --kubernetes override it. Default: the version that this release pins.',
+      'The version of the Kubernetes programs. A zone file and --kubernetes override it. Default: the version that zonewright pins.',
   }),
 });
 

@@ -31,16 +31,16 @@ export async function verifyActor(
 ): Promise<ActorVerification> {
   const { info, cancellationSignal: signal } = Context.current();
   const { data: proof } = proofSchema.safeParse(received);
-  if (proof === undefined) return refused('the proof is malformed');
+  if (proof === undefined) return refused('the signed request is malformed');
   const { claim } = proof;
   // The time of the first attempt, so that every retry gives the same answer.
   const problem = claimProblem(claim, { ...subject, environment }, info.scheduledTimestampMs);
   if (problem !== undefined) return refused(problem);
   const headers = openSealedHeaders(await loadProofKey(clients, bucket, signal), proof.sealed);
   if (headers === undefined)
-    return refused("the proof was altered, or was not encrypted for this environment's pki workers");
+    return refused("the signed request was altered, or was not encrypted for this environment's pki workers");
   if (!isBoundToText(headers, claimSignedText(claim)))
-    return refused('the signature does not cover the claim of the proof');
+    return refused('the signature does not cover the claim of the request');
   const signer = await askStsForSigner(clients.sts, headers, signal);
   if ('rejection' in signer) return refused(signer.rejection);
   const { aws } = signer;
@@ -48,7 +48,7 @@ export async function verifyActor(
   if (listed === undefined)
     return refused(`"${aws}" is not listed under "people" in the context of the pki workers`);
   if (!(await spend(clients.s3, bucket, claim, { runId: info.workflowExecution?.runId, message })))
-    return refused('the proof has already been used');
+    return refused('the signed request has already been used');
   const { slackUser } = claim;
   return { verified: true, person: listed.person, aws, ...(slackUser === undefined ? {} : { slackUser }) };
 }

@@ -108,7 +108,7 @@ async function sealIfPossible(
   zone: string,
   headers: SignedHeaders,
 ): Promise<AccessRequest['proof']> {
-  const { publicKey, keyProblem = 'The Temporal workers run an older release' } =
+  const { publicKey, keyProblem = 'The Temporal workers run an older version of zonewright' } =
     (await describeActor(client, '', zone)) ?? {};
   if (publicKey !== undefined) return sealHeaders(publicKey, headers);
   process.stderr.write(

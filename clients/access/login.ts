@@ -91,7 +91,7 @@ async function askPkiWorkers(context: ZonewrightContext, aws: string): Promise<A
   try {
     const client = await connectTemporal(context);
     const description = await describeActor(client, aws).finally(() => client.connection.close());
-    return description ?? 'the Temporal workers run an older release';
+    return description ?? 'the Temporal workers run an older version of zonewright';
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     return error.message;

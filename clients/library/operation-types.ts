@@ -159,7 +159,7 @@ export interface OperationInputs {
     readonly batch?: number | string | undefined;
     /** How long new instances must stay healthy before the old ones are deleted. */
     readonly soak?: string | undefined;
-    /** The timeout for each wait in the rollout, and in its undo (default: `10m`). */
+    /** The timeout for each wait in the roll, and in its undo (default: `10m`). */
     readonly giveUp?: string | undefined;
     /** If another operation is changing these services, start after it ends. */
     readonly queue?: boolean | undefined;
@@ -191,7 +191,7 @@ export interface OperationInputs {
     readonly batch?: number | string | undefined;
     /** How long new instances must stay healthy before the old ones are deleted. */
     readonly soak?: string | undefined;
-    /** The timeout for each wait in the rollout, and in its undo (default: `10m`). */
+    /** The timeout for each wait in the roll, and in its undo (default: `10m`). */
     readonly giveUp?: string | undefined;
     /** If the service is already rolling, start after that roll ends. */
     readonly queue?: boolean | undefined;
@@ -1095,7 +1095,7 @@ export type ServicesFile<C extends Checking = 'compatible'> = Readonly<
               | undefined;
             /** Seconds that the new service instances must stay healthy with all traffic, before the roll is committed. Default: 10. */
             readonly soak_seconds?: number | `${number}` | undefined;
-            /** A roll fails if the new instances clearly fail more HTTP requests than the old ones, by over this many percentage points. "off" disables the check. Default: 2. */
+            /** The error guard fails a roll if the new instances clearly fail more HTTP requests than the old ones, by over this many percentage points. "off" disables the error guard. Default: 2. */
             readonly error_threshold?: number | ('off' | (string & {})) | `${number}` | string | undefined;
             /** Keep the old instances running without traffic until the roll is committed. With false they stop before the soak, and a rollback has to start them again. Default: true. */
             readonly keep_old_instances?: boolean | ('true' | 'false') | undefined;

@@ -83,7 +83,7 @@ export const approvalPolicySchema = z.strictObject({
       'Whether a cluster-admin with the AWS credentials of an administrator gets kubectl and SSH while the control plane does not answer. Default: true.',
   }),
   unsigned: z.array(z.enum(UNSIGNED_ACTIONS)).default(['pause', 'abort', 'roll-back']).meta({
-    description: 'What a signal or update without a proof may do, such as one sent from the Temporal UI.',
+    description: 'What an unsigned signal or update may do, such as one sent from the Temporal UI.',
   }),
 });
 

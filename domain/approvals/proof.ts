@@ -126,11 +126,11 @@ export function claimProblem(
 ): string | undefined {
   const fields = Object.keys(BOUND_FIELDS) as (keyof typeof BOUND_FIELDS)[];
   const different = fields.find((field) => claim[field] !== expected[field]);
-  if (different !== undefined) return `the proof was signed for another ${BOUND_FIELDS[different]}`;
+  if (different !== undefined) return `the request was signed for another ${BOUND_FIELDS[different]}`;
   const remainingMs = Date.parse(claim.expiresAt) - now;
-  if (remainingMs <= 0) return `the proof expired at ${claim.expiresAt}; send the request again`;
+  if (remainingMs <= 0) return `the signed request expired at ${claim.expiresAt}; send the request again`;
   if (remainingMs > PROOF_LIFETIME_MS + CLOCK_SKEW_MS)
-    return `the proof is valid until ${claim.expiresAt}, which is too long; check the sender's clock`;
+    return `the signed request is valid until ${claim.expiresAt}, which is too long; check the sender's clock`;
   return undefined;
 }
 

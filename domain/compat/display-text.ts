@@ -28,11 +28,11 @@ const REWORDINGS: readonly (readonly [pattern: RegExp, replacement: string])[] =
   // Effects of a label change on a service
   [
     /^may run here from its next change on, as group ("\S+") does$/,
-    'can be placed on this node at its next rollout, because the node joins group $1',
+    'can be placed on this node at its next roll, because the node joins group $1',
   ],
   [
     /^runs here until its next change, which moves it within ("\S+")$/,
-    'stays on this node until its next rollout, which moves it to another node of group $1',
+    'stays on this node until its next roll, which moves it to another node of group $1',
   ],
   // Reasons that the ZoneWatch workflow reports
   [/^its machines cannot be looked at: /, "cannot check the zone's machines: "],

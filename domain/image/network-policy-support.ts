@@ -18,5 +18,5 @@ export function imageNetworkPolicyProblem(
 ): string | undefined {
   if (!spec.kubernetes.networkPolicy || imageEnforcesPolicies(tags) || tags[BAKE_TAG] === undefined)
     return undefined;
-  return `an image that supports "kubernetes.networkPolicy": ${imageId} was baked by an earlier release. Use a new image; "zonewright zone update FILE --image" bakes one from the zone's recipe`;
+  return `an image that supports "kubernetes.networkPolicy": ${imageId} was baked by an earlier version of zonewright. Use a new image; "zonewright zone update FILE --image" bakes one from the zone's recipe`;
 }

@@ -42,5 +42,5 @@ export const rolloutSettings = {
     .optional()
     .describe('The service instances to start at a time, e.g. `5` or `"25%"`.'),
   soak: duration('How long new instances must stay healthy before the old ones are deleted.'),
-  giveUp: duration('The timeout for each wait in the rollout, and in its undo (default: `10m`).'),
+  giveUp: duration('The timeout for each wait in the roll, and in its undo (default: `10m`).'),
 };

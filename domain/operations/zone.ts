@@ -167,7 +167,7 @@ export const zoneOperations = {
   },
   MigrateZone: {
     summary:
-      'Migrate a zone that an earlier zonewright release created: certificate authorities, schedules, new borders',
+      'Migrate a zone that an earlier zonewright version created: certificate authorities, schedules, new borders',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],

@@ -82,7 +82,7 @@ const formatOf = (document: RawDocument): unknown => document['format'] ?? 1;
 export function newerFormatIssue(document: unknown, newest = 1): InputIssue | undefined {
   const found = isJsonObject(document) ? formatOf(document) : undefined;
   if (typeof found !== 'number' || found <= newest) return undefined;
-  const expected = `at most ${newest}; a newer release wrote this document, so upgrade zonewright`;
+  const expected = `at most ${newest}; a newer version wrote this document, so upgrade zonewright`;
   return { path: 'format', value: found, expected };
 }
 

@@ -100,7 +100,7 @@ async function chooseImage(
       'usage',
       `Cannot choose a new image for zone "${zone}": it does not use ${BUILTIN_RECIPE}`,
       {
-        expectation: `--image with the folder of its recipe, an AMI that this zonewright release baked, or ${BUILTIN_RECIPE}`,
+        expectation: `--image with the folder of its recipe, an AMI that this zonewright version baked, or ${BUILTIN_RECIPE}`,
       },
     );
   const image = given ?? BUILTIN_RECIPE;

@@ -205,7 +205,7 @@ async function assertNoVolumeIsLost(sources: RequestDependencies, zone: string):
   }
   throw new ClientError(
     'refused',
-    `Cannot list the volumes of "${zone}": its Temporal worker is not responding or runs an older release`,
+    `Cannot list the volumes of "${zone}": its Temporal worker is not responding or runs an older version`,
     {
       expectation: "a response from the zone's Temporal worker, or --lose-volumes",
     },

@@ -91,7 +91,7 @@ export async function queryClusterState(client: Client, zone: string): Promise<C
   if (found !== undefined) return found;
   throw new ClientError(
     'failed',
-    "The zone's Temporal worker on its border is not responding, or runs an older release",
+    "The zone's Temporal worker on its border is not responding, or runs an older version",
   );
 }
 

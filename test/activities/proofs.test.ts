@@ -134,7 +134,7 @@ test('refuses a proof for anything but what was signed', async () => {
     ['message', controlSubject(operation, 'decide', { ...answer, reason: 'another reason' })],
   ];
   for (const [what, subject] of cases) {
-    assert.equal(await refusal(proof, { subject }), `the proof was signed for another ${what}`);
+    assert.equal(await refusal(proof, { subject }), `the request was signed for another ${what}`);
     const altered = { ...proof, claim: { ...proof.claim, ...subject } };
     assert.match(await refusal(altered, { subject }), /signature does not cover the claim/, what);
   }
@@ -161,7 +161,7 @@ test('a start is bound to its plan and its whole input', async () => {
 test('refuses an expired proof, an extended one, and one that would live too long', async () => {
   const proof = await sign();
   const at = Date.now() + 11 * MINUTE;
-  assert.match(await refusal(proof, { at }), /^the proof expired at/);
+  assert.match(await refusal(proof, { at }), /^the signed request expired at/);
   const expiresAt = new Date(at + MINUTE).toISOString();
   assert.match(await refusal({ ...proof, claim: { ...proof.claim, expiresAt } }, { at }), /does not cover/);
   assert.match(await refusal(await sign({ expiresAt: new Date(at + HOUR).toISOString() })), /too long/);

@@ -129,7 +129,7 @@ test('after a change of the schema, the copy comes back with the program that op
   const copier = new DatabaseCopier(store, { id: 'a1', folder: lost, program: newer }, assert.fail);
   await copier.copyIfDue(true);
   assert.equal(copier.version, 'older');
-  assert.match(copier.warnings[0], /"newer" of this release cannot open.*--new-database/);
+  assert.match(copier.warnings[0], /"newer" of this zonewright version cannot open.*--new-database/);
   mkdirSync(restored);
   assert.equal(await restoreDatabaseIfMissing(store, restored, newer, quiet, 'another'), false);
   assert.equal(await restoreDatabaseIfMissing(store, restored, newer, quiet, 'a1'), true);

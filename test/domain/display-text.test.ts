@@ -97,8 +97,8 @@ test('the effects of a label change on a service are reworded for display', () =
   assert.deepEqual(
     [joins, leaves].map((plan) => rewordForDisplay(plan.services['web'] ?? '')),
     [
-      'can be placed on this node at its next rollout, because the node joins group "front"',
-      'stays on this node until its next rollout, which moves it to another node of group "front"',
+      'can be placed on this node at its next roll, because the node joins group "front"',
+      'stays on this node until its next roll, which moves it to another node of group "front"',
     ],
   );
 });

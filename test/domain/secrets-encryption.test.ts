@@ -130,7 +130,7 @@ test('an image that is known to lack support is refused with the remedy', () => 
   const check = (tags: Record<string, string>, encrypts: boolean) => () =>
     assertImagesNotOutdated('zone03', new Map([['ami-1', tags]]), encrypts);
   const baked = { [BAKE_TAG]: 'id', [RELEASE_TAG]: '0.2.0' };
-  assert.throws(check(baked, true), /ami-1 was baked by an earlier release.*zone update FILE --image/s);
+  assert.throws(check(baked, true), /ami-1 was baked by an earlier version.*zone update FILE --image/s);
   assert.doesNotThrow(check(baked, false));
   assert.doesNotThrow(check({ ...baked, [ENCRYPTION_TAG]: 'true' }, true));
   assert.doesNotThrow(check({}, true));

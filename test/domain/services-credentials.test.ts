@@ -147,7 +147,7 @@ test('an older zone without the services CA refuses only services that have cred
   assert.deepEqual(plan({ ...zone, made }, []), ['other', 'web']);
   assert.throws(
     () => plan({ ...zone, made }, [{ name: 'web' }]),
-    /web\.service_credentials: .*"web".* — expected no service credentials: an earlier zonewright release created zone "zone03"/,
+    /web\.service_credentials: .*"web".* — expected no service credentials: an earlier zonewright version created zone "zone03"/,
   );
   assert.equal(planJoin({ ...zone, made }, { role: 'worker' }, nodeUserData).machine.role, 'worker');
 });

@@ -62,7 +62,7 @@ test('migrations run in order from the format of the document, which is 1 if abs
   const stepsFrom = (format?: number): number[] =>
     parseStoredDocument(schema, { format, steps: [] }, 'it').steps;
   assert.deepEqual([undefined, 1, 2, 3].map(stepsFrom), [[1, 2], [1, 2], [2], []]);
-  assert.throws(() => stepsFrom(4), /at most 3; a newer release wrote this document, so upgrade zonewright/);
+  assert.throws(() => stepsFrom(4), /at most 3; a newer version wrote this document, so upgrade zonewright/);
   assert.equal(
     parseStoredDocument(zoneManifestSchema, { ...written, format: undefined }, 'the manifest').format,
     1,

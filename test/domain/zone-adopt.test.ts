@@ -92,7 +92,7 @@ test('an interrupted operation is reported with the way to finish its work', () 
   assert.deepEqual(lost, [
     {
       what: 'RollingServiceUpdate "roll-zone03-web"',
-      remedy: 'the next rollout continues from the current state: zonewright service show zone03 web',
+      remedy: 'the next roll continues from the current state: zonewright service show zone03 web',
     },
   ]);
   const half = { ...manifest, state: 'creating' as const };

@@ -29,7 +29,7 @@ export function contextFromVariables(env: Variables): {
   const missing = CONTEXT_VARIABLES.filter((name) => !env[name]);
   if (missing.length > 0) {
     const older = env['ZONEWRIGHT_BUCKET']
-      ? `; a file of an earlier release needs ${missing.join(', ')}`
+      ? `; a file of an earlier version needs ${missing.join(', ')}`
       : '';
     throw new ClientError('usage', 'Cannot use .env: CONTEXT_NAME is not set', {
       expectation: `CONTEXT_NAME and CONTEXT_HOME, as in .env.example${older}`,

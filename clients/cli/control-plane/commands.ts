@@ -69,7 +69,7 @@ export function addControlPlaneCommands(program: CliCommand): void {
     )
     .addOption(new Option('--off', 'stop the bot').conflicts(['channel', 'users', 'policy']))
     .example('control-plane slack --channel C012AB3CD --users U012AB3CD');
-  change('upgrade', 'run this release on the control plane, and go back if that is not healthy')
+  change('upgrade', 'run this version on the control plane, and go back if that is not healthy')
     .option('--instance-type <type>', 'an x86_64 instance type (default: the present one)')
     .option('--security-updates', "bake the image again with the distribution's security updates");
   change('down', 'delete the control plane, and list what remains in the account');

@@ -45,7 +45,7 @@ export function addServiceLogsCommand(service: CliCommand): void {
     .description("print the logs of a service's instances")
     .example(
       'service logs zone03 web --follow',
-      'Stream logs, including those of service instances that a later rollout starts',
+      'Stream logs, including those of service instances that a later roll starts',
     )
     .action(commandAction(serviceLogs));
 }

@@ -24,7 +24,7 @@ const withRollOptions = (command: CliCommand): CliCommand =>
     )
     .option(
       '--give-up <duration>',
-      'timeout for each wait in the rollout, and in its undo (default: 10m)',
+      'timeout for each wait in the roll, and in its undo (default: 10m)',
       asText(parseDuration),
     );
 

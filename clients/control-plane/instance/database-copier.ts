@@ -63,7 +63,7 @@ export class DatabaseCopier {
     if (kept === undefined || kept === newest) return newest;
     await copyProgram(this.#store, folder, id);
     this.warnings = [
-      `"${newest}" of this release cannot open Temporal's database; "zonewright control-plane update --new-database" switches to it`,
+      `"${newest}" of this zonewright version cannot open Temporal's database; "zonewright control-plane update --new-database" switches to it`,
     ];
     return kept;
   }

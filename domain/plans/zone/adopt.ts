@@ -117,7 +117,7 @@ function lostOf(holder: LockHolder, { zone, state }: ZoneManifest): AdoptionProb
   const [service = '<service>'] = services;
   return {
     what,
-    remedy: `the next rollout continues from the current state: zonewright service show ${zone} ${service}`,
+    remedy: `the next roll continues from the current state: zonewright service show ${zone} ${service}`,
   };
 }
 

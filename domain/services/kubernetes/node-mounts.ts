@@ -104,6 +104,6 @@ export function assertNoServiceCredentials(
 ): void {
   if (all.length === 0) return;
   const path = `${service}.service_credentials`;
-  const expected = `no service credentials: an earlier zonewright release created zone "${zone}" without the CA that signs them. Create a new zone for "${service}", or remove "service_credentials"`;
+  const expected = `no service credentials: an earlier zonewright version created zone "${zone}" without the CA that signs them. Create a new zone for "${service}", or remove "service_credentials"`;
   throw new InvalidInput(`service "${service}"`, [{ path, value: all.map(({ name }) => name), expected }]);
 }

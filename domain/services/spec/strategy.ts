@@ -171,7 +171,7 @@ export const strategySchema = z.strictObject({
     .optional()
     .meta({
       description:
-        'A roll fails if the new instances clearly fail more HTTP requests than the old ones, by over this many percentage points. "off" disables the check. Default: 2.',
+        'The error guard fails a roll if the new instances clearly fail more HTTP requests than the old ones, by over this many percentage points. "off" disables the error guard. Default: 2.',
     }),
   keep_old_instances: z.boolean().optional().meta({
     description:
