@@ -211,7 +211,7 @@ export const GATE_FILES = {
     'test/system/game-day.test.ts': 25,
     'test/system/aws-guide.test.ts': 40,
     'test/system/control-plane.test.ts': 15.7,
-    'test/system/unattended.test.ts': 27,
+    'test/system/unattended.test.ts': 40,
     'test/system/no-domain.test.ts': 8,
     'test/system/temporal-move.test.ts': 18,
     'test/system/own-machine.test.ts': 4.3,
