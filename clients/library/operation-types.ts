@@ -103,6 +103,8 @@ export interface OperationInputs {
     readonly role?: 'worker' | 'director' | 'border' | undefined;
     /** The index of the worker node pool, from 0 (required if there are several). */
     readonly pool?: number | undefined;
+    /** The name of the worker node pool, instead of `pool`. */
+    readonly poolName?: string | undefined;
     /** The name of the new machine, e.g. `worker-2` (default: the lowest free number). */
     readonly machine?: string | undefined;
   };
@@ -125,6 +127,8 @@ export interface OperationInputs {
     readonly node: string;
     /** The index of the worker node pool, from 0 (default: the old node's). */
     readonly pool?: number | undefined;
+    /** The name of the worker node pool, instead of `pool`. */
+    readonly poolName?: string | undefined;
     /** Also delete pods that have no controller. */
     readonly force?: boolean | undefined;
     /** Ask what to do if the drain takes longer than this (default: `15m`). */
@@ -569,6 +573,8 @@ export interface ZoneFile<C extends Checking = 'compatible'> {
     | undefined;
   /** Pools of worker nodes. At least one pool must have nodes that accept any pod. */
   readonly workers: readonly {
+    /** Identifies the pool when the file changes. Adding it replaces no machine. Default: a changed pool continues the most similar old pool. */
+    readonly name?: string | boolean | undefined;
     /** EC2 instance type, e.g. "m6i.large". */
     readonly instanceType: string;
     /** The boot volume. It is always encrypted, and never smaller than the image. */

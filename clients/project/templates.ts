@@ -100,7 +100,8 @@ const STANDARD_NODES = `director: # control-plane nodes
   count: 1 # 3 survive the loss of an availability zone
 
 workers:
-  - instanceType: t3.medium
+  - name: general
+    instanceType: t3.medium
     count: 2`;
 
 const SMALL_NODES = `director: # control-plane nodes
@@ -110,7 +111,8 @@ const SMALL_NODES = `director: # control-plane nodes
   count: 1 # 3 survive the loss of an availability zone
 
 workers:
-  - instanceType: t3.small # leaves about 1 GiB of memory for your pods
+  - name: general
+    instanceType: t3.small # leaves about 1 GiB of memory for your pods
     rootVolume: { sizeGib: 20 }
     count: 1 # with 2, services survive the loss of a node`;
 

@@ -28,6 +28,8 @@ const removalInput = zoneOperationInput.extend({
 /** The index of the worker node's pool in the zone file. */
 const pool = z.number().int().min(0).optional();
 
+const poolName = short.text('The name of the worker node pool, instead of `pool`.').optional();
+
 /** The most nodes that one NodeJoin adds to a pool. */
 export const MAX_SCALE_UP = 20;
 
@@ -49,6 +51,7 @@ export const nodeOperations = {
         short.MAX_COUNT,
         'The index of the worker node pool, from 0 (required if there are several).',
       ),
+      poolName,
       machine: short
         .text('The name of the new machine, e.g. `worker-2` (default: the lowest free number).')
         .optional(),
@@ -69,6 +72,8 @@ export const nodeOperations = {
           count: z.number().int().min(1).max(MAX_SCALE_UP),
           /** Default: all availability zones of the pool. */
           availabilityZones: z.array(z.string()).min(1).optional(),
+          /** How long the first node may take for each stage after its launch. Default: 30 minutes. */
+          giveUpMs: z.number().int().min(1).optional(),
         })
         .optional(),
     }),
@@ -110,6 +115,7 @@ export const nodeOperations = {
         short.MAX_COUNT,
         "The index of the worker node pool, from 0 (default: the old node's).",
       ),
+      poolName,
       force: short.force,
       drainDeadline: short.drainDeadline,
     }),

@@ -2,6 +2,7 @@ import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { costsText, monthlyCosts, type Costs } from '../../domain/costs.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { ParsedShortInput, InputOf, OperationResult } from '../../domain/operations.ts';
+import { indexOfPool } from '../../domain/plans/node/join-slot.ts';
 import type { JoinPlan } from '../../domain/plans/node/join.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { findZoneImage, type ImageArchAndVersion } from '../images/source-image.ts';
@@ -27,7 +28,7 @@ import { computePlan } from '../compute-plan.ts';
  */
 export async function prepare(
   sources: RequestDependencies,
-  { zone, role, machine, pool }: ParsedShortInput<'NodeJoin'>,
+  { zone, role, machine, pool, poolName }: ParsedShortInput<'NodeJoin'>,
   { what, count = 1 }: PlanningOptions,
 ): Promise<OperationRequest<'NodeJoin'>[]> {
   if (count < 1) throw invalidKey(what, '--count', count, 'a whole number from 1');
@@ -37,7 +38,13 @@ export async function prepare(
   const manifest = await findZone(zone, sources.context);
   await assertBordersSupportOperation(sources.context, manifest, { type: 'NodeJoin' });
   const { bucket } = sources.context.store;
-  const wanted = { zone: manifest.zone, environment: manifest.environment, bucket, role, pool };
+  const wanted = {
+    zone: manifest.zone,
+    environment: manifest.environment,
+    bucket,
+    role,
+    pool: indexOfPool(manifest, pool, poolName),
+  };
   const plans: JoinPlan[] = [];
   while (plans.length < count) {
     const joiningFirst = plans.map((plan) => plan.machine.name);

@@ -25,6 +25,7 @@ import {
 import { sameAddressReplacementText } from '../updates/update-plan.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
+import { indexOfPool } from '../../domain/plans/node/join-slot.ts';
 import { computePlan } from '../compute-plan.ts';
 
 /**
@@ -34,7 +35,7 @@ import { computePlan } from '../compute-plan.ts';
  */
 export async function prepare(
   sources: RequestDependencies,
-  { zone, node: name, pool, force = false, ...options }: ParsedShortInput<'NodeReplace'>,
+  { zone, node: name, pool, poolName, force = false, ...options }: ParsedShortInput<'NodeReplace'>,
   { what }: PlanningOptions,
 ): Promise<OperationRequest<'NodeReplace'>> {
   const drainDeadlineMs = durationMs(options, 'drainDeadline', what);
@@ -53,7 +54,7 @@ export async function prepare(
     machine,
     instanceId,
     force,
-    pool,
+    pool: indexOfPool(manifest, pool, poolName),
     drainDeadlineMs,
     ...(together.length > 0 && { together }),
   };

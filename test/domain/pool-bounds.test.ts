@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { monthlyCosts } from '../../domain/costs.ts';
+import { indexOfPool } from '../../domain/plans/node/join-slot.ts';
 import { planMachineReplacement } from '../../domain/plans/node/replace.ts';
 import { planZone } from '../../domain/plans/zone/create.ts';
 import { RELEASE_TAG } from '../../domain/image/tags.ts';
@@ -36,6 +37,14 @@ function interrupted(manifest, ...pools) {
 }
 
 for (const [pools, reason] of [
+  [
+    [
+      { ...FIXED, name: 'web' },
+      { ...FIXED, name: 'web' },
+    ],
+    /no other pool has/,
+  ],
+  [[{ ...FIXED, name: '1' }], /begins with a letter/],
   [[FIXED, {}], /from 0 to 990, or .*min.* and .*max/],
   [[FIXED, { min: 1 }], /min.* needs .*max/],
   [[FIXED, { max: 1 }], /max.* needs .*min/],
@@ -95,6 +104,33 @@ for (const [what, pools, expected] of [
     assert.equal(moved(update(manifest, ...pools)), expected);
     assert.equal(moved(update(interrupted(manifest, ...pools), ...pools)), expected);
   });
+
+const BATCH = { ...SCALING, instanceType: 'c6i.large', groups: ['batch'] };
+const GPU = { ...SCALING, instanceType: 'g5.12xlarge', groups: ['gpu'] };
+
+for (const [what, before, after, expected] of [
+  ['an unrelated pool', BATCH, GPU, /^(-\d ?){2}$/],
+  ['the same pool with another type', BATCH, { ...BATCH, ...LARGE }, /^(±\d ?){2}$/],
+  ['the same pool with other groups', BATCH, { ...BATCH, groups: ['ci'] }, /^$/],
+  ['the same pool with a name', BATCH, { ...BATCH, name: 'batch' }, /^$/],
+  ['the same pool with another name', { ...BATCH, name: 'batch' }, { ...BATCH, name: 'jobs' }, /^$/],
+  [
+    'a similar pool with another name',
+    { ...BATCH, name: 'batch' },
+    { ...BATCH, ...LARGE, name: 'jobs' },
+    /^(-\d ?){2}$/,
+  ],
+  ['any pool with the same name', { ...BATCH, name: 'batch' }, { ...GPU, name: 'batch' }, /^(±\d ?){2}$/],
+] as const)
+  test(`a pool of two nodes is changed to ${what}`, () =>
+    assert.match(moved(update(zone([FIXED, { ...before, count: 2 }]), FIXED, after)), expected));
+
+test('a user can choose a pool by its name', () => {
+  const spec = specOf(FIXED, { ...BATCH, name: 'batch' });
+  assert.deepEqual([indexOfPool({ spec }, undefined, 'batch'), indexOfPool({ spec }, 0)], [1, 0]);
+  assert.throws(() => indexOfPool({ spec }, undefined, 'gpu'), /one of 0 \(t3.medium\), batch \(c6i.large\)/);
+  assert.throws(() => indexOfPool({ spec }, 0, 'batch'), /"poolName" is set/);
+});
 
 test('fixed pools keep their nodes when they get bounds and other labels', () => {
   const manifest = zone(

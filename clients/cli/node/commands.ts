@@ -6,7 +6,11 @@ import { commandAction, type Output } from '../../terminal/output.ts';
 import { addNodeConsoleCommand } from '../logs/console.ts';
 import { addNodeLogsCommand } from '../logs/commands.ts';
 import { parseWholeNumber } from '../shared/numbers.ts';
-import { setStartOperationAction, setHostScriptAction } from '../shared/operation-command.ts';
+import {
+  setStartOperationAction,
+  setHostScriptAction,
+  type InputAdapter,
+} from '../shared/operation-command.ts';
 import { bootLogOption, parseDuration, asText } from '../shared/operation-options.ts';
 
 const NODE = 'machine name (e.g. worker-2), instance id or Kubernetes node name';
@@ -24,9 +28,9 @@ export function addNodeCommands(program: CliCommand): void {
       .argument('<zone>', 'zone name')
       .option('--role <role>', 'worker, director (control plane) or border (edge)', 'worker')
       .option(
-        '--pool <number>',
-        'index of the worker node pool in the zone file, from 0 (required if there are several)',
-        parseWholeNumber,
+        '--pool <pool>',
+        'name of the worker node pool, or its index in the zone file from 0 (required if there are several)',
+        parsePool,
       )
       .option('--machine <name>', MACHINE)
       .option('--count <number>', 'number of machines to join, one at a time', parseWholeNumber, 1)
@@ -35,6 +39,7 @@ export function addNodeCommands(program: CliCommand): void {
       .example('node join zone03 --count 2', 'Add two worker nodes')
       .example('node join zone03 --role director', 'Add a control-plane node')
       .example('node join zone03 --log', 'Watch the new machine boot'),
+    withPoolName,
   );
 
   setHostScriptAction(
@@ -98,17 +103,23 @@ export function addNodeCommands(program: CliCommand): void {
       .argument('<zone>', 'zone name')
       .argument('<node>', NODE)
       .option(
-        '--pool <number>',
-        "index of the worker node pool in the zone file, from 0 (default: the old node's pool)",
-        parseWholeNumber,
+        '--pool <pool>',
+        "name of the worker node pool, or its index in the zone file from 0 (default: the old node's pool)",
+        parsePool,
       )
       .option('--force', FORCE)
       .option('--drain-deadline <duration>', DRAIN_DEADLINE, asText(parseDuration))
       .addOption(bootLogOption())
       .description('join a new node, then drain and remove the old one')
       .example('node replace zone03 worker-2'),
+    withPoolName,
   );
 }
+
+const parsePool = (text: string): number | string => (/^[a-z]/.test(text) ? text : parseWholeNumber(text));
+
+const withPoolName: InputAdapter = ({ pool }) =>
+  typeof pool === 'string' ? { pool: undefined, poolName: pool } : {};
 
 /** Reads labels as kubectl writes them. */
 function labelsOf(given: readonly string[]): Record<string, string | null> {

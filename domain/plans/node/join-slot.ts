@@ -112,11 +112,28 @@ export function chooseSlotInPool(about: ZoneOverview, pool: number, machine?: st
   ]);
 }
 
-export function chooseWorkerPool({ spec: { workers } }: ZoneOverview, pool?: number): number {
+export function chooseWorkerPool(
+  { spec: { workers } }: Pick<ZoneOverview, 'spec'>,
+  pool?: number | string,
+): number {
   if (pool === undefined && workers.length === 1) return 0;
-  if (pool !== undefined && workers[pool] !== undefined) return pool;
-  const pools = workers.map(({ instanceType }, at) => `${at} (${instanceType})`).join(', ');
+  const index = workers.findIndex(({ name }, at) => pool !== undefined && [at, name].includes(pool));
+  if (index >= 0) return index;
+  const pools = workers.map(({ name, instanceType }, at) => `${name ?? at} (${instanceType})`).join(', ');
   throw new InvalidInput('the node pool of the worker node', [
     { path: 'pool', value: pool, expected: `one of ${pools}` },
+  ]);
+}
+
+/** A user can name a pool, but a workflow's input has its index. */
+export function indexOfPool(
+  zone: Pick<ZoneOverview, 'spec'>,
+  pool: number | undefined,
+  name: string | undefined,
+): number | undefined {
+  if (name === undefined) return pool;
+  if (pool === undefined) return chooseWorkerPool(zone, name);
+  throw new InvalidInput('the node pool of the worker node', [
+    { path: 'pool', value: pool, expected: 'no value, because "poolName" is set' },
   ]);
 }

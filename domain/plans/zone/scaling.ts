@@ -29,6 +29,7 @@ export const PLACEHOLDER_FACTS: ZoneFacts = {
 export interface ScalingPool extends PoolBounds {
   /** The pool's index under `workers`. */
   readonly pool: number;
+  readonly name?: string;
   readonly instanceType: string;
   /** The number of nodes. */
   readonly size: number;
@@ -52,6 +53,7 @@ export const scalingPoolsOf = (
       ? [
           {
             pool,
+            ...(one.name !== undefined && { name: one.name }),
             instanceType: one.instanceType,
             size: members?.[pool]?.length ?? one.count,
             ...poolBounds(one),
@@ -105,8 +107,8 @@ export function scalingRangeOf(
   };
 }
 
-export const scalingPoolText = ({ pool, instanceType, size, min, max }: ScalingPool): string =>
-  `workers[${pool}]: ${size} × ${instanceType}, scales from ${min} to ${max}`;
+export const scalingPoolText = ({ pool, name, instanceType, size, min, max }: ScalingPool): string =>
+  `${name ?? `workers[${pool}]`}: ${size} × ${instanceType}, scales from ${min} to ${max}`;
 
 export function scalingLines(range: ScalingRange | undefined): string[] {
   if (range === undefined) return [];

@@ -1,5 +1,6 @@
-/** Follows pools, which have no names, from one version of a zone file to the next. */
+/** Follows pools from one version of a zone file to the next: by their names, and otherwise by their similarity. */
 import { isEqualJson } from '../../hash.ts';
+import { taintText } from '../../machines/taints.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import type { WorkerPool } from '../spec/machine-fields.ts';
 import { hasScalingPool, poolScales, withPoolSizes } from '../spec/pool-size.ts';
@@ -14,6 +15,7 @@ const WEIGHTS: Readonly<Record<string, number>> = {
   labels: 100,
   groups: 100,
   taints: 100,
+  name: 0,
   min: 1,
   max: 1,
   count: 1,
@@ -31,11 +33,43 @@ const distance = (one: WorkerPool, other: WorkerPool): number =>
     .filter((key) => !isEqualJson(valueOf(one, key), valueOf(other, key)))
     .reduce((sum, key) => sum + (WEIGHTS[key] ?? HARDWARE_WEIGHT), 0);
 
+/** What pods select a pool by. */
+const selectorsOf = ({ labels = {}, groups, taints = [] }: WorkerPool): string[] => [
+  ...Object.entries(labels).map(([key, value]) => `label ${key}=${value}`),
+  ...groups.map((group) => `group ${group}`),
+  ...taints.map((taint) => `taint ${taintText(taint)}`),
+];
+
+/** False if the pools have neither their machines nor their purpose in common. */
+function areRelated(one: WorkerPool, other: WorkerPool): boolean {
+  const [fewer = [], more = []] = [one, other].map(selectorsOf).toSorted((a, b) => a.length - b.length);
+  return (
+    one.instanceType === other.instanceType ||
+    (one.dataVolume !== undefined && other.dataVolume !== undefined) ||
+    (fewer.length === 0 ? more.length === 0 : fewer.every((selector) => more.includes(selector)))
+  );
+}
+
+/** How far apart two pools are, or `undefined` if the second cannot continue the first. */
+function gapBetween(old: WorkerPool, pool: WorkerPool, areOnlyPools: boolean): number | undefined {
+  if (old.name !== undefined && old.name === pool.name) return -1;
+  const apart = distance(old, pool);
+  if (areOnlyPools) return apart;
+  // A pool that has only changed its name keeps its nodes.
+  if (old.name !== undefined && pool.name !== undefined) return apart === 0 ? 0 : undefined;
+  return areRelated(old, pool) ? apart : undefined;
+}
+
 /** For each pool of `before`, its index in `after`, or `NO_POOL`. The most similar pools are paired first. */
 export function newPoolIndexes(before: ZoneSpec, after: ZoneSpec): number[] {
   const isSameLength = before.workers.length === after.workers.length;
   const pairs = before.workers
-    .flatMap((old, from) => after.workers.map((pool, to) => ({ from, to, apart: distance(old, pool) })))
+    .flatMap((old, from) =>
+      after.workers.flatMap((pool, to) => {
+        const apart = gapBetween(old, pool, isSameLength && after.workers.length === 1);
+        return apart === undefined ? [] : [{ from, to, apart }];
+      }),
+    )
     // A pool is more often edited in place than edited and moved.
     .map((pair) =>
       isSameLength && pair.apart > 0 && pair.from !== pair.to

@@ -17,6 +17,7 @@ import {
   spotSchema,
   poolAvailabilityZonesSchema,
   poolInstanceTypesSchema,
+  poolNameSchema,
   poolSecurityGroupsSchema,
   taintsSchema,
 } from './pool-fields.ts';
@@ -100,6 +101,7 @@ export const apiAccessSchema = z
   });
 
 const poolFields = z.strictObject({
+  name: poolNameSchema,
   ...hardware,
   instanceTypes: poolInstanceTypesSchema,
   spot: spotSchema,
@@ -197,6 +199,11 @@ export const workerPoolsSchema = z
   .refine((pools) => pools.length === 0 || pools.some(runsAnyPod), {
     error:
       'at least one pool that runs pods, with a count above 0 and no NoSchedule or NoExecute taint: add-ons and health checks need a node, so if that pool scales, its "min" must be above 0',
+  })
+  .superRefine((pools, context) => {
+    for (const [at, { name }] of pools.entries())
+      if (name !== undefined && pools.findIndex((other) => other.name === name) < at)
+        context.addIssue({ code: 'custom', path: [at, 'name'], message: 'a name that no other pool has' });
   })
   .meta({ description: 'Pools of worker nodes. At least one pool must have nodes that accept any pod.' });
 

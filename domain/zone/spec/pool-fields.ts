@@ -6,6 +6,16 @@ import { alsoWrittenAs } from '../../input/written-forms.ts';
 
 const MAX_OTHER_TYPES = 10;
 
+export const poolNameSchema = patternSchema(
+  /^[a-z][a-z0-9-]{0,30}$/,
+  'a name of at most 31 lower-case letters, digits and dashes that begins with a letter, e.g. "general"',
+)
+  .optional()
+  .meta({
+    description:
+      'Identifies the pool when the file changes. Adding it replaces no machine. Default: a changed pool continues the most similar old pool.',
+  });
+
 const otherTypes = z
   .array(instanceType, { error: 'a list of instance types, e.g. [m6a.large, m5.large]' })
   .min(1, { error: 'at least one instance type' })
