@@ -81,10 +81,11 @@ const SCOPES: readonly Scope[] = [
     ],
   },
   {
-    files: 'workflows/{zone/update-zone,zone/migrate-zone,etcd/etcd-restore,etcd/restore-directors}.ts',
+    files:
+      'workflows/{zone/create-zone,zone/update-zone,zone/migrate-zone,etcd/etcd-restore,etcd/restore-directors}.ts',
     deny: [
       /^\.\.\/(environment|etcd|image|lock|pki|recovery|service|zone)\//,
-      'These workflows replace machines, so they may import node/, but no other workflow folder.',
+      'These workflows join or replace machines, so they may import node/, but no other workflow folder.',
     ],
   },
   { files: 'workflows/compat/**' },

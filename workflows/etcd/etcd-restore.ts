@@ -22,7 +22,7 @@ import type { Kind } from '../../domain/resources/index.ts';
 import { etcdRevisionBumpForRestore } from '../../domain/plans/etcd/restore.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { finishEncryptingSecrets } from '../shared/encrypt-secrets.ts';
-import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../shared/joins.ts';
+import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../node/join/join.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
 import { registerDeferredBorders } from '../node/border.ts';
 import { joinMachine } from '../node/node-join.ts';

@@ -1,31 +1,40 @@
 /**
- * NodeJoin: adds one machine to an active zone. For a pool that grows and for spot replacements, see `join-batch.ts`.
+ * NodeJoin: adds machines to an active zone. Every operation that adds a machine to such a zone runs the same `STAGES`.
  *
- * 1. Check the API server and, for a director, that etcd can accept a member.
- * 2. Create the machine and its resources: instance, certificates, routes, memberships. Undo: delete them in reverse.
- * 3. Run the role's health check: a test pod (worker), API server and etcd (director), or the router (border).
- * 4. For a border, commit point: add it to the DNS records and the load balancer.
- * 5. For a worker, label the node and make it schedulable. Undo: taint it again.
+ * A policy says what happens if a machine fails:
+ *
+ * - `EveryMachineMustJoin`, for a plan that a user has approved: the operation's failure policy applies, and by default asks.
+ * - `AnyNodeMayJoin`, for a pool that grows and for spot replacements: try other availability zones, and go on without the node.
  */
 import { patched } from '@temporalio/workflow';
-import { operations } from '../../domain/operations.ts';
-import { requireOutput } from '../../domain/plan.ts';
+import { operations, type InputOf } from '../../domain/operations.ts';
+import type { NodeJoinResult } from '../../domain/operations/node.ts';
 import type { JoinPlan } from '../../domain/plans/node/join.ts';
-import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { addBorderToTraffic, checkRouterHealth } from './border.ts';
-import { checkDirectorHealth, checkEtcdAcceptsMember, whyDirectorIsNeeded } from './director.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
-import {
-  checkWorkerNodeHealth,
-  waitForApiServer,
-  launchMachines,
-  makeNodesSchedulable,
-} from '../shared/joins.ts';
-import type { NodeJoinResult } from '../../domain/operations/node.ts';
-import { joinTogether } from '../compat/join-together.ts';
-import { forgetStepsOfEarlierRuns, joinBatch, resumeBatch, type BatchProgress } from './join-batch.ts';
+import { AnyNodeMayJoin, forgetStepsOfEarlierRuns, type BatchProgress } from './join/any-node.ts';
+import { addBordersToTraffic, checkMachineHealth, checkZoneAcceptsMachines } from './join/checks.ts';
+import { EveryMachineMustJoin } from './join/every-machine.ts';
+import type { Join, StageName, ZoneLocation } from './join/join.ts';
+
+const STAGES: Readonly<Record<StageName, (join: Join) => Promise<void>>> = {
+  /** The API server is ready and, for a director, etcd can accept a member. */
+  prepare: checkZoneAcceptsMachines,
+  /** Create the instances and their volumes. Undo, as for each later resource: delete them in reverse. */
+  launch: (join) => join.launch(),
+  /** Create their routes and memberships while they boot. */
+  connect: (join) => join.createForAll({ except: ['machine-certificates', 'node', 'node-admission'] }),
+  /** Sign their certificates, and wait for the Node objects. The nodes stay tainted. */
+  register: (join) => join.createForEach({ except: ['node-admission'] }),
+  /** A test pod answers on a worker node, the API server and etcd on a director, and the router on a border. */
+  check: (join) => join.checkEach((machine, wait) => checkMachineHealth(join, machine, wait)),
+  /** Add a border to DNS and the load balancer, which is a commit point. Label a worker node, and make it schedulable. */
+  async admit(join) {
+    await addBordersToTraffic(join);
+    await join.createForEach({ except: [] });
+  },
+};
 
 export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
   runOperation(operations.NodeJoin, raw, {
@@ -34,38 +43,43 @@ export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
       const names = [plan, ...(plan.others ?? [])].map(({ machine }) => machine.name).join(', ');
       return { plan, hash: plan.hash, action: `join ${names} to ${plan.domain}` };
     },
-    apply(operation: Operation<BatchProgress>, input, plan) {
-      if (plan.alternatives && patched('join-with-alternatives')) return joinBatch(operation, input, plan);
-      return plan.others?.length
-        ? joinTogether(operation, input, [plan, ...plan.others])
-        : joinMachine(operation, input, plan);
-    },
-    resume: resumeBatch,
+    apply: (operation: Operation<BatchProgress>, input, plan) =>
+      plan.alternatives && patched('join-with-alternatives')
+        ? joinAnyNode(AnyNodeMayJoin.begin(operation, input, plan))
+        : joinMachine(operation, input, plan, ...(plan.others ?? [])),
+    resume: (operation, input: InputOf<'NodeJoin'>, progress) =>
+      joinAnyNode(AnyNodeMayJoin.resume(operation, input, progress)),
     afterFailure: forgetStepsOfEarlierRuns,
   });
 
-/** Joins one machine to the zone according to an approved plan. Used by NodeJoin and for replacement machines. */
+/** Runs the stages from the join's `nextStage` to the end, or until it reaches `stopBefore`. */
+export async function runStages(join: Join, stopBefore?: StageName): Promise<void> {
+  const names = Object.keys(STAGES) as StageName[];
+  for (const name of names.slice(names.indexOf(join.nextStage), stopBefore && names.indexOf(stopBefore))) {
+    await join.enter(name);
+    await STAGES[name](join);
+  }
+}
+
+/** Joins the machines of approved plans. The result describes the first. */
 export async function joinMachine(
   operation: Operation,
-  place: { readonly zone: string; readonly bucket: string },
-  plan: JoinPlan,
+  zone: ZoneLocation,
+  ...plans: readonly [JoinPlan, ...JoinPlan[]]
 ): Promise<NodeJoinResult> {
-  const refs = new Map(Object.entries(plan.uses));
-  await waitForApiServer(operation, place.zone);
-  await checkEtcdAcceptsMember(operation, plan);
-  const { name: machine, role, privateIp } = plan.machine;
-  if (role === 'director') operation.guardRollback(() => whyDirectorIsNeeded(operation, plan));
-  const launched = await launchMachines(operation, place, plan.steps, refs);
-  const instanceId = requireOutput(launched.refs, instanceStep(machine));
-  const answered = await checkWorkerNodeHealth(operation, plan, launched.refs);
-  if (role === 'director') await checkDirectorHealth(operation, plan);
-  if (role === 'border') {
-    const border = { ...place, domain: plan.domain, machine };
-    await checkRouterHealth(operation, border, instanceId);
-    await operation.passCommitPoint(`${machine} receives traffic`, () =>
-      addBorderToTraffic(operation, launched.ledger, border),
-    );
-  }
-  await makeNodesSchedulable(operation, plan.steps, launched);
-  return { zone: place.zone, machine, instanceId, privateIp, ...(answered && { answered }) };
+  const join = EveryMachineMustJoin.ofPlans(operation, zone, plans);
+  await runStages(join);
+  return join.result();
 }
+
+/** Runs the remaining stages for several worker nodes, and commits. No node is schedulable until all are healthy. */
+export async function joinWorkerNodes(join: EveryMachineMustJoin): Promise<void> {
+  await runStages(join);
+  join.operation.commit(`${join.names().join(', ')} have joined`);
+}
+
+const joinAnyNode = (join: AnyNodeMayJoin): Promise<NodeJoinResult> =>
+  join.operation.withFailurePolicy('roll-back', async () => {
+    await runStages(join);
+    return join.commit();
+  });

@@ -7,6 +7,7 @@ import type { InputOf } from '../../domain/operations.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
+import { unlessFailing } from './drain.ts';
 
 /** Notes which workloads are healthy. Returns `undefined` if the zone's border is too old for that. */
 export async function readWorkloadBaseline(
@@ -43,19 +44,39 @@ const isUnregistered = (error: unknown): boolean =>
   error.cause instanceof ApplicationFailure &&
   error.cause.type === UNREGISTERED_ACTIVITY;
 
+const HEALTH_TIMEOUT_MS = 10 * MINUTE;
+/** Most pods are ready within this time. */
+const FIRST_WAIT_MS = MINUTE;
+
+const waiting = (zone: string, giveUpMs: number) => ({
+  what: 'the workloads to be healthy again',
+  giveUpMs,
+  cancelsAtOnce: true as const,
+  zone,
+});
+
+/** Waits a short time, and asks nothing. */
+export async function areWorkloadsHealthySoon(
+  operation: Operation,
+  { zone, healthTimeoutMs = HEALTH_TIMEOUT_MS }: InputOf<'UpdateZone'>,
+  baseline: WorkloadBaseline,
+): Promise<boolean> {
+  const options = {
+    ...waiting(zone, Math.min(healthTimeoutMs, FIRST_WAIT_MS)),
+    then: 'it goes on waiting without the zone lock, so that pools can grow',
+  };
+  const healthy = operation.waitOrThrow['workloads.healthy'](baseline, options).then(() => true);
+  return (await unlessFailing(healthy)) ?? false;
+}
+
 /** Waits until the workloads that were healthy are healthy again. The failure names those that are not. */
 export async function waitForWorkloads(
   operation: Operation,
-  { zone, healthTimeoutMs = 10 * MINUTE }: InputOf<'UpdateZone'>,
+  { zone, healthTimeoutMs = HEALTH_TIMEOUT_MS }: InputOf<'UpdateZone'>,
   baseline: WorkloadBaseline,
 ): Promise<void> {
   await operation.skippable('these workloads', () =>
-    operation.waitFor['workloads.healthy'](baseline, {
-      what: 'the workloads to be healthy again',
-      giveUpMs: healthTimeoutMs,
-      cancelsAtOnce: true,
-      zone,
-    }),
+    operation.waitFor['workloads.healthy'](baseline, waiting(zone, healthTimeoutMs)),
   );
 }
 

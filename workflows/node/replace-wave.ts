@@ -8,14 +8,14 @@
  */
 import type { StepOutputs } from '../../domain/plan.ts';
 import type { ResourceRef } from '../../domain/zone/state/zone-manifest.ts';
-import { checkWorkerNodeHealth, waitForApiServer } from '../shared/joins.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
 import { deleteMachineFilesFromStore, readManifestEntries } from '../shared/resources.ts';
 import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { readPlanItem } from '../runtime/plan.ts';
-import { applyPlan } from '../runtime/steps.ts';
 import { deleteMachineResources } from './delete-machine.ts';
+import { EveryMachineMustJoin } from './join/every-machine.ts';
+import { joinWorkerNodes, runStages } from './node-join.ts';
 import { describeLiveMachine, emptyMachine, type RemoveMachineInput } from './remove-machine.ts';
 
 interface Wave {
@@ -81,27 +81,28 @@ export async function forgetUndoneMachines(
   if (gone.length > 0) await createManifestEditor(operation, input).forget(gone);
 }
 
-async function createMachines(operation: Operation, input: RemoveMachineInput, { index }: Wave) {
-  const { steps, uses } = await readPlanItem(operation, 'UpdateZone', 'waveJoins', index);
-  await waitForApiServer(operation, input.zone);
-  const ledger = createManifestEditor(operation, input, steps);
-  await ledger.hold();
-  const first = steps.filter(({ kind }) => kind !== 'node-admission');
-  return applyPlan(operation, first, { ledger, refs: new Map(Object.entries(uses)) });
+async function readJoin(operation: Operation, { index, hash }: Wave) {
+  const { machines, steps, uses } = await readPlanItem(operation, 'UpdateZone', 'waveJoins', index);
+  return { machines: machines.map((machine) => ({ machine, hash })), steps, refs: Object.entries(uses) };
 }
 
-async function admitNodes(
-  operation: Operation,
-  input: RemoveMachineInput,
-  { index, hash }: Wave,
-  refs: StepOutputs,
-) {
-  const { machines, steps } = await readPlanItem(operation, 'UpdateZone', 'waveJoins', index);
-  const ledger = createManifestEditor(operation, input, steps);
-  await ledger.hold();
-  await forAll(operation, machines, (machine) => checkWorkerNodeHealth(operation, { machine, hash }, refs));
-  await applyPlan(operation, steps, { ledger, refs });
-  operation.commit(`${machines.map(({ name }) => name).join(', ')} have joined`);
+async function createMachines(operation: Operation, input: RemoveMachineInput, wave: Wave) {
+  const join = new EveryMachineMustJoin(operation, input, await readJoin(operation, wave));
+  await runStages(join, 'check');
+  return join.refs;
+}
+
+async function admitNodes(operation: Operation, input: RemoveMachineInput, wave: Wave, refs: StepOutputs) {
+  const join = new EveryMachineMustJoin(operation, input, {
+    ...(await readJoin(operation, wave)),
+    refs,
+    nextStage: 'check',
+  });
+  try {
+    await joinWorkerNodes(join);
+  } finally {
+    await Promise.allSettled(join.checks);
+  }
 }
 
 async function drainNodes(operation: Operation, input: RemoveMachineInput, { index }: Wave) {

@@ -29,7 +29,9 @@ import { storePlanAndReturnSummary, readPlanItem, readPlanSection, makePlan } fr
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong, collapseFinishedSteps } from '../runtime/continue-as-new.ts';
 import { applyPlan, type ApplyPlanOptions } from '../runtime/steps.ts';
-import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../shared/joins.ts';
+import { EveryMachineMustJoin } from '../node/join/every-machine.ts';
+import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../node/join/join.ts';
+import { joinWorkerNodes } from '../node/node-join.ts';
 import { createManifestWriter, type ManifestWriter } from '../shared/zone-manifest.ts';
 import { applyResources } from './apply-resources.ts';
 import { applyBackupsChange } from '../shared/backup-settings.ts';
@@ -145,7 +147,8 @@ async function joinRemainingWorkerNodes(
     const checkpoint = { active: { ...active, done } };
     await continueAsNewIfHistoryIsLong(operation, checkpoint, MAX_HISTORY_EVENTS_BEFORE_JOIN);
     const batch = await readPlanItem(operation, 'CreateZone', 'waves', done);
-    await joinWorkerNodeBatch(operation, place, { ...batch, hash: active.hash }, refs);
+    const machines = batch.machines.map((machine) => ({ machine, hash: active.hash }));
+    await joinWorkerNodes(new EveryMachineMustJoin(operation, place, { machines, steps: batch.steps, refs }));
   }
   return active.result;
 }

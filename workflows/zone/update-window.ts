@@ -39,17 +39,18 @@ export async function beginInWindow(
 }
 
 /**
- * Waits for a later window. Returns a new summary if the rest of the machine changes had to be planned again.
+ * Runs a wait that gives up the zone lock. Returns a new summary if the rest of the machine changes had to be planned again.
  *
  * @param done the number of finished machine changes
  */
-export async function resumeInWindow(
+export async function replanAfter(
   operation: Operation,
   input: Input,
-  { window, opensMs, done }: { readonly window: string; readonly opensMs: number; readonly done: number },
+  done: number,
+  wait: () => Promise<void>,
 ): Promise<ZoneUpdatePlanSummary | undefined> {
   const before = await readAssumptions(operation, done);
-  await waitForWindow(operation, window, opensMs);
+  await wait();
   const changed = await changedSince(operation, before, done);
   if (changed.length === 0) return undefined;
   refuseChanges(patched(REPLANS_REST) ? changed.filter(isFixed) : changed);

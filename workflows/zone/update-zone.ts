@@ -11,6 +11,7 @@
  * 4. Encrypt the stored Secrets, if the zone file turns that on: see `shared/encrypt-secrets.ts`.
  * 5. Apply changed `resources`, and revoke what the old settings needed: see `update-settings.ts`.
  *
+ * In a zone with pools that scale, a long wait for workloads gives up the zone lock, because their pods may need a node.
  * With a maintenance window, the update waits without the zone lock before steps 1 and 4, and before each machine or wave.
  * If a repair has replaced machines meanwhile, it plans its machine changes again: see `update-window.ts`.
  *
@@ -31,11 +32,12 @@ import {
   isHistoryLong,
   collapseFinishedSteps,
 } from '../runtime/continue-as-new.ts';
-import { MAX_HISTORY_EVENTS_BEFORE_JOIN, joinWorkerNodeBatch } from '../shared/joins.ts';
+import { EveryMachineMustJoin } from '../node/join/every-machine.ts';
+import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../node/join/join.ts';
 import { updateResource, createManifestEditor } from '../shared/zone-manifest.ts';
 import { finishSettingsUpdate, startSettingsUpdate } from './update-settings.ts';
 import { relabelNode } from '../node/label-node.ts';
-import { joinMachine } from '../node/node-join.ts';
+import { joinMachine, joinWorkerNodes } from '../node/node-join.ts';
 import { describeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 import { finishEncryptingSecrets, startEncryptingSecrets } from '../shared/encrypt-secrets.ts';
@@ -44,20 +46,22 @@ import { applyBackupsChange } from '../shared/backup-settings.ts';
 import { updateOutsideAccess } from './outside-access.ts';
 import type { WorkloadBaseline } from '../../activities/node/workload-queries.ts';
 import {
+  areWorkloadsHealthySoon,
   readWorkloadBaseline,
   taintOutdatedNodes,
   untaintNodes,
   waitForWorkloads,
 } from '../node/protect-workloads.ts';
 import { forgetUndoneMachines, replaceWave, type WaveProgress } from '../node/replace-wave.ts';
-import { closedUntil } from '../runtime/maintenance-window.ts';
+import { closedUntil, waitForWindow } from '../runtime/maintenance-window.ts';
 import { checkEarlierWave, recordUncheckedWave } from './unchecked-wave.ts';
-import { beginInWindow, resumeInWindow } from './update-window.ts';
+import { beginInWindow, replanAfter } from './update-window.ts';
 import { removeMachine } from '../node/node-remove.ts';
 import type { UpdateZoneResult } from '../../domain/operations/zone.ts';
 import { replacesOnlyDirector } from '../../domain/plans/zone/director-fallback.ts';
 import { checkDirectorHealth } from '../node/director.ts';
 import { replaceOnlyDirector } from '../node/replace-only-director.ts';
+import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
 import { poolWatchesOf } from '../../domain/plans/zone/watches.ts';
 
 type Input = InputOf<'UpdateZone'>;
@@ -136,7 +140,8 @@ async function changeMachines(
   input: Input,
   { outline, done, wave }: Checkpoint,
 ): Promise<ZoneUpdatePlanSummary> {
-  let at = wave ? await replaceWorkerNodes(operation, input, { outline, done, wave }) : done;
+  let at = done;
+  if (wave) ({ outline, done: at } = await replaceWorkerNodes(operation, input, { outline, done, wave }));
   while (at < outline.moves.length) {
     const isBatch = addedAt(outline, at) > 1;
     if (at > done || isBatch) {
@@ -149,7 +154,8 @@ async function changeMachines(
     }
     if (input.window !== undefined) outline = await continueInWindow(operation, input, { outline, done: at });
     if (at === outline.moves.length) break;
-    if (isInWave(outline, at)) at = await replaceWorkerNodes(operation, input, { outline, done: at });
+    if (isInWave(outline, at))
+      ({ outline, done: at } = await replaceWorkerNodes(operation, input, { outline, done: at }));
     else {
       const added = addedAt(outline, at);
       await (added > 1
@@ -186,12 +192,12 @@ const triesSettings = ({ fallbackMove = -1, kubernetes }: ZoneUpdatePlanSummary,
 const isInWave = ({ waves = [] }: ZoneUpdatePlanSummary, at: number): boolean =>
   waves.some(({ from, to }) => from <= at && at < to);
 
-/** Runs the wave that starts after `done` machine changes, checks the workloads, and returns the new `done`. */
+/** Runs the wave that starts after `done` machine changes, and checks the workloads. */
 async function replaceWorkerNodes(
   operation: Update,
   input: Input,
   { outline, done, wave }: Checkpoint,
-): Promise<number> {
+): Promise<Checkpoint> {
   const { waves = [], moves, hash } = outline;
   const baseline = wave?.baseline ?? (await baselineOfWave(operation, input, { outline, done }));
   if (baseline && !isTainted(operation)) {
@@ -215,10 +221,31 @@ async function replaceWorkerNodes(
   else await runMove(operation, input, outline, done);
   // A node that keeps its data volume joins last, and must stay if the check fails.
   if (moves[done]?.join === moves[done]?.remove) operation.commit(`${moves[done]?.join} has joined`);
-  if (baseline) await waitForWorkloads(operation, input, baseline);
+  const next = { outline, done: done + size };
+  if (baseline && hasScalingPool(input.spec) && patched(WAITS_WITHOUT_LOCK)) {
+    if (!(await areWorkloadsHealthySoon(operation, input, baseline)))
+      return { ...next, outline: await waitForWorkloadsWithoutLock(operation, input, next, baseline) };
+  } else if (baseline) await waitForWorkloads(operation, input, baseline);
   if (isRecorded) await recordUncheckedWave(operation, input);
-  return done + size;
+  return next;
 }
+
+/** Patch id. Older runs keep the zone lock while they wait for workloads, and while they ask about them. */
+const WAITS_WITHOUT_LOCK = 'update-waits-without-lock';
+
+const waitForWorkloadsWithoutLock = (
+  operation: Update,
+  input: Input,
+  progress: Checkpoint,
+  baseline: WorkloadBaseline,
+): Promise<ZoneUpdatePlanSummary> =>
+  pauseBetweenMachines(operation, input, progress, () =>
+    replanAfter(operation, input, progress.done, async () => {
+      await operation.withoutLock(() => waitForWorkloads(operation, input, baseline));
+      await createManifestEditor(operation, input).hold();
+      await recordUncheckedWave(operation, input);
+    }),
+  );
 
 /** Patch id. Older runs do not write their waves to the zone manifest. */
 const RECORDS_WAVES = 'update-records-waves';
@@ -255,13 +282,25 @@ async function continueInWindow(
   const { window } = input;
   const opensMs = window === undefined ? undefined : await closedUntil(operation, window);
   if (window === undefined || opensMs === undefined) return outline;
+  return pauseBetweenMachines(operation, input, { outline, done }, () =>
+    replanAfter(operation, input, done, () => waitForWindow(operation, window, opensMs)),
+  );
+}
+
+/** @param wait gives up the zone lock for a while, and returns a new summary if it had to plan the rest again */
+async function pauseBetweenMachines(
+  operation: Update,
+  input: Input,
+  { outline, done }: Checkpoint,
+  wait: () => Promise<ZoneUpdatePlanSummary | undefined>,
+): Promise<ZoneUpdatePlanSummary> {
   operation.commit(`${done} of ${outline.moves.length} machine changes are finished`);
   // An abort could not remove the taints without the lock.
   if (isTainted(operation)) await taintOutdatedNodes(operation, input.zone, []);
   taintedInThisRun = false;
   // An abort could not change the zone manifest without the lock either.
   hasUntriedSettings = false;
-  const revised = await resumeInWindow(operation, input, { window, opensMs, done });
+  const revised = await wait();
   if ((revised ?? outline).moves.slice(done).some(({ remove }) => remove?.startsWith('director-')))
     await backUpEtcd(operation, input);
   await createManifestEditor(operation, input).hold();
@@ -345,10 +384,8 @@ async function addWorkerNodes(
   const read = Array.from({ length: count }, (_, at) =>
     readPlanItem(operation, 'UpdateZone', 'moves', from + at),
   );
-  const joins = (await Promise.all(read)).flatMap(({ join = [] }) => join);
-  const [machines, steps] = [joins.map(({ machine }) => machine), joins.flatMap((join) => join.steps)];
-  const refs = new Map(joins.flatMap(({ uses }) => Object.entries(uses)));
-  await joinWorkerNodeBatch(operation, input, { machines, steps, hash }, refs);
+  const joins = (await Promise.all(read)).flatMap(({ join }) => (join ? { ...join, hash } : []));
+  await joinWorkerNodes(EveryMachineMustJoin.ofPlans(operation, input, joins));
 }
 
 /** Joins, removes or replaces one machine. A replacement joins first, unless it reuses the old machine's address. */

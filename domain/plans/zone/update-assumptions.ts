@@ -55,4 +55,4 @@ export function assumptionsOfUpdate(
 }
 
 export const cannotContinueUpdate = (why: string): string =>
-  `Cannot continue the update: ${why} while it waited for its window; run "zonewright zone update" again to plan the rest`;
+  `Cannot continue the update: ${why} while it waited without the zone lock; run "zonewright zone update" again to plan the rest`;

@@ -320,6 +320,19 @@ decisionTable({ type: 'NodeJoin', world: scaling, input: scaleUp }, [
     then: 'Aborted',
   },
   {
+    when: 'no node registers within the time that the pool watch allows',
+    input: { scaleUp: { ...inSecond.scaleUp, giveUpMs: 300_000 } },
+    answers: { 'node.create': fails('NotYet') },
+    then: 'GaveUp',
+    message: /no node of the batch became healthy within 5 min/,
+  },
+  {
+    when: 'the nodes are healthy within the time that the pool watch allows',
+    input: { scaleUp: { ...inSecond.scaleUp, giveUpMs: 300_000 } },
+    then: 'done',
+    left: partsOf(1, 4),
+  },
+  {
     when: 'the pool has a fixed size',
     input: { pool: 0 },
     then: 'Conflict',

@@ -244,3 +244,37 @@ for (const [closedAt, what, meanwhile, size] of [
     assert.equal(end.type, 'done', end.message);
     assert.deepEqual(end.instanceTypes, Array(size).fill('m6i.large'));
   });
+
+/** The workloads are unhealthy after the first wave, until the update has given up the zone lock and `meanwhile` has run. */
+async function updateBesideScaling(meanwhile, choices = {}) {
+  const bounds = { min: 1, max: 9 };
+  const world = activeZone({
+    ...withWorkers(3),
+    workers: [{ instanceType: 't3.medium', count: 3, ...bounds }],
+  });
+  let [isHealthy, isPausing] = [false, false];
+  const answers = {
+    'update.assumptions': () => {
+      isPausing = true;
+      return DEFAULT_REPLY;
+    },
+    'workloads.healthy': () => {
+      isHealthy ||= isPausing && meanwhile(world);
+      if (!isHealthy) fails('NotYet', 'Deployment shop/cart has 2 of 9 pods ready').throw();
+    },
+  };
+  return { ...(await update(3, 1, { world, bounds, answers, choices })), world };
+}
+
+test('lets a pool grow while it waits for workloads, and plans the rest around the new nodes', async () => {
+  const end = await updateBesideScaling((world) => Boolean(joinNodes(world, 0, 0)));
+  assert.equal(end.type, 'done', end.message);
+  assert.deepEqual([end.workers, end.result.removed.length, end.tainted], [5, 3, [3, 0, 2]]);
+  assert.equal(end.world.manifest.uncheckedWave, undefined);
+});
+
+test('asks about workloads without the zone lock, and remembers the wave if it ends there', async () => {
+  const { type, tainted, world } = await updateBesideScaling(() => false);
+  assert.deepEqual([type, tainted], ['GaveUp', [3, 0]]);
+  assert.ok(world.manifest.uncheckedWave);
+});
