@@ -14,6 +14,7 @@ import type { Bench } from './bench.ts';
 import { attachedBackup } from './benches/attached-backup.ts';
 import { application } from './benches/application.ts';
 import { autoscaling } from './benches/autoscaling.ts';
+import { scalingDecision } from './benches/scaling-decision.ts';
 import { assessment } from './benches/assessment.ts';
 import { ingress } from './benches/ingress.ts';
 
@@ -26,6 +27,7 @@ export const BENCHES: readonly Bench[] = [
   largeRoll,
   waves,
   autoscaling,
+  scalingDecision,
   badRelease,
   application,
   ingress,

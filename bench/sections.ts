@@ -203,6 +203,17 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
       'A Deployment of one pod selects a pool that has no node. The time runs from `kubectl apply` until `kubectl rollout status` returns, and the new node is a machine that boots. The baseline is the workflow of `node join` in another pool of the same zone, without the start of the CLI. The target is a difference of at most 15 s. No other join is running; a pod that arrives during a join waits for that join first.',
     tables: [list('', same('until the pod is ready', 'a manual join', 'difference'))],
   },
+  'scaling-decision': {
+    method:
+      'The time that a border computes for one report of demand, without reading the cluster. There are 20 pods for each node, in workloads of ten that each have requests of their own. A third of the workloads spread over availability zones, and a third keep their pods on different nodes. The target is 1 s for 500 nodes.',
+    tables: [
+      rowPerGroup(
+        '',
+        same('125 nodes', '250 nodes', '500 nodes', '1000 nodes'),
+        same('all nodes underused', 'a tenth of the pods pending', 'all pods pending'),
+      ),
+    ],
+  },
   'large-roll': {
     method:
       'The method of [hollow-roll](#hollow-roll), with 500 instances and without Argo Rollouts. The scheduler binds 50 pods per second, which limits both rollouts. A Deployment stops old pods while it starts new ones. A roll keeps them until the commit, and writes to pods more often, for the readiness gate. That work fills both cores, and each of its four batches waits for the previous batch.',

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Context } from '@temporalio/activity';
 import { assessDemand, type Demand, type DemandQuery } from '../../domain/autoscaling/decisions.ts';
+import { createNewRoomMarker } from '../../domain/autoscaling/new-room.ts';
 import { HOUR } from '../../domain/durations.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import type { KubernetesApis } from '../cloud/kubernetes/pods.ts';
@@ -22,7 +23,7 @@ const SNAPSHOT_SHARE = 0.05;
 /** Longer than the activity runs, so it never heartbeats: Temporal Cloud bills every heartbeat. */
 const HEARTBEAT_MS = HOUR;
 
-export const demandQueries = (access: KubernetesAccess) => ({
+export const demandQueries = (access: KubernetesAccess, markNewRoom = createNewRoomMarker()) => ({
   /** Polls until the demand for nodes differs from `known`, or `limitMs` has passed. */
   'demand.watch': asActivity(
     'watch the demand for nodes',
@@ -35,7 +36,7 @@ export const demandQueries = (access: KubernetesAccess) => ({
         pending = await settledPendingPods(cluster, before, signal);
         const began = Date.now();
         if (pending === before && began < nextAt) continue;
-        const snapshot = await readClusterSnapshot(cluster);
+        const snapshot = markNewRoom(await readClusterSnapshot(cluster), Date.now());
         const demand = assessDemand(query, snapshot);
         const hasJustBegun = pending === '' && snapshot.pending.length > 0;
         if ((demand.fingerprint !== known && !hasJustBegun) || Date.now() >= end) return demand;

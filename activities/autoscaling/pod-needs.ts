@@ -1,21 +1,11 @@
 /** Reads from a pod's spec what the pod needs of a node. */
-import type {
-  V1Container,
-  V1NodeSelector,
-  V1PersistentVolume,
-  V1Pod,
-  V1PodSpec,
-} from '@kubernetes/client-node';
-import {
-  AVAILABILITY_ZONE_LABEL,
-  combineResources,
-  type PodNeeds,
-  type Resources,
-} from '../../domain/zone/kubernetes/pod-fit.ts';
+import type { V1Container, V1NodeSelector, V1Pod, V1PodSpec } from '@kubernetes/client-node';
+import { combineResources, type PodNeeds, type Resources } from '../../domain/zone/kubernetes/pod-fit.ts';
 import { quantityValue } from '../../domain/quantities.ts';
-import { selectorMatches, type LabelSelector } from '../../domain/zone/kubernetes/disruption-budgets.ts';
+import type { LabelSelector } from '../../domain/zone/kubernetes/disruption-budgets.ts';
+import { volumeClaimsOf, type VolumesByClaim } from '../cloud/kubernetes/persistent-volumes.ts';
 
-type Pod = Pick<V1Pod, 'metadata' | 'spec'>;
+export type Pod = Pick<V1Pod, 'metadata' | 'spec'>;
 
 export const parseResources = (quantities: Readonly<Record<string, string>> = {}): Resources =>
   Object.fromEntries(Object.entries(quantities).map(([name, amount]) => [name, quantityValue(amount)]));
@@ -44,41 +34,22 @@ const choicesOf = ({ nodeSelectorTerms }: V1NodeSelector): LabelSelector[] =>
     matchExpressions: [...matchExpressions, ...matchFields],
   }));
 
-/** The selectors by which a pod keeps away from pods like itself. */
-const selfAntiAffinities = ({ metadata, spec }: Pod, topology: string): LabelSelector[] =>
-  (spec?.affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? [])
-    .flatMap(({ topologyKey, labelSelector }) => (topologyKey === topology && labelSelector) || [])
-    .filter((selector) => selectorMatches(selector, metadata?.labels ?? {}));
+/** The pod's node selector and required node affinity. */
+export function nodeSelectorsOf({ spec }: Pod): PodNeeds['selectors'] {
+  const affinity = spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
+  return [[{ matchLabels: spec?.nodeSelector ?? {} }], ...(affinity ? [choicesOf(affinity)] : [])];
+}
 
-export const spreadsOverAvailabilityZones = (pod: Pod): boolean =>
-  selfAntiAffinities(pod, AVAILABILITY_ZONE_LABEL).length > 0 ||
-  (pod.spec?.topologySpreadConstraints ?? []).some(
-    (one) => one.topologyKey === AVAILABILITY_ZONE_LABEL && one.whenUnsatisfiable === 'DoNotSchedule',
+export function podNeeds(pod: Pod, volumes: VolumesByClaim): PodNeeds {
+  const { spec = { containers: [] } } = pod;
+  const ofVolumes = volumeClaimsOf(pod).flatMap(
+    (claim) => volumes.get(claim)?.spec?.nodeAffinity?.required ?? [],
   );
-
-/** @param volumes the bound PersistentVolumes, by the namespace and name of their claims */
-export function podNeeds(pod: Pod, volumes: ReadonlyMap<string | undefined, V1PersistentVolume>): PodNeeds {
-  const { metadata, spec = { containers: [] } } = pod;
-  const affinities = [
-    spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution,
-    ...(spec.volumes ?? []).map(
-      ({ persistentVolumeClaim: claim }) =>
-        claim && volumes.get(`${metadata?.namespace}/${claim.claimName}`)?.spec?.nodeAffinity?.required,
-    ),
-  ];
   const hostPorts = spec.containers.flatMap(({ ports = [] }) => ports.filter(({ hostPort }) => hostPort));
   return {
     requests: effectiveRequests(spec),
     tolerations: spec.tolerations ?? [],
-    selectors: [
-      [{ matchLabels: spec.nodeSelector ?? {} }],
-      ...affinities.filter((one) => one !== undefined).map(choicesOf),
-    ],
-    exclusive: [
-      ...hostPorts.map(({ protocol, hostPort }) => `${protocol} ${hostPort}`),
-      ...selfAntiAffinities(pod, 'kubernetes.io/hostname').map((one) =>
-        JSON.stringify([metadata?.namespace, one]),
-      ),
-    ],
+    selectors: [...nodeSelectorsOf(pod), ...ofVolumes.map(choicesOf)],
+    exclusive: hostPorts.map(({ protocol, hostPort }) => `${protocol} ${hostPort}`),
   };
 }

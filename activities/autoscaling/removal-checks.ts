@@ -5,8 +5,10 @@ import { dataStoredOnNode } from '../cloud/kubernetes/persistent-volumes.ts';
 import { summarizePod } from '../cloud/kubernetes/pods.ts';
 import { servicePlacementLabelKey } from '../../domain/zone/spec/node-labels.ts';
 
-/** Charts already set these annotations for Kubernetes' Cluster Autoscaler. */
+/** Charts already set these annotations for Kubernetes' Cluster Autoscaler and for Karpenter. */
 const SAFE_TO_EVICT = 'cluster-autoscaler.kubernetes.io/safe-to-evict';
+const SAFE_TO_EVICT_VOLUMES = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
+const DO_NOT_DISRUPT = 'karpenter.sh/do-not-disrupt';
 const SCALE_DOWN_DISABLED = 'cluster-autoscaler.kubernetes.io/scale-down-disabled';
 
 const isPinned = ({ spec }: V1Pod, service: string): boolean =>
@@ -18,16 +20,24 @@ const isPinned = ({ spec }: V1Pod, service: string): boolean =>
 
 export function whyPodKeepsNode(pod: V1Pod): string | undefined {
   const view = summarizePod(pod);
-  const safeToEvict = pod.metadata?.annotations?.[SAFE_TO_EVICT];
+  const { [SAFE_TO_EVICT]: safeToEvict, [DO_NOT_DISRUPT]: doNotDisrupt } = pod.metadata?.annotations ?? {};
   if (!needsEviction(view)) return undefined;
   if (view.controller === undefined) return `no controller would recreate ${view.pod}`;
   if (view.service && isPinned(pod, view.service)) return `service ${view.service} is placed on it`;
+  if (doNotDisrupt === 'true') return `${view.pod} is annotated with ${DO_NOT_DISRUPT}`;
   if (safeToEvict === 'true') return undefined;
   if (safeToEvict === 'false') return `${view.pod} is annotated as not safe to evict`;
   if (view.controller === 'Job') return `the Job of ${view.pod} has not finished`;
-  if (pod.spec?.volumes?.some(({ emptyDir }) => emptyDir && emptyDir.medium !== 'Memory'))
-    return `it holds an emptyDir volume of ${view.pod}`;
-  const [path] = dataStoredOnNode('', [pod], []);
+  return whyVolumesKeepNode(pod, view.pod);
+}
+
+function whyVolumesKeepNode(pod: V1Pod, name: string): string | undefined {
+  const disposable = pod.metadata?.annotations?.[SAFE_TO_EVICT_VOLUMES]?.split(',').map((one) => one.trim());
+  const volumes = (pod.spec?.volumes ?? []).filter((one) => !disposable?.includes(one.name));
+  if (volumes.some(({ emptyDir }) => emptyDir && emptyDir.medium !== 'Memory'))
+    return `it holds an emptyDir volume of ${name}`;
+  const withoutDisposable = Object.assign({}, pod, { spec: Object.assign({}, pod.spec, { volumes }) });
+  const [path] = dataStoredOnNode('', [withoutDisposable], []);
   return path && `it holds the ${path}`;
 }
 
@@ -35,7 +45,7 @@ export function whyNodeItselfStays(
   { metadata }: V1Node,
   volumes: readonly V1PersistentVolume[],
 ): string | undefined {
-  if (metadata?.annotations?.[SCALE_DOWN_DISABLED] === 'true')
+  if ([SCALE_DOWN_DISABLED, DO_NOT_DISRUPT].some((key) => metadata?.annotations?.[key] === 'true'))
     return 'its scale-down is disabled by an annotation';
   const [volume] = dataStoredOnNode(metadata?.name ?? '', [], volumes);
   return volume && `it holds ${volume}`;

@@ -6,11 +6,11 @@ import type {
   ClusterSnapshot,
   PendingPod,
 } from '../../domain/autoscaling/cluster.ts';
+import { MINUTE } from '../../domain/durations.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
 import { evictionRefusal } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import { isPodServing, needsEviction } from '../../domain/zone/kubernetes/pods.ts';
 import { nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
-import { boundPvcName } from '../cloud/kubernetes/persistent-volumes.ts';
 import { labelsOf, workerOf } from '../cloud/kubernetes/placements.ts';
 import {
   listAs,
@@ -18,11 +18,22 @@ import {
   summarizePod,
   type KubernetesApis,
 } from '../cloud/kubernetes/pods.ts';
-import { parseResources, podNeeds, spreadsOverAvailabilityZones } from './pod-needs.ts';
+import {
+  deploymentOfCopyablePod,
+  deploymentsToRestart,
+  readyPodsIfRestartable,
+} from '../cloud/kubernetes/sole-pods.ts';
+import { volumeClaimsOf, volumesByClaim } from '../cloud/kubernetes/persistent-volumes.ts';
+import { parseResources } from './pod-needs.ts';
+import { labelledPod } from './pod-relations.ts';
 import { whyNodeItselfStays, whyPodKeepsNode } from './removal-checks.ts';
 
 /** As in Kubernetes' Cluster Autoscaler, pods with a lower priority only use room that is free anyway. */
-const LOWEST_PRIORITY = -10;
+export const isExpendable = ({ spec }: V1Pod): boolean => (spec?.priority ?? 0) < -10;
+
+const STARTING_MS = 10 * MINUTE;
+/** Longer than the zone watch waits by default before it replaces a machine. */
+const DEAD_MS = 10 * MINUTE;
 
 export const schedulerMessage = ({ status }: V1Pod): string | undefined =>
   status?.conditions
@@ -35,7 +46,7 @@ const waitsForNode = (pod: V1Pod): boolean =>
   needsEviction(summarizePod(pod)) &&
   !pod.metadata?.deletionTimestamp &&
   !pod.status?.nominatedNodeName &&
-  (pod.spec?.priority ?? 0) >= LOWEST_PRIORITY;
+  !isExpendable(pod);
 
 export const listUnschedulablePods = <T>(
   { core }: KubernetesApis,
@@ -56,44 +67,75 @@ interface ListedPod extends ClusterPod {
   readonly isDaemon: boolean;
   /** The service of an application whose requests the pod answers. */
   readonly serves: string | undefined;
+  /** The Deployment that could start a second pod beside this pod. */
+  readonly deployment: string | undefined;
   readonly keepsNode: string | undefined;
-  readonly waits: Pick<PendingPod, 'message' | 'spreads'> | undefined;
+  readonly evictionRefusal: string | undefined;
+  readonly waits: Pick<PendingPod, 'message' | 'claims'> | undefined;
 }
 
 export async function readClusterSnapshot(cluster: KubernetesApis): Promise<ClusterSnapshot> {
   const { core, apps } = cluster;
-  const [nodes, volumes, daemonSets] = await Promise.all([
+  const [nodes, { items: volumes }, daemonSets, deployments] = await Promise.all([
     core.listNode(),
     core.listPersistentVolume(),
     apps.listDaemonSetForAllNamespaces(),
+    listAs(
+      (page) => apps.listDeploymentForAllNamespaces(page),
+      (one) => [[`${one.metadata?.namespace}/${one.metadata?.name}`, readyPodsIfRestartable(one)] as const],
+    ),
   ]);
-  const pods = await listPods(cluster, volumes.items);
-  const byNode = Map.groupBy(pods, ({ node }) => node);
+  const pods = await listPods(cluster, volumes);
+  const [byNode, readyPods] = [Map.groupBy(pods, ({ node }) => node), new Map(deployments)];
   const byService = Map.groupBy(pods, ({ serves }) => serves);
+  const describe = (node: V1Node): ClusterNode => {
+    const listed = byNode.get(node.metadata?.name ?? '') ?? [];
+    const restarted = deploymentsToRestart(
+      listed.map(({ deployment }) => deployment),
+      readyPods,
+    );
+    const own = listed.map((pod) => ({ ...pod, isReplacedFirst: restarted.includes(pod.deployment ?? '') }));
+    return {
+      ...describeNode(node),
+      pods: own.filter(({ isDaemon }) => !isDaemon),
+      daemons: own.filter(({ isDaemon }) => isDaemon),
+      staysBecause:
+        whyNodeItselfStays(node, volumes) ?? own.map((pod) => whyPodStays(pod, byService)).find(Boolean),
+    };
+  };
   return {
-    nodes: nodes.items.filter(takesPods).map((node): ClusterNode => {
-      const name = node.metadata?.name ?? '';
-      const own = byNode.get(name) ?? [];
-      // A drain starts no surge pods for a Deployment, so the service would be down for a moment.
-      const alone = own.find(
-        ({ serves }) => serves && byService.get(serves)?.every((one) => one.node === name),
-      );
-      return {
-        ...workerOf(node),
-        labels: { ...labelsOf(node), 'metadata.name': name },
-        taints: node.spec?.taints ?? [],
-        allocatable: parseResources(node.status?.allocatable),
-        pods: own.filter(({ isDaemon }) => !isDaemon),
-        daemons: own.filter(({ isDaemon }) => isDaemon),
-        staysBecause:
-          whyNodeItselfStays(node, volumes.items) ??
-          own.find(({ keepsNode }) => keepsNode)?.keepsNode ??
-          (alone && `no other node serves ${alone.serves}`),
-      };
-    }),
-    nodeCount: nodes.items.length,
+    nodes: nodes.items.filter(takesPods).map(describe),
+    otherNodes: nodes.items.filter((node) => !takesPods(node)).map(describe),
     pending: pods.flatMap((pod) => (pod.waits ? { ...pod, ...pod.waits } : [])),
-    daemonSets: daemonSets.items.map(({ spec }) => podNeeds(spec?.template ?? {}, new Map())),
+    daemonSets: daemonSets.items.map(({ metadata, spec }) => ({
+      ...labelledPod(spec?.template ?? {}, new Map()),
+      namespace: metadata?.namespace ?? '',
+    })),
+  };
+}
+
+function whyPodStays(
+  pod: ListedPod,
+  byService: ReadonlyMap<string | undefined, readonly ListedPod[]>,
+): string | undefined {
+  if (pod.keepsNode !== undefined || pod.isReplacedFirst) return pod.keepsNode;
+  const isAlone = pod.serves && byService.get(pod.serves)?.every(({ node }) => node === pod.node);
+  return isAlone
+    ? `no other node serves ${pod.serves}, and its Deployment cannot start a second pod`
+    : pod.evictionRefusal;
+}
+
+function describeNode(node: V1Node): Omit<ClusterNode, 'pods' | 'daemons'> {
+  const { name = '', creationTimestamp } = node.metadata ?? {};
+  const changedAt = node.status?.conditions?.find(({ type }) => type === 'Ready')?.lastTransitionTime;
+  return {
+    ...workerOf(node),
+    labels: { ...labelsOf(node), 'metadata.name': name },
+    taints: node.spec?.taints ?? [],
+    allocatable: parseResources(node.status?.allocatable),
+    isStarting: Date.now() < Number(creationTimestamp) + STARTING_MS,
+    isDead:
+      nodeNotReadyReason(node) !== undefined && Date.now() > Number(changedAt ?? creationTimestamp) + DEAD_MS,
   };
 }
 
@@ -107,7 +149,7 @@ async function listPods(
   volumes: readonly V1PersistentVolume[],
 ): Promise<ListedPod[]> {
   const budgets = await listDisruptionBudgets(cluster);
-  const byClaim = new Map(volumes.map((volume) => [boundPvcName(volume), volume]));
+  const byClaim = volumesByClaim(volumes);
   const summarize = (pod: V1Pod): ListedPod[] => {
     const view = summarizePod(pod);
     // The instance of a service gets a surge pod if its budget needs one.
@@ -115,16 +157,28 @@ async function listPods(
     const message = waitsForNode(pod) ? schedulerMessage(pod) : undefined;
     return [
       {
-        ...podNeeds(pod, byClaim),
+        ...labelledPod(pod, byClaim),
+        uid: view.uid,
         workload: workloadOf(pod),
-        node: pod.spec?.nodeName,
+        isExpendable: isExpendable(pod),
+        node: pod.spec?.nodeName ?? pod.status?.nominatedNodeName,
         isDaemon: !needsEviction(view),
         serves: isPodServing(view) ? view.deploymentOf : undefined,
-        keepsNode: whyPodKeepsNode(pod) ?? (refusal && `${view.pod} cannot be evicted: ${refusal}`),
-        waits: message === undefined ? undefined : { message, spreads: spreadsOverAvailabilityZones(pod) },
+        deployment: deploymentOfCopyablePod(pod, byClaim, budgets),
+        keepsNode: whyPodKeepsNode(pod),
+        evictionRefusal: refusal && `${view.pod} cannot be evicted: ${refusal}`,
+        waits: message === undefined ? undefined : { message, claims: claimsOf(pod) },
       },
     ];
   };
   const fieldSelector = 'status.phase!=Succeeded,status.phase!=Failed';
   return listAs((page) => cluster.core.listPodForAllNamespaces({ ...page, fieldSelector }), summarize);
 }
+
+const claimsOf = (pod: V1Pod): string[] => [
+  ...volumeClaimsOf(pod),
+  ...(pod.spec?.volumes ?? []).flatMap(({ ephemeral }) => (ephemeral ? [JSON.stringify(ephemeral)] : [])),
+  ...(pod.spec?.resourceClaims ?? []).map(
+    (one) => one.resourceClaimName ?? one.resourceClaimTemplateName ?? '',
+  ),
+];

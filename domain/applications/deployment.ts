@@ -31,7 +31,7 @@ export interface Deployment extends KubernetesObject {
   };
 }
 
-const RESTARTED_AT = 'kubectl.kubernetes.io/restartedAt';
+export const RESTARTED_AT = 'kubectl.kubernetes.io/restartedAt';
 /** The time that routers get to drop a pod before it receives SIGTERM. */
 export const PRE_STOP_SECONDS = 5;
 
@@ -113,7 +113,11 @@ function routedPodSpec(spec: PodSpec, { images, isPublished }: DeploymentTarget)
 }
 
 /** Resolves the limits of a rolling update to numbers of pods, as the Deployment controller does. */
-export function rollingUpdateLimits({ spec: { replicas = 1, strategy } }: Deployment): {
+export function rollingUpdateLimits({
+  spec: { replicas = 1, strategy },
+}: {
+  readonly spec: Pick<Deployment['spec'], 'replicas' | 'strategy'>;
+}): {
   readonly surge: number;
   readonly unavailable: number;
 } {

@@ -2,23 +2,33 @@
 import { z } from 'zod';
 import { DAY, formatDuration, HOUR, MINUTE } from '../durations.ts';
 import { canonicalJson, sha256Hex } from '../hash.ts';
-import { truncate } from '../text/truncate.ts';
-import type { ClusterSnapshot, ScalingPool } from './cluster.ts';
-import { planScaleDown, type ScaleDown, type ScaleDownInput, type UnneededNode } from './scale-down.ts';
-import { planScaleUp, type ScaleUp, type ScaleUpInput, type WantedNodes } from './scale-up.ts';
 import { MAX_SCALE_UP } from '../operations/node.ts';
+import { truncate } from '../text/truncate.ts';
+import { poolsByMember, type ClusterSnapshot, type ScalingPool } from './cluster.ts';
+import { planScaleDown, type ScaleDown, type ScaleDownInput, type UnneededNode } from './scale-down.ts';
+import type { WantedNodes } from './new-nodes.ts';
+import { planScaleUp, type ScaleUp, type ScaleUpInput } from './scale-up.ts';
 
-export type DemandQuery = ScaleUpInput & ScaleDownInput;
+export type DemandQuery = ScaleUpInput & ScaleDownInput & Pick<ScalingMemory, 'attempts'>;
 
-export interface Demand extends ScaleUp, ScaleDown {
+export interface Demand extends ScaleUp, ScaleDown, Partial<Pick<ScalingMemory, 'attempts'>> {
+  /** By pool, the number of its machines that are live nodes. Absent from a border of 0.5.0. */
+  readonly liveNodes?: Readonly<Record<string, number>>;
   /** Changes with the other fields, and when a node comes or goes. */
   readonly fingerprint: string;
 }
 
 export function assessDemand(query: DemandQuery, cluster: ClusterSnapshot): Demand {
-  const demand = { ...planScaleUp(query, cluster), ...planScaleDown(query, cluster) };
+  const [all, members] = [[...cluster.nodes, ...cluster.otherNodes], poolsByMember(query.pools)];
+  const live = Map.groupBy(
+    all.filter(({ isDead }) => !isDead),
+    ({ machine }) => members.get(machine),
+  );
+  const liveNodes = Object.fromEntries(query.pools.map((one) => [one.pool, live.get(one)?.length ?? 0]));
+  const scaleUp = planScaleUp(query, cluster);
+  const demand = { ...scaleUp, ...planScaleDown(query, cluster, scaleUp.fullPools), liveNodes, attempts: [] };
   const nodes = cluster.nodes.map(({ instanceId }) => instanceId).toSorted();
-  return { ...demand, fingerprint: sha256Hex(canonicalJson({ demand, nodes, all: cluster.nodeCount })) };
+  return { ...demand, fingerprint: sha256Hex(canonicalJson({ demand, nodes, all: all.length })) };
 }
 
 const backoffsSchema = z
@@ -30,6 +40,11 @@ export const scalingMemorySchema = z.object({
   /** Since when each instance has been unneeded without a break. */
   unneededSince: z.record(z.string(), z.number()).default({}),
   reportedAt: z.number().default(0),
+  /** By place, the kinds of pods that the scheduler refused when a node there was removed. */
+  refusals: z
+    .record(z.string(), z.object({ kinds: z.array(z.string()).readonly(), at: z.number() }))
+    .default({}),
+  /** The joins for pending pods, which a border of 0.5.0 needs instead of `refusals`. */
   attempts: z
     .array(
       z.object({
@@ -41,6 +56,8 @@ export const scalingMemorySchema = z.object({
     )
     .readonly()
     .default([]),
+  /** By pool, how long its last successful join took. */
+  joinMs: z.record(z.string(), z.number()).default({}),
   /** By pool. */
   failedJoins: backoffsSchema,
   /** By instance. */
@@ -56,6 +73,8 @@ export interface JoinDecision extends WantedNodes {
 
 export interface RemovalDecision extends UnneededNode {
   readonly cause: 'underused';
+  /** The kinds of pending pods that the scheduler refuses in the node's place. */
+  readonly refuses?: readonly string[] | undefined;
   readonly reason: string;
 }
 
@@ -63,10 +82,11 @@ export type ScalingDecision = JoinDecision | RemovalDecision;
 
 /** After a longer time without a report, nodes may have been needed unnoticed. */
 const LONGEST_GAP_MS = 10 * MINUTE;
-/** A workload that new nodes did not help gets another attempt after this time, because the cause may have gone. */
+/** A place that has refused a pod is tried again after this time, because the cause may have gone. */
 const HOLD_MS = 3 * HOUR;
 const MAX_BACKOFFS = 20;
 const JOIN_BACKOFF = { firstMs: MINUTE, longestMs: 30 * MINUTE };
+const JOIN_TIMEOUT = { firstMs: 5 * MINUTE, longestMs: 30 * MINUTE };
 /** Each attempt can evict pods for nothing, so attempts are rare. */
 const REMOVAL_BACKOFF = { firstMs: HOUR, longestMs: DAY };
 
@@ -80,6 +100,11 @@ export const demandQuery = (
 ): DemandQuery => ({
   pools,
   attempts: memory.attempts.filter(({ at }) => now < at + HOLD_MS),
+  refusals: Object.fromEntries(
+    Object.entries(memory.refusals).flatMap(([place, { kinds, at }]) =>
+      now < at + HOLD_MS ? [[place, kinds]] : [],
+    ),
+  ),
   paused: activeBackoffs(memory.failedJoins, now).map(Number),
   preferred: Object.keys(memory.unneededSince),
   spared: activeBackoffs(memory.failedRemovals, now),
@@ -88,14 +113,26 @@ export const demandQuery = (
 /** A pool that pods wait for has no unneeded node. */
 export function withDemand(
   memory: ScalingMemory,
-  { unneeded, wanted, attempts }: Demand,
+  { unneeded, wanted, attempts = [], refusals = {} }: Demand,
   now: number,
 ): ScalingMemory {
   const before = now - memory.reportedAt > LONGEST_GAP_MS ? {} : memory.unneededSince;
   const since = unneeded
     .filter((node) => !wanted.some(({ pool }) => pool === node.pool))
     .map(({ instanceId }) => [instanceId, before[instanceId] ?? now] as const);
-  return { ...memory, attempts, reportedAt: now, unneededSince: Object.fromEntries(since) };
+  const stillRefused = Object.entries(memory.refusals)
+    .map(
+      ([place, { kinds, at }]) =>
+        [place, { kinds: kinds.filter((one) => refusals[place]?.includes(one)), at }] as const,
+    )
+    .filter(([, { kinds }]) => kinds.length > 0);
+  return {
+    ...memory,
+    attempts,
+    refusals: Object.fromEntries(stillRefused),
+    reportedAt: now,
+    unneededSince: Object.fromEntries(since),
+  };
 }
 
 /** Returns what to do now, or else the time at which the same demand could lead to a decision. */
@@ -111,11 +148,16 @@ export function decideScaling(
     .flatMap((backoffs) => Object.values(backoffs))
     .map(({ until }) => until);
   for (const node of demand.unneeded) {
-    const afterMs = pools.find(({ pool }) => pool === node.pool)?.scaleDownAfterMs ?? Infinity;
-    const dueAt = (memory.unneededSince[node.instanceId] ?? now) + afterMs;
+    const pool = pools.find((one) => one.pool === node.pool)!;
+    const dueAt = node.blocksGrowth
+      ? now
+      : (memory.unneededSince[node.instanceId] ?? now) + pool.scaleDownAfterMs;
     if (dueAt <= now) {
-      const reason = `${node.machine} of pool ${node.pool} has been underused for ${formatDuration(afterMs)}`;
-      return { ...node, cause: 'underused', reason };
+      const why = node.blocksGrowth
+        ? 'is empty, and pods need its room in the pool for another node'
+        : `has been underused for ${formatDuration(pool.scaleDownAfterMs)}`;
+      const reason = `${node.machine} of ${poolText(pool)} ${why}`;
+      return { ...node, cause: 'underused', reason, refuses: demand.refusals?.[node.place ?? ''] };
     }
     times.push(dueAt);
   }
@@ -130,33 +172,61 @@ function nextJoin(
   const [wanted] = demand.wanted;
   if (wanted) {
     const [first, ...others] = wanted.workloads;
-    const more = others.length === 0 ? '' : ` and ${others.length} more`;
+    const more = others.length === 0 ? '' : ' and other workloads';
     return { ...wanted, cause: 'pending-pods', reason: `no room for the pods of ${first}${more}` };
   }
-  const short = pools.find(
-    ({ pool, machines, min }) => machines.length < min && !paused.includes(String(pool)),
-  );
+  const [short] = pools
+    .filter(({ pool }) => !paused.includes(String(pool)))
+    .map((pool) => ({ pool, count: Math.min(missingNodes(pool, demand), pool.max - pool.machines.length) }))
+    .filter(({ count }) => count > 0);
   if (short === undefined) return undefined;
-  const { pool, machines, min, availabilityZones } = short;
-  const reason = `pool ${pool} is below its minimum of ${min}`;
-  return {
-    pool,
-    availabilityZones,
-    count: min - machines.length,
-    workloads: [],
-    cause: 'below-minimum',
-    reason,
-  };
+  const { pool, min, availabilityZones } = short.pool;
+  const reason = `${poolText(short.pool)} is below its minimum of ${min}`;
+  return { pool, availabilityZones, count: short.count, workloads: [], cause: 'below-minimum', reason };
 }
+
+export const poolText = ({ pool, name }: Pick<ScalingPool, 'pool' | 'name'>): string =>
+  `pool ${name ?? pool}`;
+
+const missingNodes = ({ pool, machines, min }: ScalingPool, { liveNodes }: Demand): number =>
+  min - (liveNodes?.[pool] ?? machines.length);
+
+/** Names the pools that cannot reach their minimum, because dead nodes count toward the maximum. */
+export const deadNodeNotes = (pools: readonly ScalingPool[], demand: Demand): string[] =>
+  pools
+    .filter((pool) => missingNodes(pool, demand) > 0 && pool.machines.length >= pool.max)
+    .map(
+      (pool) =>
+        `${poolText(pool)} is below its minimum of ${pool.min}, and dead nodes fill it to its maximum: replace or remove them`,
+    );
+
+/** The node can no longer show what the scheduler refuses in its place, so the watch remembers that. */
+export const withRemoved = (
+  memory: ScalingMemory,
+  { place = '', refuses: kinds }: RemovalDecision,
+  at: number,
+): ScalingMemory =>
+  kinds ? { ...memory, refusals: { ...memory.refusals, [place]: { kinds, at } } } : memory;
 
 export function withJoined(
   memory: ScalingMemory,
   { pool, workloads }: JoinDecision,
   machines: readonly string[],
   at: number,
+  tookMs = 0,
 ): ScalingMemory {
   const { [pool]: _, ...failedJoins } = memory.failedJoins;
-  return { ...memory, failedJoins, attempts: [...memory.attempts, { workloads, machines, at, isNew: true }] };
+  const attempts = [...memory.attempts, { workloads, machines, at, isNew: true }];
+  return { ...memory, failedJoins, attempts, joinMs: { ...memory.joinMs, [pool]: tookMs } };
+}
+
+/**
+ * How long a join may wait for its first healthy node, which keeps the other pools waiting. A pool that boots slowly, as
+ * metal instances do, gets more time after each failure, and keeps what it has needed.
+ */
+export function joinTimeoutMs({ joinMs, failedJoins }: ScalingMemory, pool: number): number {
+  const firstMs = Math.max(JOIN_TIMEOUT.firstMs, 2 * (joinMs[pool] ?? 0));
+  return Math.min(JOIN_TIMEOUT.longestMs, firstMs * 2 ** (failedJoins[pool]?.failures ?? 0));
 }
 
 export function withFailure(

@@ -7,7 +7,7 @@ import { DEFAULT_SCALE_DOWN_AFTER_SECONDS, poolBounds, poolScales } from '../zon
 import type { ZoneSpec } from '../zone/spec/spec.ts';
 import type { ZoneManifest } from '../zone/state/zone-manifest.ts';
 import type { ScalingPool } from './cluster.ts';
-import type { NodeShape } from '../zone/kubernetes/pod-fit.ts';
+import { HOSTNAME_LABEL, type NodeShape } from '../zone/kubernetes/pod-fit.ts';
 
 export interface InstanceTypeFacts extends Hardware {
   readonly architecture: 'amd64' | 'arm64';
@@ -28,6 +28,7 @@ export function scalingPoolsOf(
     .filter(([, settings]) => poolScales(settings))
     .map(([pool, settings]) => ({
       pool,
+      name: settings.name,
       ...poolBounds(settings),
       machines: members[pool] ?? [],
       availabilityZones: settings.availabilityZones ?? spec.availabilityZones,
@@ -51,7 +52,7 @@ function shapeOfNewNode(spec: ZoneSpec, pool: number, facts: InstanceTypeFacts):
     labels: {
       ...labels,
       'zonewright.dev/slot': 'new',
-      'kubernetes.io/hostname': 'new',
+      [HOSTNAME_LABEL]: 'new',
       'kubernetes.io/os': 'linux',
       'kubernetes.io/arch': facts.architecture,
       'node.kubernetes.io/instance-type': instanceType,

@@ -1,34 +1,26 @@
 /** Chooses new nodes for the pods that the scheduler cannot place. */
 import { truncate } from '../text/truncate.ts';
-import type { ClusterSnapshot, PendingPod, ScalingPool } from './cluster.ts';
+import { acceptsPod, hasRoomFor, largestFirst, roomOf, type NodeShape } from '../zone/kubernetes/pod-fit.ts';
 import {
-  acceptsPod,
-  AVAILABILITY_ZONE_LABEL,
-  availabilityZonesThatAccept,
-  combineResources,
-  hasRoomFor,
-  largestFirst,
-  roomOf,
-  withPod,
-  type Room,
-} from '../zone/kubernetes/pod-fit.ts';
-
-/** Nodes that were added for the pods of some workloads. */
-export interface Attempt {
-  readonly workloads: readonly string[];
-  readonly machines: readonly string[];
-  /** When the nodes joined, in milliseconds since the epoch. */
-  readonly at: number;
-  /** True until the attempt has been judged once. */
-  readonly isNew?: boolean | undefined;
-}
-
-export interface WantedNodes {
-  readonly pool: number;
-  readonly count: number;
-  readonly availabilityZones: readonly string[];
-  readonly workloads: readonly string[];
-}
+  topologyOf,
+  type ClusterNode,
+  type ClusterSnapshot,
+  type PendingPod,
+  type ScalingPool,
+} from './cluster.ts';
+import { FreeRoom, needsKey } from './free-room.ts';
+import { asBatches, emptiestPlace, newNode, type NewNode, type WantedNodes } from './new-nodes.ts';
+import { placesOf, type Place } from './places.ts';
+import {
+  isRefusedEverywhere,
+  isSmallerThanExpected,
+  kindOf,
+  misjudgedNodes,
+  needsEmptyNode,
+  reportRefusals,
+  type Refusals,
+} from './refusals.ts';
+import type { Topology } from './topology.ts';
 
 /** Pods for which no node is added. */
 export interface UnplacedPods {
@@ -42,158 +34,187 @@ export interface UnplacedPods {
 export interface ScaleUp {
   readonly wanted: readonly WantedNodes[];
   readonly unplaced: readonly UnplacedPods[];
-  /** The attempts that have not helped. Their workloads get no more nodes. */
-  readonly attempts: readonly Attempt[];
+  /** Absent from a border of 0.5.0, as is `fullPools`. */
+  readonly refusals?: Refusals;
+  /** The pools whose maximum keeps a pod from getting a node. */
+  readonly fullPools?: readonly number[];
 }
 
 export interface ScaleUpInput {
   readonly pools: readonly ScalingPool[];
   /** The pools whose last join has failed a short time ago. */
   readonly paused: readonly number[];
-  readonly attempts: readonly Attempt[];
+  /** The refusals that nodes have shown before they were removed. */
+  readonly refusals?: Refusals;
 }
 
-/** How many workloads get nodes or are on hold at a time. It keeps the payloads small. */
-const MAX_WORKLOADS = 60;
 const MAX_UNPLACED = 10;
 
-interface NewNode {
-  readonly pool: number;
-  readonly workloads: Set<string>;
-  availabilityZones: readonly string[];
-  room: Room;
+/** The pending pods of a workload that have equal needs. */
+interface Group {
+  readonly pods: readonly PendingPod[];
+  /** The places whose new nodes accept these pods and have room for one. */
+  readonly suitable: readonly Place[];
+  readonly refusedIn: ReadonlySet<Place>;
+  /** The places that seem suitable while their pool has no node, but whose nodes have turned out too small. */
+  readonly tooSmall: readonly Place[];
+  /** True if the estimate has been wrong about these pods. They come last, and try one new node at a time. */
+  readonly isDoubtful: boolean;
+  /** True if a new node may yet become suitable for them. */
+  readonly waitsForNode: boolean;
 }
 
-/** A pool, with an empty node of it. */
-interface Template extends ScalingPool {
-  readonly room: Room;
+export function planScaleUp(input: ScaleUpInput, cluster: ClusterSnapshot): Required<ScaleUp> {
+  if (cluster.pending.length === 0) return { wanted: [], unplaced: [], refusals: {}, fullPools: [] };
+  const plan = new ScaleUpPlan(input, cluster);
+  const alike = Map.groupBy(
+    largestFirst(cluster.pending),
+    (pod) => `${pod.workload} ${needsKey(pod)} ${pod.message}`,
+  );
+  const groups = [...alike.values()].map((pods) => plan.assess(pods)).toSorted(byTurn);
+  const unplaced = groups.flatMap((group) => plan.place(group) ?? []);
+  return {
+    wanted: asBatches(plan.added),
+    unplaced: unplaced.slice(0, MAX_UNPLACED),
+    refusals: reportRefusals(
+      groups.flatMap(({ pods, refusedIn, tooSmall }) => {
+        const places = [...refusedIn, ...tooSmall];
+        const kind = places.length > 0 ? kindOf(pods[0]!) : '';
+        return places.map(({ key }) => [key, kind] as const);
+      }),
+    ),
+    fullPools: [...plan.fullPools].toSorted((a, b) => a - b),
+  };
 }
 
-export function planScaleUp({ pools, paused, ...input }: ScaleUpInput, cluster: ClusterSnapshot): ScaleUp {
-  const pending = Map.groupBy(largestFirst(cluster.pending), ({ workload }) => workload);
-  const attempts = input.attempts
-    .map((attempt) => ({
-      at: attempt.at,
-      machines: attempt.machines,
-      workloads: unhelpedWorkloads(attempt, cluster),
-    }))
-    .filter(({ workloads }) => workloads.length > 0);
-  const held = attempts.flatMap(({ workloads }) => workloads);
-  const templates = pools.map((pool) => templateOf(pool, cluster));
-  const added: NewNode[] = [];
-  const unplaced: UnplacedPods[] = [];
-  let tracked = held.length;
-  for (const [workload, pods] of pending) {
-    const isHeld = held.includes(workload);
-    if (!isHeld && tracked >= MAX_WORKLOADS) continue;
-    const placed = availabilityZonesOfPods(workload, cluster);
-    const causes = pods.flatMap((pod) => {
-      if (isHeld) return ['nodes-did-not-help' as const];
-      const zonesIn = (template: Template) => suitableZones(template, pod, placed, pods.length);
-      return place(pod, new Map(templates.map((one) => [one, zonesIn(one)])), paused, added) ?? [];
-    });
-    if (causes.length < pods.length) tracked += 1;
-    const [cause] = causes;
-    if (cause)
-      unplaced.push({ workload, cause, pods: causes.length, message: truncate(pods[0]!.message, 250) });
+/** Pods with an affinity follow the pods that they may need. Pods with few choices go first, and others fill their nodes. */
+function byTurn(one: Group, other: Group): number {
+  const follows = ({ pods }: Group): number => Number(Boolean(pods[0]!.relations?.affinities.length));
+  const choices = ({ suitable }: Group): number => new Set(suitable.map((at) => at.availabilityZone)).size;
+  return (
+    Number(one.isDoubtful) - Number(other.isDoubtful) ||
+    follows(one) - follows(other) ||
+    choices(one) - choices(other)
+  );
+}
+
+class ScaleUpPlan {
+  readonly added: NewNode[] = [];
+  readonly fullPools = new Set<number>();
+  readonly #input: ScaleUpInput;
+  readonly #places: readonly Place[];
+  readonly #placeOf: ReadonlyMap<NodeShape, Place>;
+  readonly #topology: Topology;
+  readonly #room = new FreeRoom<ClusterNode | NewNode>();
+  readonly #addedIn = new Map<Place, number>();
+
+  constructor(input: ScaleUpInput, cluster: ClusterSnapshot) {
+    this.#input = input;
+    this.#places = placesOf(input.pools, cluster);
+    this.#placeOf = new Map(this.#places.flatMap((at) => at.nodes.map((node) => [node, at] as const)));
+    this.#topology = topologyOf(cluster);
+    for (const { labelled, daemons } of this.#places)
+      for (const pod of daemons) this.#topology.count(pod, labelled, 1);
+    for (const node of cluster.nodes) this.#room.set(node, roomOf(node, [...node.daemons, ...node.pods]));
   }
-  return { wanted: asBatches(added), unplaced: unplaced.slice(0, MAX_UNPLACED), attempts };
-}
 
-/** New nodes have not helped if none of the pods that they were for got there, unless other pods have taken the room. */
-function unhelpedWorkloads({ workloads, machines, isNew }: Attempt, cluster: ClusterSnapshot): string[] {
-  const nodes = cluster.nodes.filter(({ machine }) => machines.includes(machine));
-  // Nodes that died or were reclaimed at once say nothing about the pods.
-  if (isNew && nodes.length === 0) return [];
-  if (nodes.some(({ pods }) => pods.some(({ workload }) => workloads.includes(workload)))) return [];
-  return workloads.filter((workload) => {
-    const pod = cluster.pending.find((one) => one.workload === workload);
-    if (pod === undefined) return false;
-    const suitable = nodes.filter(
-      (node) => acceptsPod(node, pod) && hasRoomFor(roomOf(node, node.daemons), pod),
+  /** Finds the scheduler's refusals. Call it before any pod is placed. */
+  assess(pods: readonly PendingPod[]): Group {
+    const pod = pods[0]!;
+    const suitable = this.#places.filter(
+      ({ shape, room }) => hasRoomFor(room, pod) && acceptsPod(shape, pod),
     );
-    return (
-      suitable.length === 0 ||
-      suitable.some((node) => hasRoomFor(roomOf(node, [...node.daemons, ...node.pods]), pod))
-    );
-  });
-}
-
-/** A pool's running nodes show better than its instance type what a new node will offer. */
-function templateOf(pool: ScalingPool, { nodes, daemonSets }: ClusterSnapshot): Template {
-  const [first, ...others] = nodes
-    .filter(({ machine }) => pool.machines.includes(machine))
-    .map(({ allocatable }) => ({ ...pool.shape.allocatable, ...allocatable }));
-  const allocatable = others.reduce(
-    (most, one) => combineResources(most, one, Math.max),
-    first ?? pool.shape.allocatable,
-  );
-  const shape = { ...pool.shape, allocatable };
-  const daemons = daemonSets.filter((one) => acceptsPod(shape, one));
-  return { ...pool, shape, room: roomOf(shape, daemons) };
-}
-
-const availabilityZonesOfPods = (workload: string, { nodes }: ClusterSnapshot): string[] =>
-  nodes.flatMap(({ labels, pods }) =>
-    pods.filter((pod) => pod.workload === workload).map(() => labels[AVAILABILITY_ZONE_LABEL] ?? ''),
-  );
-
-/**
- * The availability zones in which a new node of the pool would take the pod. A workload that spreads gets nodes only
- * where it has less than its share.
- *
- * @param placed the availability zone of each pod of the workload that has a node
- */
-function suitableZones(
-  pool: Template,
-  pod: PendingPod,
-  placed: readonly string[],
-  waiting: number,
-): string[] {
-  if (!hasRoomFor(pool.room, pod)) return [];
-  const names = availabilityZonesThatAccept(pool, pod);
-  const share = (placed.length + waiting) / names.length;
-  return names.filter((name) => !pod.spreads || placed.filter((one) => one === name).length < share);
-}
-
-/** Puts the pod on a node in `added`, or adds a node in the first pool that suits it. Returns why neither is possible. */
-function place(
-  pod: PendingPod,
-  zonesByPool: ReadonlyMap<Template, readonly string[]>,
-  paused: readonly number[],
-  added: NewNode[],
-): UnplacedPods['cause'] | undefined {
-  const suitable = [...zonesByPool].filter(([, names]) => names.length > 0);
-  const sharedZones = (node: NewNode): string[] =>
-    node.availabilityZones.filter((name) =>
-      suitable.some(([{ pool }, names]) => pool === node.pool && names.includes(name)),
-    );
-  let node = added.find((one) => hasRoomFor(one.room, pod) && sharedZones(one).length > 0);
-  if (node === undefined) {
-    const open = suitable
-      .map(([template]) => template)
-      .filter(
-        ({ pool, machines, max }) => machines.length + added.filter((one) => one.pool === pool).length < max,
-      );
-    const chosen = open.find(({ pool }) => !paused.includes(pool));
-    if (!chosen)
-      return open.length > 0 ? 'join-failed' : suitable.length > 0 ? 'at-maximum' : 'no-suitable-pool';
-    const { pool, room, availabilityZones } = chosen;
-    node = { pool, room, availabilityZones, workloads: new Set() };
-    added.push(node);
+    if (isRefusedEverywhere(pod.message))
+      return { pods, suitable, refusedIn: new Set(), tooSmall: [], isDoubtful: true, waitsForNode: false };
+    const allows = this.#topology.ruleFor(pod);
+    const { refusals = {} } = this.#input;
+    const kind = Object.keys(refusals).length > 0 ? kindOf(pod) : '';
+    // `undefined` stands for the nodes outside the pools that scale.
+    const refusedIn = new Set<Place | undefined>(suitable.filter(({ key }) => refusals[key]?.includes(kind)));
+    const isNews = (node: ClusterNode | NewNode): boolean =>
+      !refusedIn.has(this.#placeOf.get(node)) && !isNew(node) && !node.hasNewRoom && mayTake(node, pod);
+    for (const node of this.#room.nodesFor(pod, (one) => isNews(one) && allows(one)))
+      refusedIn.add(this.#placeOf.get(node));
+    const misjudged = suitable.flatMap((place) => misjudgedNodes(place, pod));
+    for (const node of misjudged) refusedIn.add(this.#placeOf.get(node));
+    // An empty node differs from the estimate if the rules between pods allow only the latter.
+    for (const place of suitable.filter(({ labelled }) => allows(labelled)))
+      if (place.nodes.some((node) => node.pods.length === 0 && !allows(node))) refusedIn.add(place);
+    return {
+      pods,
+      suitable,
+      tooSmall: this.#places.filter((place) => isSmallerThanExpected(place, pod)),
+      refusedIn: new Set(suitable.filter((place) => refusedIn.has(place))),
+      isDoubtful: refusedIn.size > 0,
+      waitsForNode: misjudged.some(({ isStarting }) => isStarting),
+    };
   }
-  node.availabilityZones = sharedZones(node);
-  node.room = withPod(node.room, pod);
-  node.workloads.add(pod.workload);
-  return undefined;
+
+  /** Finds or adds a node for each pod of the group. Returns the pods for which that is not possible. */
+  place(group: Group): UnplacedPods | undefined {
+    const { pods, isDoubtful, waitsForNode } = group;
+    if (waitsForNode) return undefined;
+    for (const [placed, pod] of pods.slice(0, isDoubtful ? 1 : undefined).entries()) {
+      const cause = this.#placePod(pod, group);
+      if (cause)
+        return {
+          workload: pod.workload,
+          cause,
+          pods: pods.length - placed,
+          message: truncate(pod.message, 250),
+        };
+    }
+    return undefined;
+  }
+
+  #placePod(pod: PendingPod, { suitable, refusedIn, isDoubtful }: Group): UnplacedPods['cause'] | undefined {
+    if (isRefusedEverywhere(pod.message)) return 'nodes-did-not-help';
+    const allows = this.#topology.ruleFor(pod);
+    const allowed = suitable.filter((place) => !refusedIn.has(place) && allows(place.labelled));
+    // A node that is added for other pods will show whether the scheduler takes this pod there.
+    if (isDoubtful && allowed.some((place) => this.#addedIn.has(place))) return undefined;
+    const takesPod = (node: ClusterNode | NewNode): boolean =>
+      (isNew(node) ? suitable.includes(node.place) : mayTake(node, pod)) && allows(node);
+    const node = (isDoubtful ? undefined : this.#room.firstNodeFor(pod, takesPod)) ?? this.#addNode(allowed);
+    if (node === undefined) {
+      if (allowed.length === 0) return suitable.length === 0 ? 'no-suitable-pool' : 'nodes-did-not-help';
+      if (allowed.some(({ pool }) => this.#isBelowMaximum(pool))) return 'join-failed';
+      for (const { pool } of isDoubtful ? [] : allowed) this.fullPools.add(pool.pool);
+      return 'at-maximum';
+    }
+    if (isNew(node)) {
+      const isOwn = (place: Place): boolean => place === node.place;
+      node.suitable = node.suitable.filter((place) => isOwn(place) || suitable.includes(place));
+      node.choices = node.choices.filter((place) => isOwn(place) || allowed.includes(place));
+      node.workloads.add(pod.workload);
+    }
+    this.#room.take(node, pod);
+    this.#topology.count(pod, node, 1);
+    return undefined;
+  }
+
+  #isBelowMaximum(pool: ScalingPool): boolean {
+    const added = [...this.#addedIn].filter(([place]) => place.pool === pool);
+    return added.reduce((size, [, count]) => size + count, pool.machines.length) < pool.max;
+  }
+
+  /** Adds a node to the first pool that can grow in one of these places. */
+  #addNode(places: readonly Place[]): NewNode | undefined {
+    const { paused } = this.#input;
+    const first = places.find(({ pool }) => !paused.includes(pool.pool) && this.#isBelowMaximum(pool));
+    if (first === undefined) return undefined;
+    const own = places.filter(({ pool }) => pool === first.pool);
+    const place = emptiestPlace(own, this.#addedIn);
+    const node = newNode(place, `new-${this.added.length}`, this.#places);
+    this.added.push(node);
+    this.#addedIn.set(place, (this.#addedIn.get(place) ?? 0) + 1);
+    this.#room.set(node, place.room);
+    this.#topology.addNode(node, place.daemons);
+    return node;
+  }
 }
 
-const asBatches = (added: readonly NewNode[]): WantedNodes[] =>
-  [...Map.groupBy(added, ({ pool, availabilityZones }) => [pool, ...availabilityZones].join()).values()].map(
-    (nodes) => ({
-      pool: nodes[0]!.pool,
-      availabilityZones: nodes[0]!.availabilityZones,
-      count: nodes.length,
-      workloads: [...new Set(nodes.flatMap(({ workloads }) => [...workloads]))],
-    }),
-  );
+const isNew = (node: ClusterNode | NewNode): node is NewNode => 'place' in node;
+
+const mayTake = ({ pods }: ClusterNode, pod: PendingPod): boolean =>
+  pods.length === 0 || !needsEmptyNode(pod);

@@ -43,7 +43,7 @@ const CAUSES: Readonly<Record<UnplacedPods['cause'], string>> = {
   'no-suitable-pool': 'no pool that scales suits its requests, selectors, tolerations and volumes',
   'at-maximum': 'the pools that suit it are at their maximum',
   'join-failed': 'the last join has failed',
-  'nodes-did-not-help': 'new nodes did not help',
+  'nodes-did-not-help': 'a new node would not help',
 };
 
 export const unplacedPodsText = ({ workload, pods, cause, message }: UnplacedPods): string =>

@@ -28,6 +28,29 @@ test('a node that is annotated with scale-down-disabled stays', () => {
   assert.equal(annotated('false'), undefined);
 });
 
+test("Karpenter's do-not-disrupt keeps a node, on the node or on a pod", () => {
+  const annotations = { 'karpenter.sh/do-not-disrupt': 'true' };
+  assert.match(whyNodeItselfStays({ metadata: { annotations } }, []), /annotation/);
+  assert.match(whyStays({}, { annotations }), /do-not-disrupt/);
+});
+
+test('the local volumes that a pod lists as safe to evict keep no node', () => {
+  const spec = {
+    volumes: [
+      { name: 'cache', emptyDir: {} },
+      { name: 'host', hostPath: { path: '/srv' } },
+    ],
+    containers: [{ volumeMounts: [{ name: 'cache' }, { name: 'host' }] }],
+  };
+  const listing = (names) =>
+    whyStays(spec, {
+      annotations: { 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes': names },
+    });
+  assert.match(listing('host'), /emptyDir/);
+  assert.match(listing('cache'), /host path/);
+  assert.equal(listing('cache,host'), undefined);
+});
+
 test('a Job keeps its node until it has succeeded or failed', () => {
   assert.match(whyStays({}, { kind: 'Job' }), /has not finished/);
   for (const phase of ['Succeeded', 'Failed']) assert.equal(whyStays({}, { kind: 'Job', phase }), undefined);

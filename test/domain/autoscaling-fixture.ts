@@ -27,6 +27,9 @@ export const pool = (index, settings = {}, shape = {}) => ({
 
 export const pod = (cpu, more = {}) => ({
   workload: 'web',
+  namespace: 'shop',
+  labels: { app: 'web' },
+  claims: [],
   requests: { cpu, pods: 1 },
   selectors: [],
   tolerations: [],
@@ -82,7 +85,12 @@ export function simulateDemand(seed, settings) {
     if (pending.length > 0) shortages.push(now);
     if (now < busyUntil) continue;
     const pools = [pool(0, { machines: nodes.map(({ machine }) => machine), ...settings })];
-    const demand = assessDemand(demandQuery(pools, memory, now), { nodes, pending, daemonSets: [] });
+    const demand = assessDemand(demandQuery(pools, memory, now), {
+      nodes,
+      otherNodes: [],
+      pending,
+      daemonSets: [],
+    });
     memory = withDemand(memory, demand, now);
     const decision = decideScaling(pools, demand, memory, now);
     if (typeof decision === 'number') continue;

@@ -3,19 +3,23 @@ import { test } from 'node:test';
 import {
   assessDemand,
   decideScaling,
+  deadNodeNotes,
   demandQuery,
+  joinTimeoutMs,
   scalingMemorySchema,
   withDemand,
   withFailure,
   withJoined,
+  withRemoved,
 } from '../../domain/autoscaling/decisions.ts';
+import { createNewRoomMarker } from '../../domain/autoscaling/new-room.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { node, pod, pods, pool, simulateDemand, ZONE_LABEL } from './autoscaling-fixture.ts';
 
 const assess = (pools, cluster, query = {}) =>
   assessDemand(
     { pools, attempts: [], paused: [], preferred: [], spared: [], ...query },
-    { nodes: [], pending: [], daemonSets: [], ...cluster },
+    { nodes: [], otherNodes: [], pending: [], daemonSets: [], ...cluster },
   );
 const wantedOf = ({ wanted }) =>
   wanted.map((one) => `${one.count} in pool ${one.pool} ${one.availabilityZones.join('')}`);
@@ -76,13 +80,27 @@ test("a pool's running node corrects the estimate from its instance type", () =>
   const nodes = [node(0, [], { allocatable: { cpu: 3 } })];
   const demand = assess([pool(0, { machines: ['worker-0'] })], { nodes, pending: [pod(3.5)] });
   assert.deepEqual(causesOf(demand), ['1 no-suitable-pool']);
+  assert.equal(demand.refusals['0 a'].length, 1, 'the correction must outlast the node');
 });
 
-test('a workload that must spread gets a node where it has no pod', () => {
-  const nodes = [node(0, [pod(1)]), node(1, [pod(1)])];
-  assert.deepEqual(wantedOf(assess([pool(0)], { nodes, pending: [pod(1, { spreads: true })] })), [
-    '1 in pool 0 c',
-  ]);
+const spread = {
+  topologyKey: ZONE_LABEL,
+  selector: { matchLabels: { app: 'web' } },
+  maxSkew: 1,
+  minDomains: 1,
+  nodeSelectors: [],
+};
+const SPREADING = { relations: { affinities: [], antiAffinities: [], spreads: [spread] } };
+const full = (slot) => node(slot, [pod(4, { labels: {}, workload: 'other' })]);
+
+test('a workload that must spread gets a node only where it is blocked', () => {
+  const nodes = [node(0, [pod(1)]), node(1, [pod(1)]), full(2)];
+  assert.deepEqual(wantedOf(assess([pool(0)], { nodes, pending: pods(4, 1, SPREADING) })), ['1 in pool 0 c']);
+});
+
+test('the nodes for a spread join as one batch', () => {
+  const cluster = { nodes: [0, 1, 2].map(full), pending: pods(9, 4, SPREADING) };
+  assert.deepEqual(wantedOf(assess([pool(0)], cluster)), ['9 in pool 0 abc']);
 });
 
 test('after a failed join, the next suitable pool grows', () => {
@@ -90,41 +108,120 @@ test('after a failed join, the next suitable pool grows', () => {
   assert.deepEqual(causesOf(assess(POOLS, { pending: [pod(1)] }, { paused: [1, 2] })), ['1 join-failed']);
 });
 
-for (const [what, nodes, isHeld] of [
-  ['has stayed empty', [node(0)], true],
-  ['has room beside other pods', [node(0, [pod(1, { workload: 'other' })])], true],
-  ['has been removed again', [], true],
-  ['runs one of its pods', [node(0, [pod(1)])], false],
-  ['was filled by other pods', [node(0, [pod(4, { workload: 'other' })])], false],
+const THREE = { machines: ['worker-0', 'worker-1', 'worker-2'] };
+const VOLUME_LIMIT = '0/3 nodes are available: 3 node(s) exceed max volume count.';
+const used = (slot, more) => node(slot, [pod(1, { workload: 'other' })], more);
+const unsuitable = (slot, more) => node(slot, [], { taints: [TAINT], ...more });
+
+for (const [what, nodes, message, wanted, causes = []] of [
+  ['one place has room for them', [used(0)], undefined, ['1 in pool 0 bc']],
+  ['every place has room for them', [used(0), node(1), used(2)], undefined, [], ['5 nodes-did-not-help']],
+  ['room has only just become free', [used(0, { hasNewRoom: true })], undefined, ['4 in pool 0 abc']],
+  ['the nodes have no volume attachment left', [0, 1, 2].map(used), VOLUME_LIMIT, ['5 in pool 0 abc']],
+  [
+    'their claim is missing',
+    [],
+    '0/3 nodes are available: persistentvolumeclaim "data" not found.',
+    [],
+    ['5 nodes-did-not-help'],
+  ],
+  ['a new node still has a taint', [unsuitable(0, { isStarting: true })], undefined, []],
+  ['the nodes have kept a taint', [0, 1, 2].map(unsuitable), undefined, [], ['5 nodes-did-not-help']],
 ] as const)
-  test(`a workload gets ${isHeld ? 'no' : 'one'} more node if its last new node ${what}`, () => {
-    const attempts = [{ workloads: ['web'], machines: ['worker-0'], at: 0 }];
-    const demand = assess([pool(0)], { nodes, pending: [pod(1)] }, { attempts });
-    assert.deepEqual(
-      [wantedOf(demand), causesOf(demand), demand.attempts],
-      isHeld ? [[], ['1 nodes-did-not-help'], attempts] : [['1 in pool 0 abc'], [], []],
-    );
+  test(`refused pods when ${what}`, () => {
+    const demand = assess([pool(0, THREE)], { nodes, pending: pods(5, 3, message && { message }) });
+    assert.deepEqual([wantedOf(demand), causesOf(demand)], [wanted, causes]);
   });
 
-test('a workload gets another node if its new node was lost before the scheduler could refuse it', () => {
-  const joined = withJoined(scalingMemorySchema.parse({}), { pool: 0, workloads: ['web'] }, ['worker-0'], 0);
-  const next = ({ attempts }, nodes) => assess([pool(0)], { nodes, pending: [pod(1)] }, { attempts });
-  assert.deepEqual(wantedOf(next(joined, [])), ['1 in pool 0 abc']);
-  assert.deepEqual(causesOf(next(next(joined, [node(0)]), [])), ['1 nodes-did-not-help']);
+test('a node has new room for ten seconds after a pod has left it', () => {
+  const mark = createNewRoomMarker();
+  const hasNewRoom = (seconds, ...uids) =>
+    mark(
+      {
+        nodes: [
+          node(
+            0,
+            uids.map((uid) => pod(1, { uid })),
+          ),
+        ],
+      },
+      seconds * 1_000,
+    ).nodes[0].hasNewRoom;
+  assert.deepEqual(
+    [
+      hasNewRoom(0, 'a'),
+      hasNewRoom(1, 'a', 'b'),
+      hasNewRoom(2, 'b', 'c'),
+      hasNewRoom(11, 'b', 'c'),
+      hasNewRoom(12, 'b', 'c'),
+    ],
+    [false, false, true, true, false],
+  );
+});
+
+test('a thousand hopeless Jobs neither delay another pod nor fill a payload', () => {
+  const jobs = Array.from({ length: 1_000 }, (_, at) =>
+    pod(1, { workload: `job-${at}`, claims: [`claim-${at}`] }),
+  );
+  const demand = assess([pool(0, THREE)], { nodes: [0, 1].map(used), pending: [...jobs, pod(3.5)] });
+  assert.deepEqual(demand.wanted[0].workloads, ['web']);
+  assert.deepEqual(wantedOf(demand), ['1 in pool 0 abc']);
+  assert.ok(JSON.stringify(demand).length < 10_000);
+});
+
+test('a place that has refused a kind of pod is tried again three hours after its node has gone', () => {
+  const [pools, empty] = [[pool(0, { availabilityZones: ['a'] })], scalingMemorySchema.parse({})];
+  const withNode = [{ ...pools[0], machines: ['worker-0'], scaleDownAfterMs: 0 }];
+  const demand = assess(withNode, { nodes: [node(0)], pending: [pod(1, { workload: 'job-1' })] });
+  const memory = withRemoved(empty, decideScaling(withNode, demand, empty, 0), 0);
+  const wantedAt = (now, more) =>
+    wantedOf(
+      assess([], { pending: [pod(1, { workload: 'job-2', ...more })] }, demandQuery(pools, memory, now)),
+    );
+  assert.deepEqual(
+    [wantedAt(3 * HOUR - 1), wantedAt(3 * HOUR), wantedAt(0, { claims: ['other'] })],
+    [[], ['1 in pool 0 a'], ['1 in pool 0 a']],
+  );
+  assert.deepEqual(withDemand(memory, assess(pools, {}), 1).refusals, {});
+});
+
+test('an empty node goes at once if its full pool needs a node elsewhere', () => {
+  const pools = [pool(0, { machines: ['worker-0'], max: 1 })];
+  const demand = assess(pools, { nodes: [node(0)], pending: [pod(1, selecting({ [ZONE_LABEL]: 'c' }))] });
+  assert.equal(decideScaling(pools, demand, scalingMemorySchema.parse({}), 0).machine, 'worker-0');
 });
 
 test('the removal of a dead node ends a poll, because its pool may be below the minimum', () => {
-  const [before, after] = [2, 1].map((nodeCount) => assess([pool(0)], { nodes: [node(0)], nodeCount }));
+  const [before, after] = [[node(1, [], { isDead: true })], []].map((otherNodes) =>
+    assess([pool(0)], { nodes: [node(0)], otherNodes }),
+  );
   assert.notEqual(before.fingerprint, after.fingerprint);
 });
 
-test('a workload that a node did not help gets another after three hours', () => {
-  const memory = scalingMemorySchema.parse({ attempts: [{ workloads: ['web'], machines: [], at: 0 }] });
-  const wantedAt = (now) => wantedOf(assess([], { pending: [pod(1)] }, demandQuery([pool(0)], memory, now)));
-  assert.deepEqual([wantedAt(3 * HOUR - 1), wantedAt(3 * HOUR)], [[], ['1 in pool 0 abc']]);
+test('only live nodes count toward the minimum, but dead nodes count toward the maximum', () => {
+  const cluster = { otherNodes: [node(0), node(1, [], { isDead: true })] };
+  const outcome = (max) => {
+    const pools = [pool(0, { ...THREE, min: 3, max })];
+    const demand = assess(pools, cluster);
+    return (
+      decideScaling(pools, demand, scalingMemorySchema.parse({}), 0).count ?? deadNodeNotes(pools, demand)[0]
+    );
+  };
+  assert.deepEqual([outcome(9), outcome(4)], [2, 1]);
+  assert.match(outcome(3), /dead nodes fill it/);
 });
 
-const THREE = { machines: ['worker-0', 'worker-1', 'worker-2'] };
+test('a join gets more time after each failure, and keeps what it has needed', () => {
+  let memory = scalingMemorySchema.parse({});
+  const minutes = () => joinTimeoutMs(memory, 0) / MINUTE;
+  const waits = Array.from({ length: 4 }, () => {
+    const wait = minutes();
+    memory = withFailure(memory, { pool: 0 }, 'too slow', 0);
+    return wait;
+  });
+  memory = withJoined(memory, { pool: 0, workloads: [] }, [], 0, 12 * MINUTE);
+  assert.deepEqual([...waits, minutes()], [5, 10, 20, 30, 24]);
+});
 
 for (const [what, nodes, settings, unneeded, staying = /^$/] of [
   ['empty nodes go, down to zero', [node(0), node(1), node(2)], {}, THREE.machines],

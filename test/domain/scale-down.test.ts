@@ -3,13 +3,16 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decideScaling, scalingMemorySchema, withDemand } from '../../domain/autoscaling/decisions.ts';
 import { planScaleDown } from '../../domain/autoscaling/scale-down.ts';
-import { node, pods, pool } from './autoscaling-fixture.ts';
+import { node, pods, pool, ZONE_LABEL } from './autoscaling-fixture.ts';
 
 const machinesOf = (nodes) => nodes.map(({ machine }) => machine);
 function unneeded(members, { others = [], min = 0 } = {}) {
   const pools = [pool(0, { min, machines: machinesOf(members) })];
   return machinesOf(
-    planScaleDown({ pools, preferred: [], spared: [] }, { nodes: [...members, ...others] }).unneeded,
+    planScaleDown(
+      { pools, preferred: [], spared: [] },
+      { nodes: [...members, ...others], otherNodes: [], pending: [], daemonSets: [] },
+    ).unneeded,
   );
 }
 
@@ -28,6 +31,22 @@ test('the least used node goes first, and of equally used nodes that with the fe
 
 test('a report lists at most 40 unneeded nodes', () => {
   assert.equal(unneeded(Array.from({ length: 41 }, (_, slot) => node(slot))).length, 40);
+});
+
+test('a pool that keeps several nodes keeps them in different availability zones', () => {
+  const nodes = [node(0, pods(1, 1)), node(3, pods(1, 1)), node(6, pods(1, 1)), node(1), node(2)];
+  assert.deepEqual(unneeded(nodes, { min: 3 }), ['worker-0', 'worker-3']);
+});
+
+test('pods with a priority below -10 keep no node', () => {
+  assert.deepEqual(unneeded([node(0, pods(1, 4, { isExpendable: true }))]), ['worker-0']);
+});
+
+test('a pod that is replaced first needs a place while it still runs', () => {
+  const term = { topologyKey: ZONE_LABEL, selector: { matchLabels: { app: 'web' } } };
+  const relations = { affinities: [], antiAffinities: [term], spreads: [] };
+  const goes = (more) => unneeded([node(0, pods(1, 1, { relations, ...more }))], { others: [node(3)] });
+  assert.deepEqual([goes({}), goes({ isReplacedFirst: true })], [['worker-0'], []]);
 });
 
 const idle = [0, 1].map((index) => ({ pool: index, instanceId: `i-${index}` }));

@@ -49,7 +49,7 @@ const activities = {
 const border = { 'demand.watch': (query) => sleep(10).then(() => assessDemand(query, world)) };
 
 async function start(given, input = {}) {
-  [world, started] = [{ nodes: [], pending: [], daemonSets: [], ...given }, []];
+  [world, started] = [{ nodes: [], otherNodes: [], pending: [], daemonSets: [], ...given }, []];
   const options = {
     ...poolWatchStartOptions(ZONE),
     taskQueue: TASK_QUEUES.aws,
@@ -90,7 +90,11 @@ after(async () => {
 });
 
 test('waits for an update but not for a roll, joins for the demand of that moment, and stops if that does not help', async () => {
-  await start({ pending: pods(9, 4), lock: { blocksJoins: 'update-zone03' } });
+  await start({
+    pending: pods(9, 4),
+    settings: { availabilityZones: ['b'] },
+    lock: { blocksJoins: 'update-zone03' },
+  });
   await reports(/the join waits for update-zone03/);
   world.pending = [pod(1, { workload: 'cart' })];
   await reports(/pods of cart/);

@@ -170,16 +170,41 @@ suite('autoscaling', () => {
     assert.match(await (await fetch(`http://${border.publicIp}/web`)).text(), /web v2/);
   });
 
-  test('a pod that a new node does not help gets no second one, and the zone says why', async (t) => {
+  test('pods that no node would help get none, and the zone says why', async (t) => {
     t.after(() => shrinks('hollow', 0));
     await deploy('hollow', 'huge', { cpu: '64' });
     await deploy('hollow', 'lonely', { affinity: { podAffinity: nodesOfApp('absent') } });
-    await decided(['NodeJoin done', 'NodeRemove done']);
-    await shows(/huge-.*no pool that scales suits[^]*lonely-.*new nodes did not help/);
-    assert.equal((await decisions()).length, 2);
+    await shows(/huge-.*no pool that scales suits[^]*lonely-.*a new node would not help/);
+    assert.deepEqual(await decisions(), []);
   });
 
-  test('a node stays if it holds data, or the scheduler finds no other place for its pod', async () => {
+  test("a Deployment's only pod is replaced first, and its node goes", async (t) => {
+    t.after(() => shrinks('hollow', 0));
+    await deploy('hollow', 'large', { replicas: 2, cpu: '1200m' });
+    await runs('large');
+    await kubectl(border, 'cordon', (await nodesOf('hollow'))[0].metadata.name);
+    await deploy('hollow', 'single');
+    await runs('single');
+    const [first] = await nodesOf('hollow');
+    await kubectl(border, 'uncordon', first.metadata.name);
+    const [leaving] = (await get('pods', 'app=large')).filter(
+      ({ spec }) => spec.nodeName !== first.metadata.name,
+    );
+    await kubectl(
+      border,
+      'annotate',
+      'pod',
+      leaving.metadata.name,
+      'controller.kubernetes.io/pod-deletion-cost=-1',
+    );
+    await kubectl(border, 'scale', 'deployment/large', '--replicas=1');
+    await decided(['NodeJoin done', 'NodeRemove done']);
+    const [{ metadata, spec }] = await get('pods', 'app=single');
+    assert.equal(spec.nodeName, first.metadata.name);
+    assert.ok(metadata.annotations['kubectl.kubernetes.io/restartedAt']);
+  });
+
+  test('a node stays if it holds data, or an anti-affinity leaves its pod no other place', async () => {
     await deploy('hollow', 'cache', {
       nodeSelector: { [ZONE_LABEL]: 'us-east-1b' },
       volumes: [{ name: 'data', emptyDir: {} }],
@@ -187,13 +212,9 @@ suite('autoscaling', () => {
     await runs('cache');
     await deploy('hollow', 'rival', { affinity: { podAntiAffinity: nodesOfApp('cache') } });
     await runs('rival');
-    await decided(['NodeJoin done', 'NodeJoin done', 'NodeRemove failed']);
-    await shows(/was kept: .*rival-\S+ finds no other place[^]*holds an emptyDir volume/);
-    await runs('rival');
-    assert.deepEqual(
-      (await nodesOf('hollow')).map(({ spec }) => spec.unschedulable),
-      [undefined, undefined],
-    );
+    await shows(/rival-\S+ fits on no other node/);
+    await shows(/holds an emptyDir volume/);
+    await decided(['NodeJoin done', 'NodeJoin done']);
   });
 
   test('twenty nodes join as one batch, and no more than the maximum', async () => {

@@ -23,15 +23,19 @@ import { z } from 'zod';
 import type { ZonePools } from '../../activities/autoscaling/pool-queries.ts';
 import {
   activeBackoffs,
+  deadNodeNotes,
   decideScaling,
   demandQuery,
+  joinTimeoutMs,
   scalingMemorySchema,
   withDemand,
   withFailure,
   withJoined,
+  withRemoved,
   type Demand,
   type ScalingDecision,
 } from '../../domain/autoscaling/decisions.ts';
+import { SCHEDULING_MS } from '../../domain/autoscaling/new-room.ts';
 import {
   autoscalingStatusLines,
   POOL_WATCH_MEMO,
@@ -56,8 +60,6 @@ const MAX_EVENTS = 400;
 const POLL_MS = 2.5 * MINUTE;
 /** How soon a decision that waits for the zone lock is made again. */
 const LOCK_POLL_MS = { join: 5_000, removal: 30_000 };
-/** The scheduler's longest backoff. After this time it has tried each pending pod on the new nodes. */
-const SCHEDULING_MS = 10_000;
 const RETRY_MS = 15_000;
 
 const stateSchema = z.strictObject({
@@ -142,7 +144,8 @@ const pollDemand = (
 
 /** Runs a decision as an operation, which records and notifies its own outcome. */
 async function carryOut(state: State, zone: ZonePools, decision: ScalingDecision): Promise<undefined> {
-  const { type, workflowId, input } = operationFor(state.zone, zone, decision);
+  const { type, workflowId, input } = operationFor(state, zone, decision);
+  const startedAt = Date.now();
   const options = { workflowId, args: [input], parentClosePolicy: ParentClosePolicy.ABANDON };
   const outcome = await executeChild(type, options).then(
     (result: unknown) => ({ result }),
@@ -154,14 +157,19 @@ async function carryOut(state: State, zone: ZonePools, decision: ScalingDecision
     // Another operation has taken the lock first, which says nothing about the node.
     if (isLockRefusal(outcome.error)) await sleep(RETRY_MS, { summary: 'retry delay: the zone is locked' });
     else state.memory = withFailure(state.memory, decision, activityFailureReason(outcome.error), Date.now());
-  } else if (decision.cause !== 'underused') {
+  } else if (decision.cause === 'underused') state.memory = withRemoved(state.memory, decision, Date.now());
+  else {
     const { machines = [] } = outcome.result as NodeJoinResult;
-    state.memory = withJoined(state.memory, decision, machines, Date.now());
+    state.memory = withJoined(state.memory, decision, machines, Date.now(), Date.now() - startedAt);
     await sleep(SCHEDULING_MS, { summary: 'waiting for the scheduler to use the new nodes' });
   }
 }
 
-function operationFor(zone: string, { environment, bucket }: ZonePools, decision: ScalingDecision) {
+function operationFor(
+  { zone, memory }: State,
+  { environment, bucket }: ZonePools,
+  decision: ScalingDecision,
+) {
   const actor = zoneWatchInitiatorName(zone);
   const common = {
     zone,
@@ -183,7 +191,7 @@ function operationFor(zone: string, { environment, bucket }: ZonePools, decision
     return { type: 'NodeRemove', workflowId: `scale-down-${zone}-${machine}`, input };
   }
   const { pool, count, availabilityZones } = decision;
-  const scaleUp = { count, availabilityZones: [...availabilityZones] };
+  const scaleUp = { count, availabilityZones: [...availabilityZones], giveUpMs: joinTimeoutMs(memory, pool) };
   const input: StartInput<'NodeJoin'> = { ...common, role: 'worker', machine: `pool-${pool}`, pool, scaleUp };
   return { type: 'NodeJoin', workflowId: `scale-up-${zone}-pool-${pool}`, input };
 }
@@ -200,7 +208,7 @@ function statusOf(
   return {
     pools: pools.map(({ pool, machines, min, max }) => ({ pool, nodes: machines.length, min, max })),
     unplaced: demand.unplaced,
-    notes: [...notes, ...failures, ...demand.staying],
+    notes: [...notes, ...failures, ...deadNodeNotes(pools, demand), ...demand.staying],
   };
 }
 

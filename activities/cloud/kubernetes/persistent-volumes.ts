@@ -58,3 +58,14 @@ export function dataStoredOnNode(
   });
   return shortenNames([...persistent, ...paths]);
 }
+
+/** The bound PersistentVolumes, by the namespace and name of their claims. */
+export type VolumesByClaim = ReadonlyMap<string | undefined, V1PersistentVolume>;
+
+export const volumesByClaim = (volumes: readonly V1PersistentVolume[]): VolumesByClaim =>
+  new Map(volumes.map((volume) => [boundPvcName(volume), volume]));
+
+export const volumeClaimsOf = ({ metadata, spec }: Pick<V1Pod, 'metadata' | 'spec'>): string[] =>
+  (spec?.volumes ?? []).flatMap(({ persistentVolumeClaim: claim }) =>
+    claim ? [`${metadata?.namespace}/${claim.claimName}`] : [],
+  );

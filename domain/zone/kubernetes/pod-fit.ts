@@ -44,6 +44,7 @@ export interface Room {
 }
 
 export const AVAILABILITY_ZONE_LABEL = 'topology.kubernetes.io/zone';
+export const HOSTNAME_LABEL = 'kubernetes.io/hostname';
 
 /** Sums of fractional cores are not exact. */
 const ROUNDING = 1e-6;
@@ -63,12 +64,15 @@ const tolerates = ({ key, operator, value = '', effect }: Toleration, taint: Tai
   (operator === 'Exists' || value === (taint.value ?? ''));
 
 /** Whether the pod may run on the node, if there is room. */
-export const acceptsPod = ({ labels, taints }: NodeShape, { selectors, tolerations }: PodNeeds): boolean =>
+export const acceptsPod = (
+  { labels, taints }: NodeShape,
+  { selectors, tolerations }: Pick<PodNeeds, 'selectors' | 'tolerations'>,
+): boolean =>
   selectors.every((choices) => choices.some((selector) => selectorMatches(selector, labels))) &&
   taints.filter(repelsPods).every((taint) => tolerations.some((one) => tolerates(one, taint)));
 
 /** The volumes of older EBS drivers select their availability zone by the driver's own label. */
-const inAvailabilityZone = (shape: NodeShape, name: string): NodeShape => ({
+export const inAvailabilityZone = (shape: NodeShape, name: string): NodeShape => ({
   ...shape,
   labels: { ...shape.labels, [AVAILABILITY_ZONE_LABEL]: name, 'topology.ebs.csi.aws.com/zone': name },
 });
@@ -79,17 +83,25 @@ export const availabilityZonesThatAccept = (
   pod: PodNeeds,
 ): string[] => availabilityZones.filter((name) => acceptsPod(inAvailabilityZone(shape, name), pod));
 
-export const hasRoomFor = ({ free, exclusive }: Room, pod: PodNeeds): boolean =>
-  Object.entries(pod.requests).every(([name, amount]) => !amount || amount <= (free[name] ?? 0) + ROUNDING) &&
-  !pod.exclusive.some((one) => exclusive.includes(one));
+export function hasRoomFor({ free, exclusive }: Room, pod: PodNeeds): boolean {
+  for (const name in pod.requests) {
+    const amount = pod.requests[name];
+    if (amount && amount > (free[name] ?? 0) + ROUNDING) return false;
+  }
+  return !pod.exclusive.some((one) => exclusive.includes(one));
+}
 
-export const withPod = ({ free, exclusive }: Room, pod: PodNeeds): Room => ({
-  free: combineResources(free, pod.requests, (left, taken) => left - taken),
-  exclusive: [...exclusive, ...pod.exclusive],
-});
+function without({ free: before, exclusive }: Room, pods: readonly PodNeeds[]): Room {
+  const free = { ...before };
+  for (const { requests } of pods)
+    for (const name in requests) free[name] = (free[name] ?? 0) - requests[name]!;
+  return { free, exclusive: [...exclusive, ...pods.flatMap((pod) => pod.exclusive)] };
+}
+
+export const withPod = (room: Room, pod: PodNeeds): Room => without(room, [pod]);
 
 export const roomOf = ({ allocatable }: NodeShape, pods: readonly PodNeeds[]): Room =>
-  pods.reduce<Room>(withPod, { free: allocatable, exclusive: [] });
+  without({ free: allocatable, exclusive: [] }, pods);
 
 /** Packing wastes the least if the large pods go first. */
 export const largestFirst = <Pod extends PodNeeds>(pods: readonly Pod[]): Pod[] =>
