@@ -8,6 +8,7 @@ import { etcdHealthMutations, etcdMemberMutations } from './etcd/member-mutation
 import { initialResourceMutations, storedResourceMutations } from './zone/initial-resource-mutations.ts';
 import { drainMutations } from './node/drain-mutations.ts';
 import { probePodMutations } from './node/probe-pod-mutations.ts';
+import { restartMutations } from './node/restart-mutations.ts';
 import { restoreMutations } from './etcd/restore-mutations.ts';
 import { etcdUpkeepMutations } from './etcd/upkeep-mutations.ts';
 import { etcdUpkeepQueries } from './etcd/upkeep-queries.ts';
@@ -144,6 +145,7 @@ export const createZoneMutations = ({
   ...drainMutations({ kubernetes, discovery }),
   ...objectRestoreMutations(kubernetes, backups),
   ...probePodMutations(kubernetes),
+  ...restartMutations(kubernetes),
   ...restoreMutations(etcd),
   ...routerMutations(discovery),
   ...secretMutations(kubernetes, etcd),

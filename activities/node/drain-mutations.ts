@@ -26,9 +26,10 @@ import { advanceEvictions } from './evictions.ts';
 import { leaveLoadBalancers } from './load-balancers.ts';
 import { advanceSurgePods, type SurgePodOptions } from './surge-pods.ts';
 import type { EvictionStatus } from '../service/pod-draining.ts';
-import { assertNewPodsFindNodes, assertNodeMayGo, type ScaleDownOptions } from './scale-down-guard.ts';
+import { assertNewPodsFindNodes, assertNodeMayGo } from './scale-down-guard.ts';
+import { waitForReplacements, type RestartOptions } from './restarted-pods.ts';
 
-export interface DrainInput extends PlannedNodeIdentity, SurgePodOptions, ScaleDownOptions {
+export interface DrainInput extends PlannedNodeIdentity, SurgePodOptions, RestartOptions {
   /** UID of the Node object when the operation first read it. */
   readonly uid: string;
   /** When the node was cordoned, ISO 8601. */
@@ -122,7 +123,11 @@ async function advanceDrain(
       assertNewPodsFindNodes(cluster, drain.scaleDownSince),
     ]);
   const found = await leaveLoadBalancers(cluster, node);
-  const { free, waits } = await advanceSurgePods({ ...drain, cluster, access }, pods);
+  const waits = [
+    ...(await advanceSurgePods({ ...drain, cluster, access }, pods)),
+    ...(await waitForReplacements(cluster, drain, pods)),
+  ];
+  const free = pods.filter((pod) => !waits.some(({ blocked }) => blocked?.pod === summarizePod(pod).pod));
   const isEmpty = pods.length + waits.length === 0;
   // The repair of a node that is not ready does not wait for its connections.
   if (drain.reportsLoadBalancers && ready && found?.dnsNames.length && (found.needsPods || isEmpty))

@@ -28,11 +28,12 @@ import {
 import type { NoInput } from '../iam/account-queries.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { temporalNow } from '../runtime/clock.ts';
-import { dataStoredOnNode } from '../cloud/kubernetes/persistent-volumes.ts';
+import { dataStoredOnNode, volumesByClaim } from '../cloud/kubernetes/persistent-volumes.ts';
 import {
   budgetsMatchingPod,
   type DisruptionBudgetView,
 } from '../../domain/zone/kubernetes/disruption-budgets.ts';
+import { deploymentOfPod, findDeploymentsToRestart } from '../cloud/kubernetes/sole-pods.ts';
 import { findSurgePodCandidates } from '../service/surge-pod-sets.ts';
 
 export interface NodeDescription extends NodeDrainSummary {
@@ -60,12 +61,25 @@ export const nodeQueries = (access: KubernetesAccess) => {
           cluster().core.listPersistentVolume(),
         ]);
         const stored = dataStoredOnNode(plan.node, pods, volumes.items);
+        const restarts = await findDeploymentsToRestart(
+          cluster(),
+          pods,
+          volumesByClaim(volumes.items),
+          budgets,
+        );
+        const replaced = pods
+          .filter((pod) => restarts.includes(deploymentOfPod(pod) ?? ''))
+          .map(summarizePod);
         const summary = summarizeNodeDrain(pods.map(summarizePod), budgets, temporalNow());
         return {
           ...(node === undefined ? {} : { uid: nodeUid(node) }),
           ready: node !== undefined && nodeNotReadyReason(node) === undefined,
           cordoned: node?.spec?.unschedulable === true,
           ...summary,
+          blocked: summary.blocked.filter(
+            ({ pod, by }) => by === 'end' || !replaced.some((one) => one.pod === pod),
+          ),
+          ...(restarts.length > 0 && { restarts }),
           ...(summary.services.length > 0 && { standIns: await expectedSurgePods(cluster(), pods, budgets) }),
           ...(stored.length > 0 && { stored }),
         };

@@ -32,15 +32,12 @@ interface Drain extends SurgePodOptions {
 
 const RENEW_MS = 15_000;
 /** How long a pod may be without a node before the zone counts as having no room for it. */
-const NO_ROOM_MS = 10_000;
+export const NO_ROOM_MS = 10_000;
 /** How long an optional surge pod may take to start. */
 const START_MS = 300_000;
 
-/** Advances every surge pod of a drain by one step. Returns the pods that can be evicted now, and what else to wait for. */
-export async function advanceSurgePods(
-  drain: Drain,
-  pods: readonly V1Pod[],
-): Promise<{ readonly free: readonly V1Pod[]; readonly waits: readonly EvictionStatus[] }> {
+/** Advances every surge pod of a drain by one step. Returns what the drain must wait for, such as pods that it may not evict yet. */
+export async function advanceSurgePods(drain: Drain, pods: readonly V1Pod[]): Promise<EvictionStatus[]> {
   const { cluster, node, withoutSurge, skipBudgets } = drain;
   const surgePods = withoutSurge === undefined ? [] : await listSurgePods(cluster, node);
   const lacking = pods.filter(
@@ -51,15 +48,13 @@ export async function advanceSurgePods(
     ? []
     : pods.filter((pod) => isSurgePod(summarizePod(pod)) && !summarizePod(pod).withdrawn);
   const started = (await candidatesAmong(drain, lacking)).map((one) => start(drain, one));
-  const waits = [
+  return [
     ...(await Promise.all([...started, ...surgePods.map((one) => advance(drain, one, pods))])),
     ...foreign.map((pod) => held(pod, 'it is the surge pod of an instance that is still moving')),
   ].filter((wait) => wait !== undefined);
-  const free = pods.filter((pod) => !waits.some(({ blocked }) => blocked?.pod === summarizePod(pod).pod));
-  return { free, waits };
 }
 
-const held = (pod: V1Pod, because: string): EvictionStatus => ({
+export const held = (pod: V1Pod, because: string): EvictionStatus => ({
   blocked: { pod: summarizePod(pod).pod, by: 'eviction', because },
 });
 

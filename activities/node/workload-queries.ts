@@ -12,6 +12,7 @@ import pMap from 'p-map';
 import { NotYet } from '../../domain/errors.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
+import { isExpendable } from '../autoscaling/snapshot.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { httpStatusOfKubernetesError, undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -60,18 +61,23 @@ export const workloadQueries = (access: KubernetesAccess) => ({
   'workloads.healthy': asActivity(
     'check the workloads',
     async ({ newestMs, unhealthy, scaleDownSince }: WorkloadBaseline & ScaleDownOptions) => {
-      if (scaleDownSince)
-        await assertNewPodsFindNodes(
-          connectKubernetes(access, Context.current().cancellationSignal),
-          scaleDownSince,
-        );
-      const broken = (await readWorkloads(access)).filter(
-        (one) => isUnhealthy(one) && one.createdMs <= newestMs && isWorse(one, unhealthy[keyOf(one)]),
-      );
+      const cluster = connectKubernetes(access, Context.current().cancellationSignal);
+      if (scaleDownSince) await assertNewPodsFindNodes(cluster, scaleDownSince);
+      const expendable = scaleDownSince ? await listExpendableWorkloads(cluster) : [];
+      const broken = (await readWorkloads(access))
+        .filter(({ name, createdMs }) => createdMs <= newestMs && !expendable.includes(name))
+        .filter((one) => isUnhealthy(one) && isWorse(one, unhealthy[keyOf(one)]));
       if (broken.length > 0) throw new NotYet(describeWorkloads(broken), POLL_MS);
     },
   ),
 });
+
+/** The workloads whose pending pods get no node, so that a pool may shrink without a place for them. */
+const listExpendableWorkloads = ({ core }: Cluster): Promise<string[]> =>
+  listAs(
+    (page) => core.listPodForAllNamespaces({ ...page, fieldSelector: 'spec.nodeName=' }),
+    (pod) => (isExpendable(pod) ? ownerOf(pod).map((owner) => owner.replace('/', ' ')) : []),
+  );
 
 const isUnhealthy = ({ ready, wanted }: Workload): boolean => ready < wanted;
 /**

@@ -120,6 +120,10 @@ export function formatNodeRemovalPlan(
       (load?.standIns ?? []).map(({ pod }) => pod),
     ),
     ...list(
+      'Deployments that are restarted, so that a new pod serves before the old one stops:',
+      load?.restarts ?? [],
+    ),
+    ...list(
       `pods without a controller${force ? '' : ' (deleted after confirmation, or with --force)'}:`,
       load?.lost ?? [],
     ),

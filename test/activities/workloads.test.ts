@@ -4,6 +4,7 @@ import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetch } from 'undici';
 import { apiServerConnectionPool, connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
+import { createKubernetesObjectClient } from '../../activities/cloud/kubernetes/objects-api.ts';
 import { OUTDATED_TAINT, taintMutations } from '../../activities/node/taint-mutations.ts';
 import { workloadQueries } from '../../activities/node/workload-queries.ts';
 import { until } from '../waiting.ts';
@@ -67,6 +68,28 @@ test('names an unhealthy workload that loses another pod', async () => {
   await check(baseline);
   await setReady('Deployment', 'partial', 1);
   await assert.rejects(check(baseline), /default\/partial has 1 of 3/);
+});
+
+test('a scale-down does not wait for a workload whose pods have too low a priority to get a node', async () => {
+  const priorityClass = {
+    apiVersion: 'scheduling.k8s.io/v1',
+    kind: 'PriorityClass',
+    metadata: { name: 'spare' },
+    value: -11,
+  };
+  await createKubernetesObjectClient(access, new AbortController().signal).create(priorityClass, '');
+  await create('StatefulSet', 'filler', 1);
+  const baseline = await look();
+  await setReady('StatefulSet', 'filler', 0);
+  const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'filler', uid: 'filler' }];
+  const body = {
+    metadata: { name: 'filler-0', ownerReferences },
+    spec: { containers, priorityClassName: 'spare' },
+  };
+  await until('the pod', 30, () => api.core.createNamespacedPod({ namespace, body }));
+  await assert.rejects(check(baseline), /filler has 0 of 1/);
+  await check({ ...baseline, scaleDownSince: new Date().toISOString() });
+  await api.core.deleteNamespacedPod({ namespace, name: 'filler-0' });
 });
 
 test('finds workloads through their pods if it may not list them', async () => {

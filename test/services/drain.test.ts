@@ -6,6 +6,8 @@ import { drainUndoHandler, serialCordonHandler } from '../../activities/node/dra
 import { drainMutations } from '../../activities/node/drain-mutations.ts';
 import { EXCLUDED_AT_ANNOTATION, EXCLUDED_LABEL } from '../../activities/node/load-balancers.ts';
 import { nodeQueries } from '../../activities/node/node-queries.ts';
+import { restartMutations } from '../../activities/node/restart-mutations.ts';
+import { readClusterSnapshot } from '../../activities/autoscaling/snapshot.ts';
 import { stopAbandonedSurgePods } from '../../activities/service/stop-surge-pods.ts';
 import { listSurgePods, serves } from '../../activities/service/surge-pod-sets.ts';
 import { servicesWithoutSurge, withPlannedSurgePods } from '../../domain/services/kubernetes/surge-pods.ts';
@@ -20,6 +22,7 @@ import {
 } from '../activities/run-handler.ts';
 import { until, deadlineMs } from '../waiting.ts';
 import { ServiceHarness } from './harness.ts';
+import { HollowDeployment } from './hollow-deployment.ts';
 import { HollowService } from './hollow-service.ts';
 import { autoscaler, deployment, readAsStatefulSets } from './manifest-fixtures.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -161,6 +164,72 @@ test('moves a service from manifests without changing what its autoscaler scales
   assert.equal(await drainAll(await usedNodes()), 1);
   await settlesAt(1);
   assert.equal(await generation(), first);
+});
+
+const look = (node) => inActivity(() => nodeQueries(access.kubernetes)['node.look'](planOf(node)));
+const whyStays = async (node) =>
+  (await readClusterSnapshot(api)).nodes.find(({ labels }) => labels['metadata.name'] === node).staysBecause;
+const patchCart = (spec) =>
+  api.apps.patchNamespacedDeployment({ namespace: 'cart', name: 'cart', body: { spec } });
+
+/** Releases a Deployment with one replica and a budget that allows no eviction. Returns its service and its node. */
+async function deployCart(t) {
+  const service = new HollowDeployment(lab, 'cart', 1);
+  await service.deploy('1');
+  const [namespace, spec] = ['cart', { minAvailable: 1, selector: { matchLabels: { app: 'cart' } } }];
+  await api.policy.createNamespacedPodDisruptionBudget({
+    namespace,
+    body: { metadata: { name: 'own' }, spec },
+  });
+  t.after(() => api.policy.deleteNamespacedPodDisruptionBudget({ namespace, name: 'own' }));
+  await settlesAt(1);
+  const [node] = await usedNodes();
+  await eventually('a Deployment to restart', async () => (await look(node)).restarts);
+  return { service, node };
+}
+
+async function restart(node) {
+  const input = { deployments: (await look(node)).restarts, at: inSeconds(0) };
+  const once = () => inActivity(() => restartMutations(access.kubernetes)['deployments.restart'](input));
+  assert.deepEqual([await once(), await once()], [input, input]);
+  return input;
+}
+
+test("moves a Deployment's only pod without a failed request, so the pod keeps no node", async (t) => {
+  const { service, node } = await deployCart(t);
+  assert.deepEqual([(await look(node)).blocked, await whyStays(node)], [[], undefined]);
+  const load = service.load(30);
+  t.after(() => load.stop());
+  await cordon(node);
+  await drain(node, { restarted: await restart(node) });
+  await settlesAt(1);
+  assert.notDeepEqual(await usedNodes(), [node]);
+  assert.deepEqual((await load.stop()).errors, {});
+});
+
+test('a Deployment whose strategy allows no second pod is not restarted, and keeps its node', async (t) => {
+  const { node } = await deployCart(t);
+  for (const strategy of [
+    { rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } },
+    { rollingUpdate: { maxSurge: 1, maxUnavailable: 1 } },
+    { type: 'Recreate', rollingUpdate: null },
+  ]) {
+    await patchCart({ strategy });
+    assert.equal((await look(node)).restarts, undefined);
+    assert.match(await whyStays(node), /cannot start a second pod/);
+  }
+});
+
+test('a pod whose replacement finds no room is left to its budget, or ends a scale-down', async (t) => {
+  const { node } = await deployCart(t);
+  await Promise.all(nodes.map(cordon));
+  const restarted = await restart(node);
+  const because = async () => (await step(node, { restarted })).blocked[0].because;
+  assert.match(await because(), /waiting for its replacement/);
+  await eventually('the budget to decide', async () => /budget own/.test(await because()));
+  await assert.rejects(step(node, { restarted, scaleDownSince: restarted.at }), /The node stays/);
+  await Promise.all(nodes.map(undo));
+  await settlesAt(1);
 });
 
 test('a drain does not end while an evicted pod has finished but still exists', async () => {

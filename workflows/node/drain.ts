@@ -15,7 +15,9 @@ import { isMachineRunning } from './machine.ts';
 import { askWhetherToTerminate } from './terminate-fallback.ts';
 
 type Known = Pick<DrainResult, 'ready' | 'blocked'>;
-type DrainedNode = RemovePlan & Known & Pick<DrainInput, 'uid' | 'withoutSurge' | 'scaleDownSince'>;
+type DrainedNode = RemovePlan &
+  Known &
+  Pick<DrainInput, 'uid' | 'withoutSurge' | 'scaleDownSince' | 'restarted'>;
 type DrainRequest = Omit<DrainInput, 'known'>;
 
 /**
@@ -71,13 +73,14 @@ export async function drainNode(
 
 const drainRequest = (
   operation: Operation,
-  { node = '', instanceId, uid, withoutSurge, scaleDownSince }: DrainedNode,
+  { node = '', instanceId, uid, withoutSurge, scaleDownSince, restarted }: DrainedNode,
 ): DrainRequest => ({
   node,
   instanceId,
   uid,
   withoutSurge,
   scaleDownSince,
+  restarted,
   operation: operation.id,
   skipBudgets: false,
   cordonedAt: new Date().toISOString(),

@@ -18,6 +18,7 @@ import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { drainNode, drainBeforeTermination, handOverServices, unlessFailing } from './drain.ts';
 import { isMachineRunning, releasePodsOfStoppedMachine } from './machine.ts';
+import { restartDeployments } from './restart-deployments.ts';
 import { waitOrAskToTerminateMachine } from './terminate-fallback.ts';
 import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { withPlannedSurgePods } from '../../domain/services/kubernetes/surge-pods.ts';
@@ -148,12 +149,17 @@ async function emptyNode(
   if (terminatesAt === undefined) await confirmPodLoss(operation, plan, seen);
   const counts = await countInstances(operation, plan, seen.services);
   await cordonNode(operation, plan, bucket);
+  const drained = {
+    ...plan,
+    ...seen,
+    restarted: alive ? await restartDeployments(operation, plan, seen) : undefined,
+  };
   if (terminatesAt !== undefined) {
-    if (alive) await drainBeforeTermination(operation, { ...plan, ...seen }, terminatesAt);
+    if (alive) await drainBeforeTermination(operation, drained, terminatesAt);
     await handOverServices(operation, { ...plan, ...seen }, terminatesAt);
     return seen.services.length === 0 ? undefined : counts;
   }
-  const end = alive ? await drainNode(operation, { ...plan, ...seen }, drainDeadlineMs) : 'dead';
+  const end = alive ? await drainNode(operation, drained, drainDeadlineMs) : 'dead';
   const isEmpty = end === 'dead' ? await releasePodsOfStoppedMachine(operation, plan) : end === 'empty';
   await confirmVolumeLoss(operation, plan, seen);
   if (seen.services.length === 0) return undefined;

@@ -32,6 +32,7 @@ const MUTATING_WAITS = [
   'etcd.restored',
   'etcd.snapshot',
   'manifests.deliver',
+  'deployments.restart',
   'node.drain',
   'objects.restore',
   'pki.advance',

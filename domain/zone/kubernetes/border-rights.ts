@@ -127,6 +127,7 @@ export const ADMIN_ACTIVITIES: readonly string[] = [
   'application.watchWorkload',
   'cluster.bootstrap',
   'cluster.released',
+  'deployments.restart',
   'ingress.preview',
   'manifests.check',
   'manifests.settle',

@@ -35,6 +35,8 @@ export interface NodeDrainSummary {
   readonly services: readonly string[];
   /** Service instances that get a surge pod before their eviction. Absent without services, or if the border is older than 0.4.0. */
   readonly standIns?: readonly { readonly pod: string; readonly service: string }[];
+  /** The Deployments that are restarted, so that their only pods are replaced first. Absent if there are none, or the border is older than 0.6.0. */
+  readonly restarts?: readonly string[];
   /** Pods that stay until the machine is terminated: DaemonSet pods and static pods. */
   readonly stay: readonly string[];
 }

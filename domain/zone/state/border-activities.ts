@@ -90,7 +90,8 @@ const CHANGES: readonly Change[] = [
   {
     release: '0.6.0',
     added: names(
-      'application.claims application.routes application.shareTraffic application.watchWorkload ingress.preview',
+      `application.claims application.routes application.shareTraffic application.watchWorkload
+      deployments.restart ingress.preview`,
     ),
   },
 ];

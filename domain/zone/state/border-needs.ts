@@ -27,6 +27,8 @@ const CHECKS_FENCE_SINCE = '0.2.0';
 /** Called in the zone that a rollback would point DNS at. */
 const CHECKING_HEALTH = ['etcd.answers', 'nodes.look', 'discovery.look'];
 const REMOVING = ['etcd.spares', 'services.look', 'services.routed'];
+/** Called only if the border names Deployments to restart. */
+const DRAINING = ['deployments.restart'];
 /** Called only once all borders run an image that supports `kubernetes.encryptSecrets`. */
 const ENCRYPTING_SECRETS = ['secrets.probe', 'secrets.rewrite', 'etcd.usage', 'etcd.defragment'];
 /** Called only in a zone that rotates or has rotated a key, which older borders cannot do. */
@@ -92,6 +94,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
     // `resources.*` are called only after the borders have an image that serves them.
     optional: [
       ...ENCRYPTING_SECRETS,
+      ...DRAINING,
       ...GUARDING_WAVES,
       'resources.apply',
       'resources.ready',
@@ -114,9 +117,9 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
   NodeRemove: {
     fenced: true,
     activities: REMOVING,
-    optional: ['router.reconnect', 'workloads.healthy', 'workloads.look'],
+    optional: [...DRAINING, 'router.reconnect', 'workloads.healthy', 'workloads.look'],
   },
-  NodeReplace: { fenced: true, activities: [...REMOVING, 'cluster.watch'] },
+  NodeReplace: { fenced: true, activities: [...REMOVING, 'cluster.watch'], optional: DRAINING },
   LabelNode: { fenced: true, activities: [...activityNamesForResourceKinds('node-labels'), 'node.labels'] },
   RollingServiceUpdate: { fenced: true, activities: ROLLING, optional: [...SHIFTING, ...APPLYING_MANIFESTS] },
   ApplyServices: {

@@ -213,6 +213,26 @@ decisionTable({ type: 'NodeRemove', world, input }, [
     gone: PARTS,
   },
   {
+    when: 'the node has the only pod of a Deployment, which is restarted first',
+    answers: {
+      'node.look': { restarts: ['shop/cart'] },
+      'node.drain': ({ restarted }) =>
+        restarted?.deployments[0] === 'shop/cart' ? DEFAULT_REPLY : fails('Conflict'),
+    },
+    then: 'done',
+    gone: PARTS,
+  },
+  {
+    when: 'a Deployment cannot be restarted, so its pod is evicted',
+    answers: {
+      'node.look': { restarts: ['shop/cart'] },
+      'deployments.restart': fails('GateFailed'),
+      'node.drain': ({ restarted }) => (restarted ? fails('Conflict') : DEFAULT_REPLY),
+    },
+    then: 'done',
+    gone: PARTS,
+  },
+  {
     when: 'a service returns to full capacity',
     then: 'done',
     gone: PARTS,
@@ -367,6 +387,15 @@ const findsNoPlace = ({ scaleDownSince }) =>
 
 decisionTable(scaling({ min: 1, max: 3 }), [
   { when: 'an underused node is drained', then: 'done', gone: PARTS },
+  {
+    when: "a policy refuses the restart of an underused node's Deployment",
+    answers: {
+      'node.look': { restarts: ['shop/cart'] },
+      'deployments.restart': ({ at }) => ({ deployments: [], at }),
+    },
+    then: 'Declined',
+    message: /shop\/cart could not be restarted/,
+  },
   {
     when: "an underused node's pod is pending during the drain",
     answers: { 'node.drain': findsNoPlace },

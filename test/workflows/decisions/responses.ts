@@ -85,6 +85,7 @@ export const defaultResponses: Responses = {
   'node.labels': ({ keys }) => Object.fromEntries(keys.map((key) => [key, null])),
   'pools.belowMaximum': () => [],
   'services.withoutSurge': () => [],
+  'deployments.restart': ({ deployments, at }) => ({ deployments, at }),
   'node.drain': () => ({ state: 'empty', ready: true, blocked: [] }),
   'node.empty': nothing,
   'node.targets': () => ({}),

@@ -1,0 +1,59 @@
+/** Keeps a drain from evicting the pods of the Deployments that it has restarted, while their replacements start. */
+import type { V1Pod } from '@kubernetes/client-node';
+import { isPodFinished } from '../../domain/zone/kubernetes/pods.ts';
+import { summarizePod, type KubernetesApis } from '../cloud/kubernetes/pods.ts';
+import { temporalNow } from '../runtime/clock.ts';
+import type { EvictionStatus } from '../service/pod-draining.ts';
+import { whyDown } from '../service/stop-surge-pods.ts';
+import { serves } from '../service/surge-pod-sets.ts';
+import type { EvictionOptions } from './evictions.ts';
+import type { Restarts } from './restart-mutations.ts';
+import { keepNode, type ScaleDownOptions } from './scale-down-guard.ts';
+import { deploymentOfPod, readDeployment, splitName } from '../cloud/kubernetes/sole-pods.ts';
+import { held, lacksRoom, NO_ROOM_MS } from './surge-pods.ts';
+
+export interface RestartOptions extends EvictionOptions, ScaleDownOptions {
+  readonly node: string;
+  readonly restarted?: Restarts | undefined;
+}
+
+/** A pod whose replacement finds no room is evicted like any other, unless that would only serve to shrink a pool. */
+export async function waitForReplacements(
+  cluster: KubernetesApis,
+  { node, restarted, skipBudgets, terminatesAt, scaleDownSince }: RestartOptions,
+  pods: readonly V1Pod[],
+): Promise<EvictionStatus[]> {
+  if (restarted === undefined || skipBudgets) return [];
+  const serving = Map.groupBy(pods.filter(serves), deploymentOfPod);
+  const waits = restarted.deployments
+    .filter((name) => serving.has(name))
+    .map(async (name) => {
+      const others = (await listPodsOf(cluster, name)).filter(({ spec }) => spec?.nodeName !== node);
+      const isLate = temporalNow() > Date.parse(restarted.at) + NO_ROOM_MS;
+      const starting = others.find((pod) => !serves(pod));
+      // If AWS is about to terminate the machine, keep waiting: the replacement machine may still add capacity.
+      if (terminatesAt === undefined && (others.some(lacksRoom) || (others.length === 0 && isLate))) {
+        if (scaleDownSince)
+          throw keepNode(
+            `Deployment ${name} cannot start a pod elsewhere: ${await whyDown(cluster, starting)}`,
+          );
+        return [];
+      }
+      const because =
+        starting || others.length === 0
+          ? `waiting for its replacement to serve: ${await whyDown(cluster, starting)}`
+          : 'waiting for its Deployment to stop it';
+      return serving.get(name)!.map((pod) => held(pod, because));
+    });
+  return (await Promise.all(waits)).flat();
+}
+
+async function listPodsOf(cluster: KubernetesApis, path: string): Promise<V1Pod[]> {
+  const labels = Object.entries((await readDeployment(cluster, path))?.spec?.selector.matchLabels ?? {});
+  const labelSelector = labels.map(([key, value]) => `${key}=${value}`).join(',');
+  const { items } = await cluster.core.listNamespacedPod({
+    namespace: splitName(path).namespace,
+    labelSelector,
+  });
+  return items.filter((pod) => deploymentOfPod(pod) === path && !isPodFinished(summarizePod(pod)));
+}
