@@ -181,7 +181,10 @@ async function deployCart(t) {
     namespace,
     body: { metadata: { name: 'own' }, spec },
   });
-  t.after(() => api.policy.deleteNamespacedPodDisruptionBudget({ namespace, name: 'own' }));
+  t.after(async () => {
+    await service.app.kubectl('delete', 'poddisruptionbudget/own', 'deployment/cart', '--ignore-not-found');
+    await settlesAt(0);
+  });
   await settlesAt(1);
   const [node] = await usedNodes();
   await eventually('a Deployment to restart', async () => (await look(node)).restarts);
