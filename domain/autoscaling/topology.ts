@@ -41,9 +41,6 @@ interface Tally {
   readonly selected: Map<string, number>;
   /** By domain, the pods that have the term as an anti-affinity. */
   readonly repelling: Map<string, number>;
-  /** For a spread, the nodes of each domain, among the first `seenNodes`. */
-  readonly domains: Map<string, NodeShape[]>;
-  seenNodes: number;
 }
 
 type NodeRule = (node: NodeShape) => boolean;
@@ -55,16 +52,18 @@ export class Topology {
   /** Spares comparing each pod with each term. */
   readonly #talliesByLabel = new Map<string, Tally[]>();
 
+  /** The nodes of each domain, among the first `seenNodes`. Spreads over the same nodes share an entry. */
+  readonly #domains = new Map<string, { readonly nodes: Map<string, NodeShape[]>; seenNodes: number }>();
+
   /** @param pods every pod that will be counted or asked about */
   constructor(pods: readonly LabelledPod[]) {
     const terms = pods.flatMap(({ relations: all }) =>
       all ? [...all.affinities, ...all.antiAffinities, ...all.spreads] : [],
     );
     for (const equal of Map.groupBy(terms, (term) => JSON.stringify(term)).values()) {
-      const [term, selected, repelling, domains] = [equal[0]!, new Map(), new Map(), new Map()];
-      const tally: Tally = { term, selected, repelling, domains, seenNodes: 0 };
+      const tally: Tally = { term: equal[0]!, selected: new Map(), repelling: new Map() };
       for (const one of equal) this.#tallies.set(one, tally);
-      for (const key of indexKeysOf(term))
+      for (const key of indexKeysOf(tally.term))
         this.#talliesByLabel.set(key, [...(this.#talliesByLabel.get(key) ?? []), tally]);
     }
   }
@@ -126,20 +125,26 @@ export class Topology {
       .filter(({ term }) => selectorMatches(term.selector, labels));
   }
 
-  #smallestCount(tally: Tally, spread: Spread): number {
-    for (const node of this.#nodes.slice(tally.seenNodes)) {
+  #domainsOf(spread: Spread): ReadonlyMap<string, readonly NodeShape[]> {
+    const key = JSON.stringify([spread.topologyKey, spread.nodeSelectors, spread.tolerations]);
+    const known = this.#domains.get(key) ?? { nodes: new Map<string, NodeShape[]>(), seenNodes: 0 };
+    for (const node of this.#nodes.slice(known.seenNodes)) {
       const domain = node.labels[spread.topologyKey];
       if (domain === undefined || !countsForSpread(node, spread)) continue;
-      if (tally.domains.has(domain)) tally.domains.get(domain)!.push(node);
-      else tally.domains.set(domain, [node]);
+      if (known.nodes.has(domain)) known.nodes.get(domain)!.push(node);
+      else known.nodes.set(domain, [node]);
     }
-    tally.seenNodes = this.#nodes.length;
+    this.#domains.set(key, { ...known, seenNodes: this.#nodes.length });
+    return known.nodes;
+  }
+
+  #smallestCount(tally: Tally, spread: Spread): number {
     const stillCounts = (node: NodeShape): boolean => {
       const removal = this.#removals.get(node);
       return removal === undefined || (removal === 'cordoned' && spread.tolerations === undefined);
     };
     let [smallest, domains] = [Infinity, 0];
-    for (const [domain, nodes] of tally.domains) {
+    for (const [domain, nodes] of this.#domainsOf(spread)) {
       if (!nodes.some(stillCounts)) continue;
       smallest = Math.min(smallest, tally.selected.get(domain) ?? 0);
       if (smallest === 0) return 0;
