@@ -107,7 +107,7 @@ function createComputer({ home, state, PATH }, user, credentials, shell) {
     PATH,
     ZONEWRIGHT_HOME: join(folder, 'config'),
     ZONEWRIGHT_CONTEXT: undefined,
-    ZONEWRIGHT_home: join(folder, 'no-sandbox'),
+    ZONEWRIGHT_SANDBOX_HOME: join(folder, 'no-sandbox'),
     KUBECONFIG: join(folder, 'kubeconfig'),
     AWS_ENDPOINT_URL: endpoint,
     AWS_ACCESS_KEY_ID: undefined,
