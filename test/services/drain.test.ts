@@ -125,11 +125,12 @@ async function deploy(count, more = {}) {
 }
 
 /** Drains nodes at once. Returns the fewest pods that served meanwhile. */
-async function drainAll(some) {
+async function drainAll(some, prepare = async () => ({})) {
   await Promise.all(some.map(cordon));
+  const more = await prepare();
   const counts = [];
   const timer = setInterval(() => void pods().then((all) => counts.push(all.filter(serves).length)), 50);
-  await Promise.all(some.map((node) => drain(node))).finally(() => clearInterval(timer));
+  await Promise.all(some.map((node) => drain(node, more))).finally(() => clearInterval(timer));
   return Math.min(...counts);
 }
 
@@ -201,10 +202,11 @@ async function restart(node) {
 test("moves a Deployment's only pod without a failed request, so the pod keeps no node", async (t) => {
   const { service, node } = await deployCart(t);
   assert.deepEqual([(await look(node)).blocked, await whyStays(node)], [[], undefined]);
+  // The budget would also keep the pod until its replacement serves.
+  await service.app.kubectl('delete', 'poddisruptionbudgets', '--all');
   const load = service.load(30);
   t.after(() => load.stop());
-  await cordon(node);
-  await drain(node, { restarted: await restart(node) });
+  assert.equal(await drainAll([node], async () => ({ restarted: await restart(node) })), 1);
   await settlesAt(1);
   assert.notDeepEqual(await usedNodes(), [node]);
   assert.deepEqual((await load.stop()).errors, {});
