@@ -1,6 +1,6 @@
 /**
- * Implements enough of CloudFormation for a first `zonewright aws setup`: change sets that create a stack. There are no
- * updates or rollbacks. The emulator's CloudFormation is not used, because it would create the bucket and hosted zone in
+ * Implements enough of CloudFormation for `zonewright aws setup`: change sets that create a stack, add resources or change
+ * policies. There are no other updates, and no rollbacks. The emulator's CloudFormation is not used, because it would create the bucket and hosted zone in
  * the emulator, while the sandbox serves S3 and Route 53 separately.
  * https://docs.aws.amazon.com/AWSCloudFormation/latest/APIReference/API_CreateChangeSet.html
  */
@@ -13,9 +13,11 @@ import {
 } from '../proxy/call.ts';
 import {
   CLOUDFORMATION_RESOURCE_CREATORS,
+  CLOUDFORMATION_RESOURCE_UPDATERS,
   type CreatedStackResource,
   type CloudFormationClientConfig,
 } from './stack-resources.ts';
+import { isEqualJson } from '../../../domain/hash.ts';
 import type { XmlObject } from '../proxy/xml.ts';
 
 interface ChangeSet {
@@ -26,9 +28,11 @@ interface ChangeSet {
 
 interface Stack {
   status: string;
-  body?: string;
+  /** The change set that was executed last. */
+  deployed?: ChangeSet;
+  readonly created: Map<string, CreatedStackResource>;
   readonly resources: XmlObject[];
-  readonly outputs: XmlObject[];
+  outputs: XmlObject[];
   /** The stack's events, newest first. */
   readonly events: XmlObject[];
 }
@@ -95,63 +99,85 @@ class CloudFormation {
 
   #createChangeSet(stack: string, params: URLSearchParams): XmlObject {
     if (params.get('ChangeSetType') === 'CREATE')
-      this.#stacks.set(stack, { status: 'REVIEW_IN_PROGRESS', resources: [], outputs: [], events: [] });
+      this.#stacks.set(stack, {
+        status: 'REVIEW_IN_PROGRESS',
+        created: new Map(),
+        resources: [],
+        outputs: [],
+        events: [],
+      });
     const given = parseStructListParameter(params, 'Parameters.member').filter((one) =>
       one.has('ParameterValue'),
     );
-    const parameters = Object.fromEntries(
-      given.map((one) => [one.get('ParameterKey') ?? '', one.get('ParameterValue') ?? '']),
-    );
+    const parameters = {
+      ...this.#stacks.get(stack)?.deployed?.parameters,
+      ...Object.fromEntries(
+        given.map((one) => [one.get('ParameterKey') ?? '', one.get('ParameterValue') ?? '']),
+      ),
+    };
     const Id = randomUUID();
     this.#changeSets.set(Id, { stack, body: params.get('TemplateBody') ?? '', parameters });
     return { Id, StackId: stack };
   }
 
-  #describeChangeSet({ stack, body, parameters }: ChangeSet): XmlObject {
-    const { body: deployed } = this.#stack(stack);
-    if (deployed === body && Object.keys(parameters).length === 0)
-      return { Status: 'FAILED', StatusReason: "The submitted information didn't contain changes." };
-    if (deployed !== undefined)
-      return { Status: 'FAILED', StatusReason: 'The sandbox cannot update a stack.' };
-    const member = Object.entries((JSON.parse(body) as CloudFormationTemplate).Resources).map(
-      ([name, { Type }]) => ({
-        Type: 'Resource',
-        ResourceChange: { Action: 'Add', LogicalResourceId: name, ResourceType: Type },
-      }),
+  #describeChangeSet(changeSet: ChangeSet): XmlObject {
+    const { deployed } = this.#stack(changeSet.stack);
+    const changes = changesBetween(deployed, changeSet);
+    const refused = changes.find(
+      ({ Action, ResourceType }) =>
+        Action === 'Remove' || (Action === 'Modify' && !CLOUDFORMATION_RESOURCE_UPDATERS[ResourceType]),
     );
+    if (refused || (deployed && !isEqualJson(deployed.parameters, changeSet.parameters)))
+      return {
+        Status: 'FAILED',
+        StatusReason: `The sandbox cannot update ${refused?.LogicalResourceId ?? 'the parameters'} of a stack.`,
+      };
+    if (changes.length === 0)
+      return { Status: 'FAILED', StatusReason: "The submitted information didn't contain changes." };
+    const member = changes.map((change) => ({ Type: 'Resource', ResourceChange: { ...change } }));
     return { Status: 'CREATE_COMPLETE', Changes: { member } };
   }
 
-  async #execute({ stack: name, body, parameters }: ChangeSet, endpoint: string): Promise<XmlObject> {
-    const stack = this.#stack(name);
-    const template = JSON.parse(body) as CloudFormationTemplate;
+  async #execute(changeSet: ChangeSet, endpoint: string): Promise<XmlObject> {
+    const [stack, template] = [this.#stack(changeSet.stack), templateOf(changeSet)];
     const { region, credentials } = this.#account;
     // Pass a copy, because the SDK mutates the credentials object.
-    const creation = new StackCreation(template, parameters, {
-      region,
-      endpoint,
-      credentials: { ...credentials },
-    });
-    for (const [LogicalResourceId, { Type: ResourceType }] of Object.entries(template.Resources)) {
-      const event = { EventId: randomUUID(), LogicalResourceId, ResourceType };
+    const connection = { region, endpoint, credentials: { ...credentials } };
+    const creation = new StackCreation(template, changeSet.parameters, connection, stack.created);
+    const ofStack = stack.deployed ? 'UPDATE' : 'CREATE';
+    for (const { Action, LogicalResourceId, ResourceType } of changesBetween(stack.deployed, changeSet)) {
+      const [event, verb] = [
+        { EventId: randomUUID(), LogicalResourceId, ResourceType },
+        Action === 'Add' ? 'CREATE' : 'UPDATE',
+      ];
       try {
         const { ref } = await creation.create(LogicalResourceId);
-        stack.resources.push({ LogicalResourceId, ResourceType, PhysicalResourceId: ref });
-        stack.events.unshift({ ...event, ResourceStatus: 'CREATE_COMPLETE' });
+        if (Action === 'Add')
+          stack.resources.push({ LogicalResourceId, ResourceType, PhysicalResourceId: ref });
+        else {
+          const properties = await creation.evaluate(template.Resources[LogicalResourceId]?.Properties);
+          await CLOUDFORMATION_RESOURCE_UPDATERS[ResourceType]!(
+            ref,
+            properties as Record<string, unknown>,
+            connection,
+          );
+        }
+        stack.events.unshift({ ...event, ResourceStatus: `${verb}_COMPLETE` });
       } catch (error) {
         stack.events.unshift({
           ...event,
-          ResourceStatus: 'CREATE_FAILED',
+          ResourceStatus: `${verb}_FAILED`,
           ResourceStatusReason: String(error),
         });
-        stack.status = 'CREATE_FAILED';
+        stack.status = `${ofStack}_FAILED`;
         return {};
       }
     }
+    stack.outputs = [];
     for (const [OutputKey, { Value }] of Object.entries(template.Outputs ?? {}))
       stack.outputs.push({ OutputKey, OutputValue: (await creation.evaluate(Value)) as string });
-    stack.body = body;
-    stack.status = 'CREATE_COMPLETE';
+    stack.deployed = changeSet;
+    stack.status = `${ofStack}_COMPLETE`;
     return {};
   }
 
@@ -167,6 +193,26 @@ class CloudFormation {
       throw new AwsError('ChangeSetNotFound', `ChangeSet [${id}] does not exist`, 404);
     return changeSet;
   }
+}
+
+const templateOf = ({ body }: ChangeSet): CloudFormationTemplate =>
+  JSON.parse(body) as CloudFormationTemplate;
+
+interface ResourceChange {
+  readonly Action: 'Add' | 'Modify' | 'Remove';
+  readonly LogicalResourceId: string;
+  readonly ResourceType: string;
+}
+
+function changesBetween(deployed: ChangeSet | undefined, wanted: ChangeSet): ResourceChange[] {
+  const [before, after] = [deployed ? templateOf(deployed).Resources : {}, templateOf(wanted).Resources];
+  return Object.entries({ ...before, ...after })
+    .filter(([name]) => !isEqualJson(before[name], after[name]))
+    .map(([name, { Type }]) => ({
+      Action: name in before ? (name in after ? 'Modify' : 'Remove') : 'Add',
+      LogicalResourceId: name,
+      ResourceType: Type,
+    }));
 }
 
 /*
@@ -185,13 +231,15 @@ class StackCreation {
   readonly #template: CloudFormationTemplate;
   readonly #parameters: Readonly<Record<string, string>>;
   readonly #connection: CloudFormationClientConfig;
-  readonly #created = new Map<string, CreatedStackResource>();
+  readonly #created: Map<string, CreatedStackResource>;
 
   constructor(
     template: CloudFormationTemplate,
     parameters: Readonly<Record<string, string>>,
     connection: CloudFormationClientConfig,
+    created: Map<string, CreatedStackResource>,
   ) {
+    this.#created = created;
     this.#template = template;
     this.#parameters = parameters;
     this.#connection = connection;

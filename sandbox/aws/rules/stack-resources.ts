@@ -136,10 +136,7 @@ export const CLOUDFORMATION_RESOURCE_CREATORS: Readonly<Record<string, Create>> 
       });
       return { ref: Policy?.Arn ?? '' };
     }),
-  'AWS::IAM::Role': (
-    { RoleName: name, AssumeRolePolicyDocument: trust, ManagedPolicyArns = [], Policies = [], Path },
-    connection,
-  ) =>
+  'AWS::IAM::Role': ({ RoleName: name, AssumeRolePolicyDocument: trust, Path, ...policies }, connection) =>
     using(new IAM(connection), async (iam) => {
       const RoleName = name as string;
       const { Role } = await iam.createRole({
@@ -147,13 +144,7 @@ export const CLOUDFORMATION_RESOURCE_CREATORS: Readonly<Record<string, Create>> 
         Path: Path as string | undefined,
         AssumeRolePolicyDocument: JSON.stringify(trust),
       });
-      for (const PolicyArn of ManagedPolicyArns as string[])
-        await iam.attachRolePolicy({ RoleName, PolicyArn });
-      for (const { PolicyName, PolicyDocument } of Policies as {
-        PolicyName: string;
-        PolicyDocument: object;
-      }[])
-        await iam.putRolePolicy({ RoleName, PolicyName, PolicyDocument: JSON.stringify(PolicyDocument) });
+      await putPoliciesOfRole(iam, RoleName, policies);
       return { ref: RoleName, attributes: { Arn: Role?.Arn } };
     }),
   'AWS::IAM::InstanceProfile': ({ InstanceProfileName: name, Roles }, connection) =>
@@ -165,3 +156,35 @@ export const CLOUDFORMATION_RESOURCE_CREATORS: Readonly<Record<string, Create>> 
       return { ref: InstanceProfileName };
     }),
 };
+
+type Update = (
+  ref: string,
+  properties: Properties,
+  connection: CloudFormationClientConfig,
+) => Promise<unknown>;
+
+/** The resources whose policies change from one version of zonewright to the next. */
+export const CLOUDFORMATION_RESOURCE_UPDATERS: Readonly<Record<string, Update>> = {
+  'AWS::S3::BucketPolicy': (_, properties, connection) =>
+    CLOUDFORMATION_RESOURCE_CREATORS['AWS::S3::BucketPolicy']!(properties, connection),
+  'AWS::IAM::ManagedPolicy': (PolicyArn, { PolicyDocument: document }, connection) =>
+    using(new IAM(connection), (iam) =>
+      iam.createPolicyVersion({ PolicyArn, PolicyDocument: JSON.stringify(document), SetAsDefault: true }),
+    ),
+  'AWS::IAM::Role': (RoleName, properties, connection) =>
+    using(new IAM(connection), async (iam) => {
+      const PolicyDocument = JSON.stringify(properties['AssumeRolePolicyDocument']);
+      await iam.updateAssumeRolePolicy({ RoleName, PolicyDocument });
+      await putPoliciesOfRole(iam, RoleName, properties);
+    }),
+};
+
+async function putPoliciesOfRole(
+  iam: IAM,
+  RoleName: string,
+  { ManagedPolicyArns = [], Policies = [] }: Properties,
+): Promise<void> {
+  for (const PolicyArn of ManagedPolicyArns as string[]) await iam.attachRolePolicy({ RoleName, PolicyArn });
+  for (const { PolicyName, PolicyDocument } of Policies as { PolicyName: string; PolicyDocument: object }[])
+    await iam.putRolePolicy({ RoleName, PolicyName, PolicyDocument: JSON.stringify(PolicyDocument) });
+}
