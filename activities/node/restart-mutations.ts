@@ -1,17 +1,11 @@
 import { Context } from '@temporalio/activity';
 import { RESTARTED_AT } from '../../domain/applications/deployment.ts';
+import type { Restarts } from '../../domain/zone/kubernetes/drain.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { httpStatusOfKubernetesError } from '../cloud/kubernetes/errors.ts';
 import type { KubernetesApis } from '../cloud/kubernetes/pods.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { readDeployment, readyPodsIfRestartable, splitName } from '../cloud/kubernetes/sole-pods.ts';
-
-export interface Restarts {
-  /** `<namespace>/<name>` */
-  readonly deployments: readonly string[];
-  /** ISO 8601. A repeated attempt writes the same value, which changes nothing. */
-  readonly at: string;
-}
 
 export const restartMutations = (access: KubernetesAccess) => ({
   /** Leaves out the Deployments that have changed since the node was described, or whose change a policy refuses. */

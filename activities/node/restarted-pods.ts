@@ -1,5 +1,6 @@
 /** Keeps a drain from evicting the pods of the Deployments that it has restarted, while their replacements start. */
 import type { V1Pod } from '@kubernetes/client-node';
+import type { Restarts } from '../../domain/zone/kubernetes/drain.ts';
 import { isPodFinished } from '../../domain/zone/kubernetes/pods.ts';
 import { summarizePod, type KubernetesApis } from '../cloud/kubernetes/pods.ts';
 import { temporalNow } from '../runtime/clock.ts';
@@ -7,7 +8,6 @@ import type { EvictionStatus } from '../service/pod-draining.ts';
 import { whyDown } from '../service/stop-surge-pods.ts';
 import { serves } from '../service/surge-pod-sets.ts';
 import type { EvictionOptions } from './evictions.ts';
-import type { Restarts } from './restart-mutations.ts';
 import { keepNode, type ScaleDownOptions } from './scale-down-guard.ts';
 import { deploymentOfPod, readDeployment, splitName } from '../cloud/kubernetes/sole-pods.ts';
 import { held, lacksRoom, NO_ROOM_MS } from './surge-pods.ts';

@@ -1,7 +1,7 @@
-import type { Restarts } from '../../activities/node/restart-mutations.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import { truncate } from '../../domain/text/truncate.ts';
+import type { Restarts } from '../../domain/zone/kubernetes/drain.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { unlessFailing } from './drain.ts';

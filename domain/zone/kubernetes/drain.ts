@@ -41,6 +41,14 @@ export interface NodeDrainSummary {
   readonly stay: readonly string[];
 }
 
+/** The Deployments that a drain restarts. */
+export interface Restarts {
+  /** `<namespace>/<name>` */
+  readonly deployments: readonly string[];
+  /** ISO 8601. A repeated attempt writes the same value, which changes nothing. */
+  readonly at: string;
+}
+
 export function summarizeNodeDrain(
   pods: readonly PodView[],
   budgets: readonly DisruptionBudgetView[],
