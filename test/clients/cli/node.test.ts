@@ -80,7 +80,8 @@ const REFUSED: readonly (readonly [args: readonly string[], code: number, says: 
   [['join', 'zone03', '--role', 'king', '--yes'], 2, /--role: "king" — expected "worker" or "director"/],
   [['join', 'zone03', '--role', 'router', '--yes'], 2, /--role: "router" — expected "worker" or "director"/],
   [['join', 'zone03', '--pool', '7', '--yes'], 2, /pool: 7 — expected one of 0 \(t3.medium\)/],
-  [['join', 'zone03', '--pool', 'x', '--yes'], 2, /Expected a whole number/],
+  [['join', 'zone03', '--pool', '1x', '--yes'], 2, /Expected a whole number/],
+  [['join', 'zone03', '--pool', 'x', '--yes'], 2, /"x" — expected one of 0/],
   [['join', 'zone03', '--count', '0', '--yes'], 2, /--count: 0 — expected a whole number from 1/],
   [
     ['join', 'zone03', '--machine', 'worker-1', '--yes'],

@@ -196,8 +196,8 @@ test('a value whose description mentions a file or folder is known to be a path 
     mentioning.toSorted(),
     [
       'migrate --image <image>',
-      'node join --pool <number>',
-      'node replace --pool <number>',
+      'node join --pool <pool>',
+      'node replace --pool <pool>',
       'zone update --ssh-from <cidr>',
       'zone upgrade --image <ami>',
     ],
