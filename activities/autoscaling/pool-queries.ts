@@ -4,7 +4,7 @@ import type { Client } from '@temporalio/client';
 import type { ScalingPool } from '../../domain/autoscaling/cluster.ts';
 import type { PoolPlacement } from '../../domain/zone/kubernetes/pod-fit.ts';
 import { scalingPoolsOf, type InstanceTypeFacts } from '../../domain/autoscaling/pools.ts';
-import { isLockHeld } from '../../domain/lock/leases.ts';
+import { holderAllowingScaleUps, isLockHeld } from '../../domain/lock/leases.ts';
 import { scopesConflict, WORKER_JOIN_SCOPE } from '../../domain/lock/scope.ts';
 import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { hasScalingPool, poolScales } from '../../domain/zone/spec/pool-size.ts';
@@ -24,6 +24,8 @@ export interface ZonePools {
   readonly blocksRemovals?: string | undefined;
   /** The same for joins, which can run beside rolls. */
   readonly blocksJoins?: string | undefined;
+  /** Set while that operation lets pools grow all the same. */
+  readonly allowsScaleUps?: true;
 }
 
 export const poolQueries = (
@@ -49,6 +51,7 @@ export const poolQueries = (
           pools: await poolsOf(manifest, signal),
           blocksRemovals: holders[0]?.workflowId ?? (await runningUpgradeOrRecovery(temporal, zone)),
           blocksJoins: holders.find((holder) => scopesConflict(holder, WORKER_JOIN_SCOPE))?.workflowId,
+          ...(holderAllowingScaleUps(holders) && { allowsScaleUps: true }),
         };
       },
     ),

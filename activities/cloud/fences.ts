@@ -2,6 +2,7 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../domain/errors.ts';
 import {
   zoneLockDocumentKey,
+  holderOf,
   lockCoversKey,
   isSameFence,
   zoneToLockForStoreKey,
@@ -47,7 +48,6 @@ export async function assertFencingTokenIsCurrent(
   );
 }
 
-const holderOf = ({ operation, turn }: Fence): string => turn?.operation ?? operation;
 const numberOf = ({ number, turn }: Fence): string =>
   `${number}${turn ? `, shared lock ${turn.number}` : ''}`;
 

@@ -2,6 +2,7 @@ import { Context } from '@temporalio/activity';
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import {
+  holderAllowingScaleUps,
   holdsLock,
   lockManagerWorkflowId,
   type LockRequest,
@@ -23,6 +24,7 @@ import { asActivity } from '../runtime/failures.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { staleOperationDetector } from './temporal-namespace.ts';
 import { preemptHolders } from './preemption.ts';
+import { scaleUpMutations } from './scale-up-mutations.ts';
 import type { UrgentWaits } from '../../domain/lock/urgency.ts';
 
 /** How often the first operations in the queue recheck their requests, in poll intervals: 20 s by default. */
@@ -35,6 +37,8 @@ export const lockRequestMutations = (
   { pollMs, bucket }: { readonly pollMs: number; readonly bucket: string },
   urgentWaits?: UrgentWaits,
 ) => ({
+  ...scaleUpMutations({ s3 }, temporal, { pollMs, bucket }),
+
   /** Requests the zone lock, and requests it again if the lock manager loses the request. Runs until cancelled. */
   'keeper.ask': asActivity('request the zone lock', async (request: LockRequest): Promise<never> => {
     const { attempt } = Context.current().info;
@@ -47,9 +51,12 @@ export const lockRequestMutations = (
     } else {
       const holding = await rejectStaleOperation({ s3 }, temporal, bucket, request);
       const revokes = await preemptHolders(temporal, holding, request, urgentWaits);
+      // The lock manager does not notice by itself that a holder has begun to allow scale-ups.
+      const mayShareLease = request.isScaleUp && holderAllowingScaleUps(holding.holders);
       if (revokes.length > 0)
         await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, { ...request, revokes });
-      else if (requestStatus?.inLine === true) await notifyHolderChange(temporal, request, requestStatus);
+      else if (requestStatus?.inLine === true && !mayShareLease)
+        await notifyHolderChange(temporal, request, requestStatus);
       else await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, request);
     }
     const position = request.interrupts ? 0 : (requestStatus?.position ?? 0);

@@ -16,7 +16,12 @@ import { formerSettingsOfInstance } from '../../domain/zone/layout/former-settin
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import { planExistingMachine } from '../../domain/zone/layout/layout.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { manifestKey, resourceRefsByStep, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
+import {
+  isWriterOf,
+  manifestKey,
+  resourceRefsByStep,
+  type ZoneManifest,
+} from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { isExternalHostId } from '../../domain/hosts.ts';
@@ -39,7 +44,7 @@ export async function verifyMachineIdentity(
   signal: AbortSignal,
 ): Promise<ZoneManifest> {
   const { manifest } = await readManifestOrThrow(s3, { bucket: plan.bucket, key: manifestKey(zone) }, signal);
-  if (manifest.operation !== operation)
+  if (!isWriterOf(manifest, operation))
     throw foreign(plan, `zone "${zone}" is held by operation "${manifest.operation ?? ''}"`);
   const { profileName, ...expected } = expectedIdentity(manifest, step, plan);
   const { roleId, authorities, role, facts } = plan;

@@ -1,8 +1,9 @@
 import { Context } from '@temporalio/activity';
 import { whyTrafficBlocksZoneDestroy } from '../../domain/environment.ts';
-import { ZonewrightError } from '../../domain/errors.ts';
+import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import {
   assertZoneActive,
+  isWriterOf,
   newManifest,
   withManifestEntry,
   withMigrationResult,
@@ -32,6 +33,7 @@ import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { findLiveRecords } from '../../connections/state/dns.ts';
 import { whyDnsRecordsBlockDestroy } from '../../domain/zone/dns/live-records.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
+import { isAlreadyExists } from '../cloud/aws/errors.ts';
 import { readEnvironmentDnsState } from '../cloud/store/environment.ts';
 import { readManifestOrThrow, readManifest } from '../cloud/store/zone-manifests.ts';
 import { etagWriteCondition, putObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
@@ -41,7 +43,7 @@ import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 import { entriesWithPools } from '../../domain/zone/layout/pool-changes.ts';
 
-/** Common input of zone manifest updates. It names the operation, because only one may write the manifest at a time. */
+/** Common input of zone manifest updates. It names the operation, which must have claimed the manifest. */
 export interface ManifestChange extends S3ObjectLocation {
   readonly operation: string;
   readonly at: string;
@@ -67,10 +69,18 @@ export const manifestMutations = (
   { s3, route53 }: Pick<WorkerAwsClients, 's3' | 'route53'>,
   { dns }: Pick<ActivitySettings, 'dns'>,
 ) => {
+  /** After a concurrent write, the next attempt reads the manifest again. */
+  const replace = async (name: S3ObjectLocation, manifest: ZoneManifest, etag: string): Promise<void> => {
+    try {
+      await putObject(s3, name, JSON.stringify(manifest), { ifMatch: etag }, { signal: signalOf() });
+    } catch (error) {
+      throw isAlreadyExists(error) ? new NotYet(`"${name.key}" was modified concurrently`, 100) : error;
+    }
+  };
   const change = async (input: ManifestChange, next: (manifest: ZoneManifest) => ZoneManifest) => {
     const { manifest, etag } = await readManifestOrThrow(s3, input, signalOf());
-    if (manifest.operation !== input.operation) throw heldBy(input, manifest);
-    await putObject(s3, input, JSON.stringify(next(manifest)), { ifMatch: etag }, { signal: signalOf() });
+    if (!isWriterOf(manifest, input.operation)) throw heldBy(input, manifest);
+    await replace(input, next(manifest), etag);
   };
   const requireNoDnsTraffic = async (bucket: string, manifest: ZoneManifest) => {
     const { zone } = manifest;
@@ -97,16 +107,22 @@ export const manifestMutations = (
       },
     ),
 
-    /** Makes the operation the manifest's only writer, and sets the zone's state. */
+    /** Makes the operation the manifest's only writer besides `sharedWith`, and sets the zone's state. */
     'manifest.hold': asActivity(
       'take ownership of the zone manifest',
-      async ({ state, operation, at, ...name }: ManifestChange & { readonly state: ZoneState }) => {
+      async ({
+        state,
+        operation,
+        at,
+        sharedWith,
+        ...name
+      }: ManifestChange & Pick<ZoneManifest, 'state' | 'sharedWith'>) => {
         const { manifest, etag } = await readManifestOrThrow(s3, name, signalOf());
         // Other operations cannot run on a zone that is being created or destroyed.
         if (state === 'active') assertZoneActive(manifest);
         if (state === 'destroying') await requireNoDnsTraffic(name.bucket, manifest);
-        const held = { ...withZoneState(manifest, state, at), operation };
-        await putObject(s3, name, JSON.stringify(held), { ifMatch: etag }, { signal: signalOf() });
+        const held = { ...withZoneState(manifest, state, at), operation, sharedWith };
+        await replace(name, held, etag);
       },
     ),
 

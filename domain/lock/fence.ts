@@ -37,6 +37,9 @@ export type Fence = z.output<typeof leaseSchema> & {
  */
 export type Lease = Fence | { readonly none: string };
 
+/** The operation to which a lock was granted. Its child operations have the same fence. */
+export const holderOf = ({ operation, turn }: Fence): string => turn?.operation ?? operation;
+
 /** Returns the zone store key of a zone's lock document, which holds both the fencing token and the lock's holders. */
 export const zoneLockDocumentKey = (zone: string): string => `zones/${zone}/fence.json`;
 

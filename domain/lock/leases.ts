@@ -19,6 +19,8 @@ const participantSchema = lockScopeSchema.extend({
   type: z.string().min(1),
   /** Which holders this request preempts. `idle`: blocked or paused holders. `any`: after a while, running holders too. */
   interrupts: z.enum(['idle', 'any']).optional(),
+  /** Set for a join that grows a pool. A holder has it only if it shares another's lease. */
+  isScaleUp: z.literal(true).optional(),
 });
 
 const holderSchema = participantSchema.extend({
@@ -28,6 +30,8 @@ const holderSchema = participantSchema.extend({
   since: z.string().optional(),
   /** When the holder's service lock was revoked, ISO 8601. Its API requests might still be in flight. */
   over: z.string().optional(),
+  /** Whether scale-ups may share the holder's lease, and when the holder said so, ISO 8601. */
+  scaleUps: z.object({ allowed: z.boolean(), at: z.string() }).optional(),
 });
 export type LockHolder = z.output<typeof holderSchema>;
 
@@ -127,7 +131,11 @@ export function nextLockState(
   const number = holding.number + 1;
   if (isLockHeld(holding)) {
     if (!holding.holders.some(isRunning)) return { ...holding, number, operation: '', since: at };
-    return endTurns(holding, findings) ?? admitRequests(holding, queued, at);
+    return (
+      endTurns(holding, findings) ??
+      admitScaleUp(holding, queued, findings) ??
+      admitRequests(holding, queued, at)
+    );
   }
   const isFree = holding.holders.every(({ operation }) => lives.get(operation) === 'ended');
   if (!isFree && quiet !== holding.since) return holding;
@@ -159,6 +167,48 @@ function endTurns(holding: LockState, { lives, quiet, at }: LockObservations): L
   return left.length === holders.length ? undefined : { ...holding, holders: left };
 }
 
+export const holderAllowingScaleUps = (holders: readonly LockHolder[]): LockHolder | undefined =>
+  holders.find(({ scaleUps, over }) => scaleUps?.allowed && over === undefined);
+
+/** Returns the same object if nothing changes. A late attempt to allow scale-ups cannot reverse their stop. */
+export function withScaleUps(
+  holding: LockState,
+  operation: string,
+  scaleUps: NonNullable<LockHolder['scaleUps']>,
+): LockState {
+  const holder = holding.holders.find((one) => one.operation === operation && one.over === undefined);
+  const { allowed = false, at = '' } = holder?.scaleUps ?? {};
+  const isNewer = scaleUps.at > at || (scaleUps.at === at && allowed && !scaleUps.allowed);
+  if (!isLockHeld(holding) || !holder || !isNewer) return holding;
+  return { ...holding, holders: holding.holders.map((one) => (one === holder ? { ...one, scaleUps } : one)) };
+}
+
+/**
+ * Lets one scale-up at a time share the lease of a holder that allows it. The scale-up passes the queue, which waits for
+ * that holder anyway, unless a restore or a repair is preempting the holder.
+ */
+function admitScaleUp(
+  holding: LockState,
+  requests: readonly LockRequest[],
+  { lives, at }: LockObservations,
+): LockState | undefined {
+  const running = holding.holders.filter(({ operation }) => lives.get(operation) === 'at work');
+  const waiting = requests.filter((request) => !holdsLock(holding, request));
+  const [owner, request] = [holderAllowingScaleUps(running), waiting.find((one) => one.isScaleUp)];
+  if (!owner || !request || running.some((one) => one.isScaleUp)) return undefined;
+  if (waiting.some((one) => one.interrupts === 'any' && scopesConflict(one, owner))) return undefined;
+  const holder = { ...asHolder(request), ...shareOf(owner, at), isScaleUp: true as const };
+  return { ...holding, holders: [...holding.holders, holder] };
+}
+
+const asHolder = ({ operation, workflowId, firstRunId, type, interrupts }: LockRequest): LockHolder => ({
+  operation,
+  workflowId,
+  firstRunId,
+  type,
+  ...(interrupts && { interrupts }),
+});
+
 /** The maximum number of holders of one lease. It keeps the lock document small, because every mutation reads it. */
 const MAX_HOLDERS = 20;
 
@@ -173,8 +223,7 @@ function admitRequests(holding: LockState, requests: readonly LockRequest[], sin
   for (const request of requests) {
     if (holdsLock({ ...holding, holders }, request)) continue;
     const parent = holders.find(({ workflowId, over }) => workflowId === request.under && over === undefined);
-    const { operation, workflowId, firstRunId, type, interrupts } = request;
-    const holder = { operation, workflowId, firstRunId, type, ...(interrupts && { interrupts }) };
+    const [{ operation }, holder] = [request, asHolder(request)];
     if (parent) holders.push({ ...holder, ...shareOf(parent, since) });
     else if (mustWait(request, holders, waiting)) waiting.push(request);
     else if (lockedPartOf(request) === 'zone') holders.push(holder);

@@ -28,6 +28,9 @@ export interface LockScopeInput {
 /** A join of worker nodes writes the zone manifest, and a roll only the state of services, so they can run together. */
 export const WORKER_JOIN_SCOPE: LockScope = { part: 'joins' };
 
+/** True for the input of a join that grows a pool. */
+export const isScaleUp = (input: object): boolean => 'scaleUp' in input && input.scaleUp !== undefined;
+
 /** Returns what a service operation must lock: its services, or all services if its input names none or too many. */
 export function lockScopeOf({ service, changes = [], applications = [] }: LockScopeInput): LockScope {
   const services = [

@@ -104,6 +104,7 @@ export function requestsToCheck(
   const isUnchecked = ({ operation }: LockRequest) => !lives.has(operation);
   const isUrgent = (request: LockRequest) =>
     skipsQueue(request) ||
+    request.isScaleUp === true ||
     isJoinBesideRoll(request, holding.holders) ||
     holdsLock(holding, request) ||
     ending.includes(request.operation);

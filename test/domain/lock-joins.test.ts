@@ -5,8 +5,10 @@ import { lockCoversKey } from '../../domain/lock/fence.ts';
 import {
   fencingTokenOf,
   initialLockState,
+  isFenceValid,
   lockStateSchema,
   nextLockState,
+  withScaleUps,
 } from '../../domain/lock/leases.ts';
 import { lockScopeOf, scopesConflict, WORKER_JOIN_SCOPE as JOIN } from '../../domain/lock/scope.ts';
 import { shouldPreempt } from '../../domain/lock/urgency.ts';
@@ -107,3 +109,37 @@ test('the removal of a spot node does not preempt a roll that waits for room', (
     );
   assert.deepEqual(['RollingServiceUpdate', 'UpdateZone'].map(preempts), [false, true]);
 });
+
+const SCALE_UP = { ...JOIN, isScaleUp: true };
+const allowing = (lock, allowed = true, at = '1') => withScaleUps(lock, 'slow', { allowed, at });
+
+for (const [name, scope] of Object.entries({ drain: ZONE, join: JOIN })) {
+  const held = settle({ slow: scope });
+  const queue = { a: ZONE, b: ZONE, c: ZONE, d: ZONE, join: JOIN, first: SCALE_UP, second: SCALE_UP };
+
+  test(`a slow ${name} shares its fence with one scale-up at a time, and with nothing else`, () => {
+    assert.equal(holders(queue, held), 'slow');
+    const shared = settle(queue, allowing(held));
+    assert.equal(holders(queue, shared), 'slow first');
+    const fence = fencingTokenOf(held, held.holders[0].turn);
+    assert.deepEqual(fencingTokenOf(shared, shared.holders[1].turn), fence);
+    assert.ok(isFenceValid(shared, fence));
+    assert.equal(holders(queue, shared, ['first']), 'slow first second');
+  });
+
+  test(`the queue waits for a scale-up that outlasts the ${name}`, () => {
+    const shared = settle(queue, allowing(held));
+    assert.equal(holders(queue, shared, ['slow']), 'slow first');
+    assert.equal(holders(queue, shared, ['slow', 'first']), 'a');
+  });
+
+  test(`no scale-up starts once the ${name} goes on, or a restore waits`, () => {
+    for (const at of ['1', '2']) {
+      const stopped = allowing(allowing(held), false, at);
+      assert.equal(holders(queue, stopped), 'slow');
+      assert.equal(holders(queue, allowing(stopped)), 'slow', 'after a late attempt');
+      assert.equal(holders(queue, allowing(stopped, true, '3')), 'slow first');
+    }
+    assert.equal(holders({ ...queue, restore: { urgent: true, interrupts: 'any' } }, allowing(held)), 'slow');
+  });
+}

@@ -55,6 +55,8 @@ const keeperActivities = (client: Client): Record<string, AnyActivity> => ({
     await client.workflow.getHandle(workflowId).signal(LOCK_MANAGER_MESSAGES.answer, answer);
   },
   'keeper.release': async () => undefined,
+  'keeper.allowScaleUps': async () => undefined,
+  'keeper.stopScaleUps': async () => false,
 });
 
 export class ServiceHarness<Z extends TestZone> {

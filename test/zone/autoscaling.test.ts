@@ -7,10 +7,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, afterEach, before, beforeEach, suite, test } from 'node:test';
 import { parse } from 'yaml';
+import { withTemporal } from '../../connections/session.ts';
 import { assertRequests } from '../request-loss.ts';
 import { awsProxy, good, json, operations, root, until } from '../system/cli.ts';
 import { kubectl, machinesOf } from '../system/machines.ts';
 import { eventually } from '../waiting.ts';
+import { updateWithBlockedDrain } from './blocked-drain.ts';
 import { applyOn, dedicatedPool, deploymentFor, nodesOfApp } from './demand.ts';
 import { runFleet } from './hollow/fleet.ts';
 import { OwnZone } from './own-zone.ts';
@@ -202,6 +204,35 @@ suite('autoscaling', () => {
     const [{ metadata, spec }] = await get('pods', 'app=single');
     assert.equal(spec.nodeName, first.metadata.name);
     assert.ok(metadata.annotations['kubectl.kubernetes.io/restartedAt']);
+  });
+
+  test('a pool grows for the pods that block the drain of an update, which then finishes', async (t) => {
+    t.after(() => shrinks('hollow', 0));
+    const old = await updateWithBlockedDrain(zone, 'hollow', 2, { 'workers.2.spot': true });
+    const nodes = (await nodesOf('hollow')).map(({ metadata }) => metadata.name);
+    assert.deepEqual(
+      nodes.filter((name) => old.includes(name)),
+      [],
+    );
+    await runs('guarded');
+  });
+
+  test('a pool grows while a join asks about its machine, and that join can go on', async (t) => {
+    t.after(() => awsProxy().exhaust([]));
+    await awsProxy().exhaust([{ instanceType: 't3.small' }, { instanceType: 't3a.small' }]);
+    const { operation } = await json('node', 'join', zone.name, '--pool', '1', '--yes', '--detach');
+    await withTemporal(async ({ client }) => {
+      const handle = client.workflow.getHandle(operation);
+      await until('the question', 120, async () => (await handle.query('explain')).question);
+      await deploy('hollow', 'beside');
+      await runs('beside');
+      await awsProxy().exhaust([]);
+      await good('op', 'decide', operation, 'retry');
+      await handle.result();
+    });
+    assert.deepEqual((await json('zone', 'drift', zone.name)).result.differences, []);
+    await shrinks('batch', 0);
+    await shrinks('hollow', 0);
   });
 
   test('a node stays if it holds data, or an anti-affinity leaves its pod no other place', async () => {

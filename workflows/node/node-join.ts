@@ -5,6 +5,8 @@
  *
  * - `EveryMachineMustJoin`, for a plan that a user has approved: the operation's failure policy applies, and by default asks.
  * - `AnyNodeMayJoin`, for a pool that grows and for spot replacements: try other availability zones, and go on without the node.
+ *
+ * While a stage of worker nodes is slow or asks, pools may grow beside it: see `allow-scale-ups.ts`.
  */
 import { patched } from '@temporalio/workflow';
 import { operations, type InputOf } from '../../domain/operations.ts';
@@ -57,7 +59,7 @@ export async function runStages(join: Join, stopBefore?: StageName): Promise<voi
   const names = Object.keys(STAGES) as StageName[];
   for (const name of names.slice(names.indexOf(join.nextStage), stopBefore && names.indexOf(stopBefore))) {
     await join.enter(name);
-    await STAGES[name](join);
+    await join.runStage(() => STAGES[name](join));
   }
 }
 

@@ -3,7 +3,7 @@
  *
  * 1. For a director, check that etcd keeps its quorum.
  * 2. Cordon the node and deregister its service instances. Undo: uncordon and register them again.
- * 3. Drain the node, and wait until its services have recovered elsewhere.
+ * 3. Drain the node, and wait until its services have recovered elsewhere. If that is slow, pools may grow meanwhile.
  * 4. Commit point: take the machine out of DNS and etcd, terminate it, delete its resources and update the manifest.
  */
 import { operations } from '../../domain/operations.ts';
@@ -24,6 +24,7 @@ import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
 import { deleteMachineFilesFromStore } from '../shared/resources.ts';
+import { allowingScaleUps, SLOW_DRAIN } from './allow-scale-ups.ts';
 import { removeBorderFromTraffic } from './border.ts';
 import { deleteMachineResources } from './delete-machine.ts';
 import { emptyUnderusedMachine } from './scale-down.ts';
@@ -52,7 +53,10 @@ export async function removeMachine(
   const manifest = createManifestEditor(operation, input);
   await manifest.hold();
   const empty = input.scaleDown ? emptyUnderusedMachine : emptyMachine;
-  const missingCapacity = await empty(operation, input, plan, state);
+  const drain = () => empty(operation, input, plan, state);
+  const missingCapacity = await (plan.role === 'worker'
+    ? allowingScaleUps(operation, SLOW_DRAIN, drain)
+    : drain());
   const isMember = await checkQuorumAfterRemoval(operation, plan);
   const notBack = await operation.passCommitPoint(`${plan.machine} is being terminated`, async () => {
     if (plan.role === 'border')

@@ -13,6 +13,7 @@ import { deleteMachineFilesFromStore, readManifestEntries } from '../shared/reso
 import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { readPlanItem } from '../runtime/plan.ts';
+import { allowingScaleUps, SLOW_DRAIN } from './allow-scale-ups.ts';
 import { deleteMachineResources } from './delete-machine.ts';
 import { EveryMachineMustJoin } from './join/every-machine.ts';
 import { joinWorkerNodes, runStages } from './node-join.ts';
@@ -106,15 +107,14 @@ async function admitNodes(operation: Operation, input: RemoveMachineInput, wave:
 }
 
 async function drainNodes(operation: Operation, input: RemoveMachineInput, { index }: Wave) {
-  await forAll(
-    operation,
-    await readPlanItem(operation, 'UpdateZone', 'waveRemovals', index),
-    async (plan) => {
+  const plans = await readPlanItem(operation, 'UpdateZone', 'waveRemovals', index);
+  await allowingScaleUps(operation, SLOW_DRAIN, () =>
+    forAll(operation, plans, async (plan) => {
       await emptyMachine(operation, input, plan, {
         parts: [],
         ...(await describeLiveMachine(operation, input, plan)),
       });
-    },
+    }),
   );
 }
 

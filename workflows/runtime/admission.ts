@@ -13,7 +13,7 @@ import {
 } from '@temporalio/workflow';
 import type { Fence } from '../../domain/lock/fence.ts';
 import type { LockRequest } from '../../domain/lock/leases.ts';
-import { lockScopeOf, WORKER_JOIN_SCOPE } from '../../domain/lock/scope.ts';
+import { isScaleUp, lockScopeOf, WORKER_JOIN_SCOPE } from '../../domain/lock/scope.ts';
 import type { LockReply, LockBlocker } from '../../domain/lock/messages.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { lockReplySignal } from './messages.ts';
@@ -184,6 +184,7 @@ function requestOf(operation: Operation): LockRequest | undefined {
     wait: whenHeld === 'wait',
     ...(conflicts === 'services' ? lockScopeOf(operation.input) : {}),
     ...(type === 'NodeJoin' && operation.input.role === 'worker' ? WORKER_JOIN_SCOPE : {}),
+    ...(isScaleUp(operation.input) ? { isScaleUp: true } : {}),
     ...urgencyOf(type, operation.input),
     ...(parent === undefined ? {} : { under: parent.workflowId }),
   };

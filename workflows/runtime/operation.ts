@@ -98,6 +98,8 @@ export class Operation<Checkpoint = unknown> extends RunControl {
   leftInPlace: string | undefined;
   /** How long each step and each undo may take before the user is asked (default: see `retries.ts`). */
   stepGiveUpMs: number | undefined;
+  /** Set once a scale-up has shared the lease. Its nodes may have names that the rest of the plan wants. */
+  mayHaveNewNodes = false;
 
   /** Runs a read-only activity, after waiting while the operation is paused. A failure triggers the failure policy. */
   readonly read: ReadActivityProxy<CallArgs> = activityProxy(this.#read.bind(this));

@@ -1,5 +1,7 @@
 /** Keeps the zone manifest up to date while an operation creates, changes or deletes resources. */
 import { patched } from '@temporalio/workflow';
+import { holderOf } from '../../domain/lock/fence.ts';
+import { isScaleUp } from '../../domain/lock/scope.ts';
 import type { InputOf } from '../../domain/operations.ts';
 import { dependenciesOf, type PlannedStep } from '../../domain/plan.ts';
 import type { ResourceUpdate } from '../../domain/zone/state/amend.ts';
@@ -34,6 +36,8 @@ export interface ManifestEditor extends StepRecorder {
   migrate(migrated: MigrationResult): Promise<void>;
   /** Records the progress of turning on the encryption of Secrets. */
   recordSecretsEncryption(secretsEncryption: 'started' | 'finished'): Promise<void>;
+  /** True once this editor has written a step whose id has this prefix. */
+  hasRecorded(prefix: string): boolean;
   /** Removes deleted resources from the manifest. */
   forget(steps: readonly string[]): Promise<void>;
 }
@@ -100,7 +104,9 @@ export function createManifestEditor(
   return {
     ...ledger,
     hold: async () => {
-      const held = { ...change(), state: 'active' } as const;
+      const { fence, id, input } = operation;
+      const shared = isScaleUp(input) && fence && holderOf(fence) !== id && { sharedWith: holderOf(fence) };
+      const held = { ...change(), state: 'active', ...shared } as const;
       await operation.mutate['manifest.hold'](held, 'claiming the manifest');
       operation.afterFailure(recordFailure);
     },
@@ -142,6 +148,7 @@ function openLedger(
   const change = () => ({ ...name, at: new Date().toISOString() });
   const needs = new Map(steps.map((step) => [step.step, dependenciesOf(step)]));
   const noted = new Set(finished);
+  const recorded: string[] = [];
   let pending: ManifestEntry[] = [];
   let writing: Promise<void> = Promise.resolve();
   /** The queued manifest write, shared by all steps that start now. Separate writes would make them wait for later steps. */
@@ -165,6 +172,7 @@ function openLedger(
     try {
       // Created resources must be recorded even if the operation is paused or aborted.
       await operation.mutateNonCancellable['manifest.note'](note, summary);
+      recorded.push(...made.map(({ step }) => step));
     } catch (error) {
       pending = [...made, ...pending];
       throw error;
@@ -193,6 +201,7 @@ function openLedger(
       pending.push(made);
     },
     written: () => flush(),
+    hasRecorded: (prefix: string): boolean => recorded.some((step) => step.startsWith(prefix)),
     forget: async (gone: readonly string[], state?: ZoneState) => {
       const summary =
         state === undefined

@@ -109,7 +109,8 @@ async function followDemand(state: State): Promise<'ended' | undefined> {
       continue;
     }
     const kind = decision.cause === 'underused' ? 'removal' : 'join';
-    const holder = kind === 'join' ? zone.blocksJoins : zone.blocksRemovals;
+    const blocksScaleUp = zone.allowsScaleUps ? undefined : zone.blocksJoins;
+    const holder = kind === 'join' ? blocksScaleUp : zone.blocksRemovals;
     const note = `${decision.reason}; ${holder ? `the ${kind} waits for ${holder}` : `a ${kind} is running`}`;
     publish(state, statusOf(state, zone, demand, note));
     if (holder === undefined) return carryOut(state, zone, decision);

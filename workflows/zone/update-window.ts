@@ -73,7 +73,11 @@ function refuseChanges(changed: readonly string[]): void {
 }
 
 /** Like all planning, a failure ends the update without a question. */
-async function replan(operation: Operation, input: Input, done?: number): Promise<ZoneUpdatePlanSummary> {
+export async function replan(
+  operation: Operation,
+  input: Input,
+  done?: number,
+): Promise<ZoneUpdatePlanSummary> {
   const revision = await scheduleMutation['update.replan'](
     { operation: operation.id, input, done },
     operation,

@@ -12,8 +12,9 @@
  * 5. Apply changed `resources`, and revoke what the old settings needed: see `update-settings.ts`.
  *
  * In a zone with pools that scale, a long wait for workloads gives up the zone lock, because their pods may need a node.
+ * A slow drain or join keeps the lock, but lets pools grow: see `node/allow-scale-ups.ts`.
  * With a maintenance window, the update waits without the zone lock before steps 1 and 4, and before each machine or wave.
- * If a repair has replaced machines meanwhile, it plans its machine changes again: see `update-window.ts`.
+ * If a repair or a pool has changed the machines meanwhile, it plans its machine changes again: see `update-window.ts`.
  *
  * On failure only the current label change, machine or batch is rolled back. Finished changes are kept. If no new director
  * has worked yet, the zone manifest gets the directors' previous settings back. For a zone's only director, see `node/replace-only-director.ts`.
@@ -55,7 +56,7 @@ import {
 import { forgetUndoneMachines, replaceWave, type WaveProgress } from '../node/replace-wave.ts';
 import { closedUntil, waitForWindow } from '../runtime/maintenance-window.ts';
 import { checkEarlierWave, recordUncheckedWave } from './unchecked-wave.ts';
-import { beginInWindow, replanAfter } from './update-window.ts';
+import { beginInWindow, replan, replanAfter } from './update-window.ts';
 import { removeMachine } from '../node/node-remove.ts';
 import type { UpdateZoneResult } from '../../domain/operations/zone.ts';
 import { replacesOnlyDirector } from '../../domain/plans/zone/director-fallback.ts';
@@ -74,6 +75,8 @@ interface Checkpoint {
   readonly labelled?: number;
   /** True if the outdated worker nodes may be tainted. */
   readonly isTainted?: boolean;
+  /** True if a pool has grown since the machine changes were planned. */
+  readonly mayHaveNewNodes?: boolean;
   /** Present in the middle of a wave. */
   readonly wave?: WaveProgress & { readonly baseline: WorkloadBaseline };
 }
@@ -95,7 +98,11 @@ const FALLS_BACK = 'update-falls-back';
 const checkpoint = (operation: Update, state: Checkpoint, events?: number): Promise<void> =>
   continueAsNewIfHistoryIsLong(
     operation,
-    { ...state, ...(isTainted(operation) && { isTainted: true }) },
+    {
+      ...state,
+      ...(isTainted(operation) && { isTainted: true }),
+      ...(operation.mayHaveNewNodes && { mayHaveNewNodes: true }),
+    },
     events,
   );
 
@@ -141,8 +148,13 @@ async function changeMachines(
   { outline, done, wave }: Checkpoint,
 ): Promise<ZoneUpdatePlanSummary> {
   let at = done;
+  operation.mayHaveNewNodes = operation.checkpoint?.mayHaveNewNodes ?? false;
   if (wave) ({ outline, done: at } = await replaceWorkerNodes(operation, input, { outline, done, wave }));
   while (at < outline.moves.length) {
+    if (operation.mayHaveNewNodes) {
+      operation.mayHaveNewNodes = false;
+      outline = { ...(await replan(operation, input, at)), kubernetes: outline.kubernetes };
+    }
     const isBatch = addedAt(outline, at) > 1;
     if (at > done || isBatch) {
       collapseFinishedSteps(operation, `${at} of ${outline.moves.length} machines match the zone file`);

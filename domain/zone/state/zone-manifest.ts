@@ -95,6 +95,8 @@ export const zoneManifestSchema = z.object({
   /** The operation and run that last wrote the manifest. */
   operation: z.string().optional(),
   run: z.string().optional(),
+  /** If `operation` is a scale-up under another operation's lease: that other operation, which goes on writing too. */
+  sharedWith: z.string().optional(),
   createdAt: z.iso.datetime(),
   updatedAt: z.iso.datetime(),
   /** The zone's resources, including unfinished ones, in the order in which their creation started. */
@@ -106,6 +108,10 @@ export const zoneManifestSchema = z.object({
 });
 declareStoredFormat(zoneManifestSchema, { userInput: [existingZoneSpecSchema] });
 export type ZoneManifest = z.output<typeof zoneManifestSchema>;
+
+export const isWriterOf = (manifest: ZoneManifest, operation: string): boolean =>
+  operation === manifest.operation ||
+  (manifest.sharedWith !== undefined && operation === manifest.sharedWith);
 
 export const manifestKey = (zone: string, storePrefix = ''): string =>
   `${storePrefix}zones/${zone}/manifest.json`;

@@ -41,6 +41,14 @@ export function scriptedActivities(runOf: (workflowId: string, runId: string) =>
     'keeper.ask': async (request: LockRequest) => grantLock(await currentRun(), request),
     'keeper.release': async () => {},
     'keeper.yield': async () => {},
+    'keeper.allowScaleUps': async () => {
+      (await currentRun()).cloud.world.scaleUps.areAllowed = true;
+    },
+    'keeper.stopScaleUps': async () => {
+      const { scaleUps } = (await currentRun()).cloud.world;
+      scaleUps.areAllowed = false;
+      return scaleUps.haveRun;
+    },
     'keeper.settle': async () => HELD,
     'keeper.watch': async () => {
       throw ApplicationFailure.create({ type: 'NotYet', message: 'held', nextRetryDelay: '30 days' });

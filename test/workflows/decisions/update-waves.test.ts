@@ -278,3 +278,31 @@ test('asks about workloads without the zone lock, and remembers the wave if it e
   assert.deepEqual([type, tainted], ['GaveUp', [3, 0]]);
   assert.ok(world.manifest.uncheckedWave);
 });
+
+// A wave of twenty continues as new between the slow step and its end.
+for (const [slow, passes, count] of [
+  ['node.drain', 0, 3],
+  ['node.ready', 0, 3],
+  ['node.drain', 1, 23],
+  ['node.ready', 1, 23],
+])
+  test(`lets a pool grow during a slow ${slow} of wave ${passes + 1}, and plans around the new nodes`, async () => {
+    const bounds = { min: 1, max: 45 };
+    const workers = [{ instanceType: 't3.medium', count, ...bounds }];
+    const world = activeZone({ ...withWorkers(count), workers });
+    let calls = 0;
+    const answers = {
+      [slow]: () => {
+        if (calls++ < passes || world.scaleUps.haveRun) return DEFAULT_REPLY;
+        if (!world.scaleUps.areAllowed) return fails('NotYet');
+        joinNodes(world, 0, 0);
+        world.scaleUps.haveRun = true;
+        return DEFAULT_REPLY;
+      },
+      'workloads.healthy': () => assert.equal(world.scaleUps.areAllowed, false),
+    };
+    const end = await update(count, 20, { world, bounds, answers });
+    assert.equal(end.type, 'done', end.message);
+    assert.deepEqual([end.workers, end.result.removed.length], [count + 2, count]);
+    assert.ok(end.run.cloud.calls.includes('update.replan'));
+  });

@@ -4,10 +4,11 @@ import { withTemporal } from '../../../connections/session.ts';
 import { DAY } from '../../../domain/durations.ts';
 import { spotWatchWorkflowId } from '../../../domain/zone/automation/spot.ts';
 import { awsProxy, good, until } from '../../system/cli.ts';
-import { machinesOf, powerCut } from '../../system/machines.ts';
+import { kubectl, machinesOf, powerCut } from '../../system/machines.ts';
 import { startBeforeWindow } from '../../zone/node-operations/waves.ts';
 import { OwnZone } from '../../zone/own-zone.ts';
 import { recordHistory, recordLatest, runsOf } from './histories.ts';
+import { updateWithBlockedDrain } from '../../zone/blocked-drain.ts';
 import { applyOn, dedicatedPool, deploymentFor } from '../../zone/demand.ts';
 
 export async function recordNodes(): Promise<void> {
@@ -52,7 +53,7 @@ async function repairNode(client: Client, zone: OwnZone): Promise<void> {
 }
 
 async function scalePool(client: Client, zone: OwnZone): Promise<void> {
-  await zone.update({ 'workers.1': dedicatedPool('batch', { instanceType: 't3.small', max: 1 }) });
+  await zone.update({ 'workers.1': dedicatedPool('batch', { instanceType: 't3.small', max: 4 }) });
   for (const [replicas, prefix, name] of [
     [1, 'scale-up', 'NodeJoin-scaled-up'],
     [0, 'scale-down', 'NodeRemove-scaled-down'],
@@ -62,6 +63,9 @@ async function scalePool(client: Client, zone: OwnZone): Promise<void> {
     const run = await until(name, 300, async () => (await runsOf(client, query))[0], 2_000);
     console.log(await recordHistory(name, run));
   }
+  await updateWithBlockedDrain(zone, 'batch', 1, { 'workers.1.spot': true });
+  await recordLatest(client, 'UpdateZone-beside-scale-ups');
+  await kubectl(await zone.machine('border-0'), 'delete', 'deployment/guarded');
   await zone.update({ 'workers.1': undefined });
   const watch = client.workflow.getHandle(`pool-watch-${zone.name}`);
   await watch.result();

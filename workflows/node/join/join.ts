@@ -1,18 +1,24 @@
 /** What the stages in `node-join.ts` work on. Each subclass is a policy for machines that fail. */
+import { MINUTE } from '../../../domain/durations.ts';
 import type { NodeJoinResult } from '../../../domain/operations/node.ts';
 import { requireOutput, type PlannedStep } from '../../../domain/plan.ts';
 import type { JoinPlan } from '../../../domain/plans/node/join.ts';
 import type { Kind } from '../../../domain/resources/index.ts';
+import { machineStepIdPrefix } from '../../../domain/zone/layout/machine-names.ts';
 import type { ResourceRef } from '../../../domain/zone/state/zone-manifest.ts';
 import { instanceStep } from '../../../domain/zone/steps/machine-steps.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import { applyPlan, type ApplyPlanOptions } from '../../runtime/steps.ts';
 import { createManifestEditor, type ManifestEditor } from '../../shared/zone-manifest.ts';
+import { allowingScaleUps } from '../allow-scale-ups.ts';
 
 export type StageName = 'prepare' | 'launch' | 'connect' | 'register' | 'check' | 'admit';
 
 /** History length, in events, at which an operation continues as new before it joins several nodes, or begins their next stage. */
 export const MAX_HISTORY_EVENTS_BEFORE_JOIN = 300;
+
+/** A healthy machine boots sooner. Until then, pending pods can wait for it instead of getting a second node. */
+const SLOW_STAGE_MS = 5 * MINUTE;
 
 export interface ZoneLocation {
   readonly zone: string;
@@ -69,6 +75,16 @@ export abstract class Join {
     if (stage === 'prepare' || this.#ledger) return;
     this.#ledger = createManifestEditor(this.operation, this.location, this.steps);
     await this.#ledger.hold();
+  }
+
+  /** A scale-up chooses names that are not in the zone manifest, so it must wait until these machines are. */
+  runStage(stage: () => Promise<void>): Promise<void> {
+    const { machines, nextStage } = this;
+    if (nextStage === 'prepare' || machines[0]?.machine.role !== 'worker') return stage();
+    const isSafe = (): boolean =>
+      nextStage !== 'launch' ||
+      this.names().every((name) => this.ledger.hasRecorded(machineStepIdPrefix(name)));
+    return allowingScaleUps(this.operation, { afterMs: SLOW_STAGE_MS, isSafe }, stage);
   }
 
   get ledger(): ManifestEditor {
