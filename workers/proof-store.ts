@@ -13,7 +13,7 @@ export async function startProofStoreLoop(
   signal: AbortSignal,
 ): Promise<void> {
   const settings = { bucket: context.store.bucket, wantsProofs: context.approvals !== undefined };
-  const logProblems = problemLogger('cannot maintain the key and the spent proofs in "approvals/"');
+  const logProblems = problemLogger('cannot maintain the key and the used signed requests in "approvals/"');
   const pass = async (): Promise<void> => {
     const problems = await maintainProofStore(clients, settings, signal).then(
       () => [],

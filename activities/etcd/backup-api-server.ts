@@ -31,10 +31,10 @@ export interface BackupToServe {
 }
 
 /**
- * Downloads a backup, runs a scratch etcd and an API server on it, calls `use`, and removes everything again.
+ * Downloads a backup, runs a temporary etcd and an API server on it, calls `use`, and removes everything again.
  *
  * The API server listens on loopback, and accepts only the certificate that `use` is given. It can reach nothing but the
- * scratch etcd. Aggregated APIs therefore return 503, and so does a custom resource that needs a conversion webhook.
+ * temporary etcd. Aggregated APIs therefore return 503, and so does a custom resource that needs a conversion webhook.
  * It has no watch cache, so list in pages.
  *
  * @throws {ZonewrightError} `GateFailed` if the disk is too small, or the snapshot is missing or damaged
@@ -52,7 +52,7 @@ export async function withBackupApiServer<T>(
     if (object === undefined) throw refuse(`version ${snapshot.versionId} does not exist`);
     if (object.sha256 !== snapshot.sha256)
       throw refuse(`its SHA-256 is ${object.sha256}, expected ${snapshot.sha256}`);
-    reportProgress('restoring the snapshot into a scratch etcd');
+    reportProgress('restoring the snapshot into a temporary etcd');
     try {
       return await withRestoredEtcd(access.scratch, workDir, file, signal, async (etcd) => {
         await rm(file);
@@ -96,7 +96,7 @@ const START_TIMEOUT_MS = 5 * MINUTE;
 const GO_MEMORY_LIMIT = '512MiB';
 
 interface Launch extends PreparedApiServer {
-  /** The directory of a running scratch etcd, and a client of it. */
+  /** The directory of a running temporary etcd, and a client of it. */
   readonly workDir: string;
   readonly etcd: Etcd3;
   /** The path that must return 200 before the API server is used. */
@@ -107,7 +107,7 @@ interface Launch extends PreparedApiServer {
   readonly onProgress?: (text: string) => void;
 }
 
-/** Starts an API server on a running scratch etcd, calls `use`, and stops it. The API server writes to that etcd. */
+/** Starts an API server on a running temporary etcd, calls `use`, and stops it. The API server writes to that etcd. */
 export async function withScratchApiServer<T>(
   launch: Launch,
   signal: AbortSignal,

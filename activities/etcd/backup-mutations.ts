@@ -58,7 +58,7 @@ export const backupMutations = (etcd: EtcdAccess, access: BackupAccess, kubernet
   }),
 
   /**
-   * Downloads the recorded snapshot version, restores it into a scratch etcd and compares the result with the record.
+   * Downloads the recorded snapshot version, restores it into a temporary etcd and compares the result with the record.
    * Then it reads the canary Secret through an API server on that etcd.
    * A mismatch is returned as a verdict, not thrown. `backup.proven` stores the verdict next to the snapshot.
    */
@@ -114,7 +114,7 @@ async function gatherEvidence(
   return withDownloadedSnapshot(access, bucket, record, signal, async ({ workDir, file, object }) => {
     if (object === undefined) return {};
     if (object.undecryptable !== undefined) return { object, refused: object.undecryptable };
-    reportProgress('restoring the snapshot into a scratch etcd');
+    reportProgress('restoring the snapshot into a temporary etcd');
     try {
       return await withRestoredEtcd(access.scratch, workDir, file, signal, async (etcd) => {
         await rm(file);
@@ -128,7 +128,7 @@ async function gatherEvidence(
           loadApiServer(),
           loadCanary(),
         ]);
-        // The API server comes last, because it writes to the scratch etcd.
+        // The API server comes last, because it writes to the temporary etcd.
         const launch = { ...apiServer, workDir, etcd, waitFor: CORE_API_SERVED };
         const canary = await withScratchApiServer(launch, signal, (api) => readCanary(api, etcd, signal));
         return { ...evidence, canary };

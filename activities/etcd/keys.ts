@@ -1,4 +1,4 @@
-/** Lists the keys of a scratch etcd, page by page. */
+/** Lists the keys of a temporary etcd, page by page. */
 import type { Etcd3 } from 'etcd3';
 import { MINUTE } from '../../domain/durations.ts';
 

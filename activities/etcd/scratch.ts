@@ -209,7 +209,7 @@ async function connectWhenReady(
   }
   throw new ZonewrightError(
     'GateFailed',
-    `Cannot restore: the scratch etcd did not respond within ${Math.round(timeoutMs / 1000)} s: ${problem}`,
+    `Cannot restore: the temporary etcd did not respond within ${Math.round(timeoutMs / 1000)} s: ${problem}`,
   );
 }
 

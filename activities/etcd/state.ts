@@ -3,7 +3,7 @@ import { Etcd3, type IHashKVResponse } from 'etcd3';
 
 const DEADLINE_MS = 10_000;
 
-/** Connects to a scratch etcd over its private Unix socket. */
+/** Connects to a temporary etcd over its private Unix socket. */
 export const connectEtcdSocket = (path: string): Etcd3 =>
   new Etcd3({
     hosts: `unix:${path}`,

@@ -38,7 +38,7 @@ export const accessMutations = (
   { bucket, environment = '', people = {}, approvals }: AccessSettings,
 ) => ({
   /** Checks who signed a start input or a control message, and spends the proof. */
-  'actor.verify': asActivity('verify a proof of identity', (input: VerifyActorInput) =>
+  'actor.verify': asActivity('verify a signed request', (input: VerifyActorInput) =>
     verifyActor(clients, { bucket, environment, people }, input),
   ),
 

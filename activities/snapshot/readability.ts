@@ -1,4 +1,4 @@
-/** Finds the objects in a scratch etcd that its API server cannot read. */
+/** Finds the objects in a temporary etcd that its API server cannot read. */
 import type { Etcd3 } from 'etcd3';
 import pMap from 'p-map';
 import { fetch } from 'undici';

@@ -1,4 +1,4 @@
-/** Counts the Kubernetes objects in a scratch etcd from their keys, which needs no API server and no encryption key. */
+/** Counts the Kubernetes objects in a temporary etcd from their keys, which needs no API server and no encryption key. */
 import type { Etcd3 } from 'etcd3';
 import {
   encryptionOf,

@@ -5,7 +5,7 @@
  *     zones/<zone>/backups/<backup>/<attempt>/snapshot.db    the snapshot, with etcd's checksum trailer
  *     zones/<zone>/backups/<backup>/snapshot.json            the successful attempt, and the source's state at that time
  *     zones/<zone>/backups/<backup>/recovery.json            the recovery set: see `recovery-set.ts`
- *     zones/<zone>/backups/<backup>/proofs/<proof>.json      the result of a restore into a scratch etcd
+ *     zones/<zone>/backups/<backup>/proofs/<proof>.json      the result of a restore into a temporary etcd
  *     zones/<zone>/backups/<backup>/rolled-back              only if Object Lock kept a rollback from deleting the backup
  *     zones/<zone>/backups/retention.json                    retention rules and pins
  *

@@ -1,7 +1,7 @@
 import type { Canary, ProofCheck, ProofRecord, SnapshotRecord, EtcdStateHash } from './backup.ts';
 
 /**
- * The state of a scratch etcd after the snapshot was restored into it. `because` explains a value that is unavailable.
+ * The state of a temporary etcd after the snapshot was restored into it. `because` explains a value that is unavailable.
  */
 export interface RestoredState {
   readonly revision: string;

@@ -11,7 +11,7 @@ import { BACKUP_TIME_LIMIT_MS } from '../etcd/catalogue.ts';
 
 export const etcdOperations = {
   EtcdBackupRestore: {
-    summary: "Back up a zone's etcd to the zone store, and prove it by restoring it into a scratch etcd",
+    summary: "Back up a zone's etcd to the zone store, and prove it by restoring it into a temporary etcd",
     conflicts: 'nothing',
     again: 'refused',
     startedBy: ['person', 'schedule'],
@@ -41,7 +41,7 @@ export const etcdOperations = {
     }),
   },
   ProveBackup: {
-    summary: 'Prove a backup again by restoring it into a scratch etcd',
+    summary: 'Prove a backup again by restoring it into a temporary etcd',
     conflicts: 'nothing',
     again: 'shares',
     startedBy: ['person', 'schedule'],

@@ -36,7 +36,7 @@ export async function prepare(
     type: 'ProveBackup',
     id: `prove-${zone}-${backup}`,
     question: `Prove backup ${backup} of ${domain}?`,
-    plan: `restore ${backup} (${state}, revision ${snapshot.lastRevision}) into a scratch etcd and verify the restored data`,
+    plan: `restore ${backup} (${state}, revision ${snapshot.lastRevision}) into a temporary etcd and verify the restored data`,
     document: { zone, backup, state },
     hash: backup,
     input: { environment, zone, bucket: context.store.bucket, backup, ...(cluster && { attached: true }) },

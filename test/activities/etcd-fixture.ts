@@ -25,7 +25,7 @@ export interface TestEtcd {
 export const startEtcd = (...flags: readonly string[]): Promise<TestEtcd> =>
   startEtcdRelease('etcd', ...flags);
 
-/** Like `startEtcd`, with any release in the toolchain. The scratch etcd is always the current one. */
+/** Like `startEtcd`, with any release in the toolchain. The temporary etcd is always the current one. */
 export async function startEtcdRelease(tool: ToolName, ...flags: readonly string[]): Promise<TestEtcd> {
   const folder = mkdtempSync(join(tmpdir(), 'zw-etcd-'));
   const files = await writeCertificates(folder);

@@ -115,6 +115,9 @@ test('the operation fails if its zone number was taken during the bake', async (
 
 test('an approval policy refuses a hand-written input before anything is planned or uploaded', async () => {
   policy = approvalPolicySchema.parse({ rules: [{ who: ['alice'], start: ['*'], approve: ['*'] }] });
-  await failsWith(await start('unsigned'), /Cannot start "unsigned": the approval policy requires a proof/);
+  await failsWith(
+    await start('unsigned'),
+    /Cannot start "unsigned": the approval policy requires a signed request/,
+  );
   assert.deepEqual(calls, []);
 });

@@ -4,7 +4,7 @@
  * 1. Create the backup's folder in the zone store. Undo: delete the folder and its contents.
  * 2. Check that etcd still holds the same cluster. Upload a snapshot into the folder, add the recovery set, and record the
  *    snapshot's metadata.
- * 3. Restore the snapshot into a scratch etcd and compare. From here on the backup is kept. If the proof cannot run, the
+ * 3. Restore the snapshot into a temporary etcd and compare. From here on the backup is kept. If the proof cannot run, the
  *    operation fails, but keeps the backup as unproven.
  * 4. Assess all backups, pin those from before a loss, a restore or a change of key, and delete those that nothing keeps.
  *    No undo; a failed deletion is only reported.
@@ -103,7 +103,7 @@ async function proveOrKeepUnproven(
       operation.asStep(
         'proof',
         () => verifyBackupByRestoring(operation, { bucket, zone, backup, snapshot }, limitMs),
-        'restoring the backup into a scratch etcd',
+        'restoring the backup into a temporary etcd',
       ),
     );
   } catch (error) {

@@ -57,7 +57,7 @@ export async function requireActiveZone(
 }
 
 /**
- * Proves a backup: restores it into a scratch etcd on the zone's border and compares the contents. If the backup has a
+ * Proves a backup: restores it into a temporary etcd on the zone's border and compares the contents. If the backup has a
  * canary Secret, the border also reads that through an API server, with the key from the recovery set.
  *
  * @param limitMs overall timeout
@@ -77,7 +77,7 @@ export async function verifyBackupByRestoring(
   const input = { bucket, folder, backup, operation: operation.id, ...(apiServer && { apiServer }) };
   const prove = (): Promise<ProofRecord> =>
     operation.waitFor['etcd.prove'](input, {
-      what: 'the backup to be restored into a scratch etcd and verified',
+      what: 'the backup to be restored into a temporary etcd and verified',
       giveUpMs: limitMs,
       attemptMs: limitMs,
       progressMs: Math.min(limitMs / 2, 15 * MINUTE),

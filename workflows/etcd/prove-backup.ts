@@ -2,7 +2,7 @@
  * ProveBackup: proves an existing backup again, since it may have been damaged in storage.
  *
  * 1. Check that the backup has a snapshot.
- * 2. Restore it into a scratch etcd, compare, and record the result. There is nothing to undo.
+ * 2. Restore it into a temporary etcd, compare, and record the result. There is nothing to undo.
  * 3. Copy it to the replica, if there is one and it has no copy yet.
  */
 import { ApplicationFailure } from '@temporalio/workflow';
@@ -30,7 +30,7 @@ export const proveBackup = (raw: unknown): Promise<ProofRecord> =>
       const proof = await operation.asStep(
         'proof',
         () => verifyBackupByRestoring(operation, { bucket, zone, backup, snapshot }, limitMs),
-        `restoring ${backup} into a scratch etcd`,
+        `restoring ${backup} into a temporary etcd`,
       );
       if (!attached) await copyBackupToReplica(operation, { zone, backup }, limitMs);
       return proof;

@@ -45,20 +45,20 @@ export async function identifySigner(
   if (request.proof === undefined)
     return {
       refusal:
-        'the approval policy requires a proof of who sends this; use the CLI (see "zonewright context login"), the library or Slack',
+        'the approval policy requires a signed request; use the CLI (see "zonewright context login"), the library or Slack',
     };
   try {
     const signer = await scheduleActivityWithoutLockLease['actor.verify'](request, {
       ...CHECK_ACTIVITY_OPTIONS,
       scheduleToCloseTimeout: TIMEOUTS[purpose],
       taskQueue: TASK_QUEUES.pki,
-      summary: 'verifying a proof',
+      summary: 'verifying a signed request',
     });
     return signer.verified ? actorOfSigner(policy, signer) : { refusal: signer.reason };
   } catch (error) {
     if (!(error instanceof ActivityFailure) || isCancellation(error)) throw error;
     return {
-      refusal: `the pki worker did not verify the proof within ${TIMEOUTS[purpose]}: ${reasonOf(error)}`,
+      refusal: `the pki worker did not verify the signed request within ${TIMEOUTS[purpose]}: ${reasonOf(error)}`,
     };
   }
 }

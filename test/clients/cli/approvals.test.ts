@@ -286,7 +286,7 @@ test('only a second person can approve; forged, expired, replayed and own approv
 
   const approve = (args: object) => refusal(send(handle, { control: 'decide', args }));
   const { args } = await signed(handle, 'bob', 'approve');
-  assert.match(await approve({ ...args, proof: undefined }), /requires a proof/);
+  assert.match(await approve({ ...args, proof: undefined }), /requires a signed request/);
   const { proof: rejection } = (await signed(handle, 'bob', 'reject')).args;
   assert.match(await approve({ ...args, proof: rejection }), /signed for another answer/);
   const forged = { claim: args.proof.claim, sealed: rejection.sealed };
@@ -317,7 +317,7 @@ test('unsigned signals and updates can pause and abort, but not resume or approv
   await handle.signal('resume');
   await untilValue(
     () => handle.query<{ currentDetails: string }>('__temporal_workflow_metadata'),
-    ({ currentDetails }) => currentDetails.match(/requires a proof of who sends this/g)?.length === 2,
+    ({ currentDetails }) => currentDetails.match(/requires a signed request/g)?.length === 2,
   );
   assert.deepEqual(
     (await waitForExplanation({ handle }, ({ paused }) => paused !== undefined)).question,
@@ -339,7 +339,7 @@ test('unsigned signals and updates can pause and abort, but not resume or approv
 
 test('a start that is not proven or not permitted is refused before anything is read or locked', async () => {
   const cases: readonly [RegExp, object, StartOptions][] = [
-    [/requires a proof/, { actor: 'alice', approvedPlan: 'abc' }, {}],
+    [/requires a signed request/, { actor: 'alice', approvedPlan: 'abc' }, {}],
     [/expired/, {}, { by: 'alice', claim: { expiresAt: new Date(Date.now() - 1_000).toISOString() } }],
     [/signed for another operation/, {}, { by: 'alice', claim: { workflowId: 'another' } }],
     [
@@ -360,11 +360,11 @@ test('a start that is not proven or not permitted is refused before anything is 
   }
   assert.match(
     await failure(start('WipeZone', { zone: 'zone04' })),
-    /requires a proof/,
+    /requires a signed request/,
     'a hand-written input',
   );
   const asWatch = start('CheckDrift', { ...common, zone: 'zone04', actor: 'watch:zone04' });
-  assert.match(await failure(asWatch), /requires a proof/);
+  assert.match(await failure(asWatch), /requires a signed request/);
 });
 
 test("a starter's approval counts only if they may approve, but always fixes the plan", async () => {
@@ -409,7 +409,7 @@ test('one approval covers the next run and the child, and the policy holds in th
   await waitForExplanation({ handle }, ({ question }) => question?.id === 'soaked');
   assert.match(
     await refusal(send(handle, { control: 'continue', args: { question: 'soaked' } })),
-    /requires a proof/,
+    /requires a signed request/,
   );
   await sendAs(handle, 'alice', 'continue');
   await handle.result();
@@ -426,7 +426,7 @@ test("planning a restore from another zone's backup needs permission in both zon
     const options = { workflowId, taskQueue: TASK_QUEUES.workflows, args: [{ ...input, proof }] };
     return failure(temporal.client.workflow.start(type, options));
   };
-  assert.match(await plan(), /requires a proof/);
+  assert.match(await plan(), /requires a signed request/);
   assert.match(
     await plan('carol'),
     /does not let carol start or approve RestoreObjects in zone05 and zone03/,
@@ -445,7 +445,7 @@ test('without the pki worker, a signed abort still applies, unverified', async (
   await kill(workers[0]);
   const approved = await cli('bob', 'op', 'approve', 'wipe-zone03');
   assert.equal(approved.code, 3, approved.stderr);
-  assert.match(approved.stderr, /the pki worker did not verify the proof within 15 seconds/);
+  assert.match(approved.stderr, /the pki worker did not verify the signed request within 15 seconds/);
   const aborted = await cli('bob', 'op', 'abort', 'wipe-zone03', '--yes');
   assert.match(await failure(handle), /^Aborted/, aborted.stderr);
   const { decisions } = (await recordOf(handle)) ?? {};
@@ -552,5 +552,5 @@ test('a zone watch replaces machines only if the zone store has it, and its doub
 
   await watch('watch-zone03', { doubt: 'two machines are down' });
   assert.match((await waitForQuestion({ handle: child })).text, /May approve: alice, bob\.$/);
-  assert.match(await refusal(send(child, { control: 'approve', args: {} })), /requires a proof/);
+  assert.match(await refusal(send(child, { control: 'approve', args: {} })), /requires a signed request/);
 });

@@ -256,7 +256,7 @@ test('a signed start and a signed approval count, are listed as verified, and le
 
   const unsigned = await run(undefined, 'op', 'approve', 'wipe-zone03');
   assert.equal(unsigned.code, 3);
-  assert.match(unsigned.stderr, /requires a proof.*sent unsigned \(Cannot use the AWS credentials/s);
+  assert.match(unsigned.stderr, /requires a signed request.*sent unsigned \(Cannot use the AWS credentials/s);
   const paused = await run(undefined, 'op', 'pause', 'wipe-zone03');
   assert.equal(paused.code, 0, paused.stderr);
   const resume = { actor: 'anyone', reason: '' };

@@ -183,13 +183,13 @@ test('one user follows an operation across a killed proxy, and another inspects 
       );
       await browser.openFromList(url, 'wipe-zone03');
       await browser.sendSignal('approve');
-      await browser.readCurrentDetails(/Signal refused.*requires a proof/s);
+      await browser.readCurrentDetails(/Signal refused.*requires a signed request/s);
       const update = await fetch(`${url}api/v1/namespaces/default/workflows/wipe-zone03/update/approve`, {
         method: 'POST',
         body: '{}',
         headers: { origin: new URL(url).origin },
       });
-      assert.match(await update.text(), /requires a proof/);
+      assert.match(await update.text(), /requires a signed request/);
     },
   );
   ui.child.kill('SIGINT');
