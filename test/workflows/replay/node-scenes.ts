@@ -13,12 +13,17 @@ import { applyOn, dedicatedPool, deploymentFor } from '../../zone/demand.ts';
 
 export async function recordNodes(): Promise<void> {
   const zone = new OwnZone(9);
-  await zone.create({ 'workers.0': { instanceType: 't3.medium', count: 3, maxSurge: 2, spot: true } });
+  await zone.create({
+    'director.etcdVolume': {},
+    'workers.0': { instanceType: 't3.medium', count: 3, maxSurge: 2, spot: true },
+  });
   await zone.serve(3);
   await withTemporal(async ({ client }) => {
     await interruptNode(client, zone);
     await zone.update({ 'workers.0.spot': undefined });
     await recordLatest(client, 'UpdateZone-in-waves');
+    await zone.update({ 'director.instanceType': 't3.large' });
+    await recordLatest(client, 'UpdateZone-only-director');
     await repairNode(client, zone);
     await scalePool(client, zone);
     await startBeforeWindow(zone, DAY);

@@ -1,4 +1,5 @@
 /** Records toy operations for every outcome, including questions, retries, pauses and aborts. */
+import { restoredSignal } from '../../../workflows/runtime/messages.ts';
 import { control, waitForQuestion, ToyRuntime, untilStep, type Run } from '../toy-runtime.ts';
 import type { ToyCloud } from '../toy-cloud.ts';
 import type { ToyInput } from '../toys-row.ts';
@@ -46,6 +47,16 @@ const SCENES: readonly Scene[] = [
       vpc.release();
       await untilStep(run, 'vpc', 'done');
       await control(run, 'abort');
+    },
+  },
+  {
+    name: 'revived',
+    act: async (run) => {
+      const vpc = run.cloud.hold('vpc.create vpc');
+      await vpc.began;
+      await run.handle.signal(restoredSignal);
+      vpc.release();
+      await decide('continue')(run);
     },
   },
 ];
