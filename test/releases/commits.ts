@@ -8,4 +8,4 @@ export const RELEASE_COMMITS = {
 } as const;
 
 /** The commit from which passes of the gate count for the next release. Name it once the release's features are complete. */
-export const RELEASE_CANDIDATE: string | undefined = undefined;
+export const RELEASE_CANDIDATE: string | undefined = 'c93790658b63c61840299d683d3730a099366c89';
