@@ -1,6 +1,6 @@
 /**
- * Release 0.5.0 installs a control plane, creates the small zone of its `init`, and leaves the release of an application at
- * its canary. This checkout then runs `control-plane upgrade`. Every machine of the zone boots the old image. Each test builds
+ * Release 0.5.0 installs a control plane, creates the small zone of its `init` with a second pool, and leaves the release of an
+ * application at its canary. This checkout then runs `control-plane upgrade`. Every machine of the zone boots the old image. Each test builds
  * on those before it.
  */
 import assert from 'node:assert/strict';
@@ -11,6 +11,7 @@ import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { assertRequests } from '../request-loss.ts';
 import { eventually, until } from '../waiting.ts';
+import { dedicatedPool, deploymentFor } from '../zone/demand.ts';
 import { computerOf, ec2, SANDBOX_HOME, sandboxCall, setInYaml, state } from './empty-account.ts';
 import { BORDER_KUBECONFIG } from './admin-kubeconfig.ts';
 import { inside } from './machines.ts';
@@ -61,6 +62,9 @@ suite('an installed control plane of 0.5.0, with an application', () => {
     alice.useSandbox();
     alice.writeServerFiles();
     assert.equal((await alice.json(`${OLD} control-plane up --yes --files files`)).release, '0.5.0');
+    setInYaml(join(alice.folder, 'zone.yaml'), {
+      'workers.1': dedicatedPool('batch', { instanceType: 't3.small', max: 1 }),
+    });
     await alice.run(`${OLD} zone create zone.yaml --yes`);
     border = await findBorder();
     appendFileSync(servicesFile, `${SHOP_SERVICE}  strategy: { canary: { instances: 1 } }\n`);
@@ -128,8 +132,20 @@ suite('an installed control plane of 0.5.0, with an application', () => {
   });
 
   test('the old CLI joins a worker node', async () => {
-    await alice.run(`${OLD} node join zone01 --yes`);
+    await alice.run(`${OLD} node join zone01 --pool 0 --yes`);
     assert.equal((await kubectl('get', 'nodes')).match(/worker\S* +Ready /g).length, 2);
+  });
+
+  test('the pool watch that 0.5.0 started grows and shrinks a pool, as the old border reports', async () => {
+    const nodes = async () =>
+      JSON.parse(await kubectl('get', 'nodes', '-l', 'pool=batch', '-o', 'json')).items;
+    writeFileSync(join(alice.folder, 'report.yaml'), deploymentFor('batch', 'report'));
+    await alice.run('zonewright service apply report.yaml --zone zone01 --yes --on-failure roll-back');
+    assert.equal((await nodes()).length, 1);
+    await alice.run('zonewright service rm zone01 report --yes');
+    await eventually(async () => assert.deepEqual(await nodes(), []), 180, 3_000);
+    const isIdle = async () => (await alice.json('zonewright op list')).operations.length === 0;
+    await until('the removal to end', 60, isIdle, 2_000);
   });
 
   test('the zone and the control plane are deleted', async () => {
