@@ -3,6 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { createServer as createTlsServer } from 'node:tls';
+import pLimit from 'p-limit';
 import { runHostCommand } from '../../../sandbox/network/commands.ts';
 import { HollowKubelet, type HollowNode } from './kubelet.ts';
 
@@ -18,10 +19,19 @@ process.on('message', (order: Order) => {
   void runNode(order.start, controller.signal);
 });
 
+/** In order, because a node can start with the addresses of a node that has just stopped. */
+const inOrder = pLimit(1);
+const changeRoutes = (verb: 'replace' | 'del', { privateIp, podIp }: HollowNode): Promise<void> =>
+  inOrder(async () => {
+    for (const address of [privateIp, podIp])
+      await runHostCommand('ip', ['route', verb, 'local', address, 'dev', 'lo']);
+  });
+
 async function runNode(node: HollowNode, signal: AbortSignal): Promise<void> {
   const { privateIp, podIp, tls } = node;
-  for (const address of [privateIp, podIp])
-    await runHostCommand('ip', ['route', 'replace', 'local', address, 'dev', 'lo']);
+  // A machine that boots may get these addresses next.
+  signal.addEventListener('abort', () => void changeRoutes('del', node));
+  await changeRoutes('replace', node);
   if (signal.aborted) return;
   const kubelet = new HollowKubelet(node);
   const serve = (host: string, port: number) =>
