@@ -719,11 +719,10 @@ test('a zone is refused if its parent domain does not exist, and waits for deleg
   Object.assign(process.env, env);
   const file = zoneFile(folder, (spec) => Object.assign(spec, { zone: 10 }));
   const unused = () => assert.fail('not needed');
+  const progress = (line) => assert.match(line, /^note: .*Kubernetes/);
   const planIn = async (served: string) => {
     const context = { ...loadContext(), dns: await startDnsServer(t, served) };
-    return planOperation({ context, temporal: unused, tool: unused, progress: unused }, 'CreateZone', {
-      file,
-    });
+    return planOperation({ context, temporal: unused, tool: unused, progress }, 'CreateZone', { file });
   };
   for (const served of ['elsewhere.example', 'test'])
     await assert.rejects(
