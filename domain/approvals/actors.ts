@@ -4,7 +4,7 @@ export interface RecordedActor {
   readonly actor: string;
   /** The actor's display name, if the actor is an id. */
   readonly actorName?: string;
-  /** True if the operation checked a proof of this identity. Otherwise the name is only what the sender claimed. */
+  /** True if the operation verified this identity. Otherwise the name is only what the sender claimed. */
   readonly verified: boolean;
 }
 
