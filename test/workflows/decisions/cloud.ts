@@ -42,7 +42,7 @@ export const DEFAULT_REPLY: Readonly<Record<string, never>> = {};
 
 type Reply<T> = Failing | typeof DEFAULT_REPLY | (T extends readonly unknown[] ? T : Partial<T>);
 type ScriptedReply<N extends keyof Responses, R = Reply<Awaited<ReturnType<Responses[N]>>>> =
-  R | InTurn<R> | ((input: Parameters<Responses[N]>[0]) => R);
+  R | InTurn<R> | ((input: Parameters<Responses[N]>[0], cloud: Cloud) => R);
 type HandlerCall = `${Kind}.${'create' | 'delete' | 'ready'}${'' | ` ${string}`}`;
 
 /** Overrides of the default responses, by activity. For an object, give only the fields that differ. */
@@ -141,7 +141,7 @@ export class Cloud {
 
   #reply(call: string, input: unknown): unknown {
     const scripted = this.#script[call];
-    if (typeof scripted === 'function') return (scripted as (input: unknown) => unknown)(input);
+    if (typeof scripted === 'function') return scripted(input, this);
     if (!(scripted instanceof InTurn)) return scripted;
     const turn = this.calls.filter((one) => one === call || one.startsWith(`${call} `)).length;
     return scripted.replies[Math.min(turn, scripted.replies.length) - 1];

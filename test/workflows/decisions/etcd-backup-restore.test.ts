@@ -18,7 +18,6 @@ const REPLICA = { 'backup.replica': { bucket: 'copies' } };
 const LOSS = { problems: [{ kind: 'loss', text: 'much is lost' }] };
 const assertNoPing = ({ cloud }) => assert.ok(!cloud.calls.includes('backup.ping'));
 const world = activeZone();
-let deliveries = 0;
 
 decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
   {
@@ -46,12 +45,10 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
   {
     when: 'the border is replaced after the delivery of the key',
     answers: {
-      'backup.deliverKey': () => {
-        deliveries++;
-        return DEFAULT_REPLY;
-      },
-      'etcd.prove': () =>
-        deliveries > 1 ? DEFAULT_REPLY : fails('NotYet', 'waiting for a border that has the key'),
+      'etcd.prove': (_, { calls }) =>
+        calls.filter((call) => call === 'backup.deliverKey').length > 1
+          ? DEFAULT_REPLY
+          : fails('NotYet', 'waiting for a border that has the key'),
     },
     then: 'done',
     left: [BACKUP],
