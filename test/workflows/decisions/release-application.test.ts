@@ -29,11 +29,11 @@ const takes = (steps) => (run) => assert.equal(stepsOf(run), steps);
 const checksOf = async ({ handle }) => (await handle.result()).checks;
 const neverHandsOver = (run) => assert.match(stepsOf(run), /^(?!.*handOver).*goBack$/);
 const failure = { asks: { 'failure-1': NO_ANSWER }, then: 'GateFailed', check: neverHandsOver };
-/** Replaces the reply to each operation's first soak of `web`. */
-const firstSoak = (reply, seen = new Set()) => ({
+/** Replaces the reply to each operation's first soak of `web`, or to that of each of its attempts. */
+const firstSoak = (reply, { inEachAttempt = false } = {}, seen = new Set()) => ({
   'application.watch': ({ seconds, errors }) => {
-    const operation = errors?.countAs.split(' ')[0];
-    return seconds > 0 && operation && !seen.has(operation) && seen.add(operation) ? reply : DEFAULT_REPLY;
+    const key = inEachAttempt ? errors?.countAs : errors?.countAs.split(' ')[0];
+    return seconds > 0 && key && !seen.has(key) && seen.add(key) ? reply : DEFAULT_REPLY;
   },
 });
 
@@ -72,7 +72,7 @@ table({}, [
   {
     when: 'an autoscaler outgrows a trial',
     answers: {
-      ...firstSoak({ lacksCapacity: true }),
+      ...firstSoak({ lacksCapacity: true }, { inEachAttempt: true }),
       'application.handOver': ({ complete }) =>
         complete.includes('web') ? fails('GateFailed') : DEFAULT_REPLY,
     },

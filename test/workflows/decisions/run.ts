@@ -169,6 +169,10 @@ export class Run {
     if (status.name !== 'RUNNING' || choice === undefined) return;
     this.#choices.delete(questionName(question));
     if (choice === IF_OFFERED_RETRY && !choices.includes('retry')) return;
+    // The retry of a release asks about its canaries again.
+    if (choice === IF_OFFERED_RETRY)
+      for (const [id, answer] of this.answered)
+        if (id.startsWith('canary-')) this.#choices.set(questionName(id), answer);
     this.answered.set(question, choice === IF_OFFERED_RETRY ? 'retry' : choice);
     await this.control('decide', { question, choice: this.answered.get(question) });
   }
