@@ -193,3 +193,32 @@ test('the deletion judges the cluster again, in every namespace for a PriorityCl
   assert.deepEqual(namesOf(await deleteUnlessNeeded(cluster, own.map(refOf))), ['key', 'high']);
   assert.deepEqual(cluster.removed, ['web', 'unused']);
 });
+
+test('a Secret stays for each kind that can need it', async () => {
+  const { spec } = web;
+  for (const [kind, fields] of Object.entries({
+    Pod: { spec: spec.template.spec },
+    ServiceAccount: { imagePullSecrets: [{ name: 'key' }] },
+    Deployment: { spec },
+    ReplicaSet: { spec },
+    StatefulSet: { spec },
+    DaemonSet: { spec },
+    Job: { spec },
+    CronJob: { spec: { jobTemplate: { spec } } },
+    Ingress: { spec: { tls: [{ secretName: 'key' }] } },
+  })) {
+    const cluster = clusterOf([key], [inShop({ kind, ...fields }, { name: 'other' })]);
+    assert.equal(await outcome(cluster, []), 'deletes [], spares 1', kind);
+  }
+});
+
+test('a versioned copy stays for a template that references it optionally', async () => {
+  const { spec } = deployment('web', {
+    container: { envFrom: [{ secretRef: { name: 'key', optional: true } }] },
+  });
+  for (const kind of ['Deployment', 'ReplicaSet', 'StatefulSet']) {
+    const cluster = clusterOf([key], [inShop({ kind, spec }, { name: 'web' })]);
+    await deleteUnusedCopies(cluster, [{ ...refOf(key), role: 'copy' }]);
+    assert.deepEqual(cluster.removed, [], kind);
+  }
+});

@@ -2,7 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { whyNodeItselfStays, whyPodKeepsNode } from '../../activities/autoscaling/removal-checks.ts';
-import { listVolumesWithRecreatableData } from '../../activities/cloud/kubernetes/persistent-volumes.ts';
+import {
+  listVolumesWithRecreatableData,
+  volumeClaimsOf,
+} from '../../activities/cloud/kubernetes/persistent-volumes.ts';
 import { servicePlacementLabelKey } from '../../domain/zone/spec/node-labels.ts';
 
 const whyStays = (spec, { kind = 'StatefulSet', phase = 'Running', labels, annotations } = {}) =>
@@ -127,4 +130,9 @@ test('a volume counts as recreatable only if it or its own claim says so', async
     found.map(({ metadata }) => metadata.name),
     ['cache', 'index'],
   );
+});
+
+test("a pod's claims leave out its other volumes", () => {
+  const volumes = [{ emptyDir: {} }, { persistentVolumeClaim: { claimName: 'data' } }];
+  assert.deepEqual(volumeClaimsOf({ metadata: { namespace: 'shop' }, spec: { volumes } }), ['shop/data']);
 });

@@ -24,6 +24,7 @@ test('a workload needs every object that it names, unless the reference is optio
     ...pulling,
     serviceAccountName: '',
     priorityClassName: 'high',
+    hostname: 'db',
     volumes: [
       { configMap: { name: 'files' } },
       { secret: { secretName: 'extra', optional: true } },
@@ -48,8 +49,11 @@ test('an object stays for a workload of its namespace, and the reason names the 
   for (const order of [
     [set, web],
     [web, set],
+    [web, live('Deployment', 'later', running(pulling))],
   ])
     assert.deepEqual(reasons([key], order), ['Deployment "web" needs it']);
+  const later = live('ReplicaSet', 'web-2', running(pulling), ownedBy('Deployment', 'web'));
+  assert.deepEqual(reasons([key], [set, later]), ['ReplicaSet "web-1" needs it']);
   assert.deepEqual(
     reasons([live('Secret', 'key', {}, { namespace: 'bank' }), live('Secret', 'other')], [web]),
     [],
@@ -86,6 +90,9 @@ test('what has ended, or is about to, needs nothing', () => {
   ];
   const ending = [
     job('Complete', 'True'),
+    job('Failed', 'True'),
+    live('Pod', 'pod', { status: { phase: 'Succeeded' } }),
+    live('Pod', 'pod', {}, ownedBy('ReplicaSet', 'set')),
     live('Deployment', 'going'),
     live('ReplicaSet', 'set', { spec: { replicas: 0 } }),
     live('ReplicaSet', 'set', {}, ownedBy('Deployment', 'going')),

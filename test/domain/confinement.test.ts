@@ -1,7 +1,7 @@
 /** Each setting that a confined rule allows or refuses, according to docs/services/pipelines.md. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { reachOfObjects } from '../../domain/approvals/confined-objects.ts';
+import { claimsOf, reachOfObjects } from '../../domain/approvals/confined-objects.ts';
 import { inspectComparison, inspectRelease, widestReach } from '../../domain/approvals/confined-release.ts';
 
 const object = (apiVersion, kind, more = {}) => ({ apiVersion, kind, metadata: { name: 'x' }, ...more });
@@ -241,6 +241,12 @@ test('other versions of the same secrets, and the move of manifests to a service
   for (const { beyondImages, beyondService } of [
     release(using(1), using(2)),
     release(deployed({ isSuperseded: true }), deployed({ bundle: 'new', isInServicesFile: true })),
+    release(deployed({ overridesReplicas: true }), deployed({})),
+    release(
+      ...['a', 'b'].map((digest) =>
+        deployed({ objects: [{ apiVersion: 'v1', kind: 'Secret', namespace: 'shop', name: 'key', digest }] }),
+      ),
+    ),
   ])
     assert.deepEqual([beyondImages, beyondService], [undefined, undefined]);
 });
@@ -344,4 +350,147 @@ test('a plan concerns the whole application, unless its Deployments keep their m
     assert.deepEqual(extent(change), ['web,api', 1]);
   assert.deepEqual(extent({ bundle: undefined }), ['web,api', 0]);
   assert.deepEqual(extent({ deployments: [WEB, { service: 'hello' }] }), ['web,hello,api', 1]);
+});
+
+const named = (name, one) => ({ ...one, metadata: { name } });
+const labelled = (name, labels, spec = {}) =>
+  named(
+    name,
+    object('apps/v1', 'Deployment', { spec: { template: { ...template(), metadata: { labels } }, ...spec } }),
+  );
+const annotated = (one, key, value = 'x') => ({
+  ...one,
+  metadata: { name: 'x', annotations: { [key]: value } },
+});
+const allows = (before, after) => reach(before, after).beyondService === undefined;
+const bundled = (content, more = {}) => ({ content, namespace: 'shop', role: 'object', ...more });
+
+test('descriptive annotations of Kubernetes are free, and those that controllers act on are not', () => {
+  const free = [
+    'cluster-autoscaler.kubernetes.io/safe-to-evict',
+    'config.kubernetes.io/origin',
+    'deployment.kubernetes.io/revision',
+    'kubectl.kubernetes.io/default-container',
+    'kubernetes.io/change-cause',
+    'kubernetes.io/description',
+    'kubernetes.io/name',
+    'service.kubernetes.io/topology-mode',
+  ];
+  const keys = [...free, 'kueue.x-k8s.io/queue-name', 'elbv2.k8s.aws/pod-readiness-gate-inject'];
+  assert.deepEqual(
+    keys.filter((key) => allows([], [annotated(service({}), key)])),
+    free,
+  );
+});
+
+test("a release may spell out Kubernetes' defaults, and give up access", () => {
+  for (const one of [
+    job({ hostNetwork: false, serviceAccountName: 'default', serviceAccount: '' }),
+    job({ schedulerName: 'default-scheduler', nodeName: null }),
+    job({ automountServiceAccountToken: false, hostUsers: false }),
+    secured({ allowPrivilegeEscalation: false }),
+    service({ clusterIP: '' }),
+    service({ clusterIP: 'None' }),
+  ])
+    assert.equal(reach([], [one]).beyondService, undefined);
+});
+
+test('a value of the wrong type is protected', () => {
+  assert.ok(!allows([], [service({ ports: [80] })]));
+});
+
+test('a Service that is reachable from outside keeps its ports, but other fields can change', () => {
+  for (const exposure of [{ type: 'NodePort' }, { externalIPs: ['192.0.2.1'] }]) {
+    const at = (port) => [service({ ...exposure, ports: [{ port: 80, ...port }] })];
+    assert.deepEqual(
+      [{ protocol: 'TCP' }, { protocol: 'UDP' }, { port: 22 }].map((port) => allows(at(), at(port))),
+      [true, false, false],
+    );
+  }
+});
+
+test("a new workload needs its model's confinement, but not its toleration", () => {
+  const mayOmit = (...models) => allows(models, [...models, named('new', job())]);
+  const profile = { type: 'Localhost', localhostProfile: 'strict' };
+  const sandboxed = job({ runtimeClassName: 'gvisor' });
+  for (const model of [
+    sandboxed,
+    secured({ appArmorProfile: profile }),
+    secured({ seccompProfile: profile }),
+    secured({ seLinuxOptions: { level: 's0:c1' } }),
+  ])
+    assert.ok(!mayOmit(model), JSON.stringify(model));
+  assert.ok(mayOmit(job({ tolerations: [{ operator: 'Exists' }] })));
+  assert.ok(mayOmit(secured({ privileged: true })));
+  assert.ok(mayOmit(sandboxed, named('plain', job())), 'one model is enough');
+});
+
+test("a chart's version labels and its pods' checksums count as images, and only in their places", () => {
+  const isImageOnly = (of) => reach([of('1')], [of('2')]).beyondImages === undefined;
+  const inPod = (key) => (value) =>
+    object('batch/v1', 'Job', {
+      spec: { template: { ...template(), metadata: { annotations: { [key]: value } } } },
+    });
+  for (const key of ['app.kubernetes.io/version', 'helm.sh/chart', 'chart']) {
+    assert.ok(isImageOnly((value) => labelled('web', { [key]: value })));
+    assert.ok(!isImageOnly(inPod(key)));
+  }
+  assert.ok(isImageOnly(inPod('checksum/config')));
+  assert.ok(!isImageOnly((value) => annotated(job(), 'checksum/config', value)));
+});
+
+test('a workload cannot drop its pod template', () => {
+  assert.ok(!allows([job()], [object('batch/v1', 'Job', { spec: {} })]));
+});
+
+const autoscaler = (kind, name, minReplicas = 3) =>
+  object('autoscaling/v2', 'HorizontalPodAutoscaler', {
+    spec: { scaleTargetRef: { kind, name }, minReplicas },
+  });
+const budget = (app, spec) =>
+  object('policy/v1', 'PodDisruptionBudget', { spec: { selector: { matchLabels: { app } }, ...spec } });
+const workloads = ['web', 'api'].map((app) => labelled(app, { app }));
+const mayAdd = (...objects) => allows(workloads, [...workloads, ...objects]);
+
+test("an autoscaler or a budget must be for one of the application's workloads", () => {
+  assert.ok(mayAdd(autoscaler('Deployment', 'web')));
+  assert.ok(!mayAdd(autoscaler('Deployment', 'bank')));
+  assert.ok(!mayAdd(autoscaler('StatefulSet', 'web')));
+  assert.ok(!mayAdd(budget('bank', { maxUnavailable: 1 })));
+});
+
+test("a budget is judged by its autoscaler's minimum, and only if its spec changes", () => {
+  const strict = budget('web', { minAvailable: 2 });
+  assert.deepEqual([mayAdd(strict), mayAdd(strict, autoscaler('Deployment', 'web'))], [false, true]);
+  assert.ok(allows([...workloads, strict], [...workloads, annotated(strict, 'team')]));
+  assert.ok(!allows([...workloads, budget('web', { maxUnavailable: 1 })], [...workloads, strict]));
+});
+
+test('the cluster is asked about each new object, except a versioned copy', () => {
+  const claimed = (kind, name, role) => claimsOf([], [bundled(named(name, object('v1', kind)), { role })]);
+  assert.equal(claimed('Secret', 'key-0123456789', 'copy'), undefined);
+  for (const [kind, name, role] of [
+    ['Secret', 'key-0123456789', 'object'],
+    ['Secret', 'key', 'copy'],
+    ['Service', 'key-0123456789', 'copy'],
+  ])
+    assert.deepEqual(claimed(kind, name, role), {
+      objects: [{ apiVersion: 'v1', kind, name, namespace: 'shop' }],
+      pods: [],
+    });
+});
+
+test('the cluster is asked about pod labels that neither the predecessor nor a model in the namespace has', () => {
+  const committed = [
+    ...workloads.map((one) => bundled(one)),
+    bundled(labelled('db', { app: 'db' }), { namespace: 'bank' }),
+  ];
+  const modelsOf = (name, labels) =>
+    claimsOf(committed, [bundled(labelled(name, labels))])?.pods.flatMap(({ models }) =>
+      models.map(({ app }) => app),
+    );
+  assert.equal(modelsOf('web', { app: 'web', chart: 'shop-2' }), undefined);
+  assert.deepEqual(modelsOf('web', { app: 'api' }), ['web']);
+  assert.deepEqual(modelsOf('new', { app: 'api' }), []);
+  assert.deepEqual(modelsOf('new', { app: 'db' }), ['web', 'api']);
 });

@@ -7,6 +7,7 @@ import { sharedRoleWarnings } from '../../clients/control-plane/first-user.ts';
 import { rolesThatCouldImpersonate } from '../../domain/approvals/same-person.ts';
 import { UserRights } from '../../domain/users/rights.ts';
 import { approvalPolicySchema } from '../../domain/approvals/policy.ts';
+import { hasConfinedApprovers, isConfinedUser } from '../../domain/approvals/permissions.ts';
 import { QUERY_WORKFLOWS } from '../../domain/users/query-workflows.ts';
 import { OPERATION_TYPE_NAMES } from '../../domain/approvals/scope.ts';
 import { assertNoUserIsFreed } from '../../clients/control-plane/update.ts';
@@ -104,4 +105,29 @@ test('an update cannot turn a pipeline with "may: view" into a viewer by deletin
   assert.throws(() => assertNoUserIsFreed(before, context('view', []), 'prod.yaml'), /people\.ci\.may/);
   assertNoUserIsFreed(before, context('none', []), 'prod.yaml');
   assertNoUserIsFreed(context('view', []), context('view', []), 'prod.yaml');
+});
+
+const policyOf = (...rules) =>
+  approvalPolicySchema.parse({ rules: rules.map((rule) => ({ who: ['ci'], ...rule })) });
+const [OWN_SERVICE, ANY_SERVICE] = [{ services: ['web'] }, {}].map((scope) => ({
+  approve: ['RollingServiceUpdate'],
+  ...scope,
+}));
+
+test('a user with "may: none" is confined, unless a rule goes beyond named services', () => {
+  const policies = [undefined, policyOf(OWN_SERVICE), policyOf(OWN_SERVICE, ANY_SERVICE)];
+  assert.deepEqual(
+    policies.map((policy) => isConfinedUser(policy, { person: 'ci', may: 'none' })),
+    [true, true, false],
+  );
+});
+
+test('only a rule for named services in that zone makes a confined approver', () => {
+  const has = (rule) => hasConfinedApprovers(policyOf(ANY_SERVICE, rule), 'RollingServiceUpdate', 'zone01');
+  assert.deepEqual([OWN_SERVICE, { ...OWN_SERVICE, zones: ['zone02'] }].map(has), [true, false]);
+});
+
+test('only the name of a role is matched whatever its capitals', () => {
+  const federated = (name) => `arn:aws:sts::123456789012:federated-user/${name}`;
+  assert.equal(personWithArn({ ci: { aws: federated('ci'), may: 'view' } }, federated('CI')), undefined);
 });

@@ -1,16 +1,22 @@
 /** Which operations hold the zone lock together with a join of worker nodes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { lockCoversKey } from '../../domain/lock/fence.ts';
+import { holderOf, lockCoversKey } from '../../domain/lock/fence.ts';
 import {
   fencingTokenOf,
+  holderAllowingScaleUps,
   initialLockState,
   isFenceValid,
   lockStateSchema,
   nextLockState,
   withScaleUps,
 } from '../../domain/lock/leases.ts';
-import { lockScopeOf, scopesConflict, WORKER_JOIN_SCOPE as JOIN } from '../../domain/lock/scope.ts';
+import {
+  isScaleUp,
+  lockScopeOf,
+  scopesConflict,
+  WORKER_JOIN_SCOPE as JOIN,
+} from '../../domain/lock/scope.ts';
 import { shouldPreempt } from '../../domain/lock/urgency.ts';
 import { ConflictCounter, requestsToCheck } from '../../domain/lock/waiting-list.ts';
 
@@ -143,3 +149,46 @@ for (const [name, scope] of Object.entries({ drain: ZONE, join: JOIN })) {
     assert.equal(holders({ ...queue, restore: { urgent: true, interrupts: 'any' } }, allowing(held)), 'slow');
   });
 }
+
+test('a scale-up shares the lock of the join, also beside an urgent rollback of a service', () => {
+  const held = allowing(settle({ roll: WEB, slow: JOIN }));
+  assert.equal(holders({}, held), 'roll slow');
+  const shared = settle({ rollback: { ...WEB, urgent: true, interrupts: 'any' }, first: SCALE_UP }, held);
+  assert.deepEqual(
+    shared.holders.map(({ turn }) => holderOf(fencingTokenOf(shared, turn))),
+    ['roll', 'slow', 'slow'],
+  );
+});
+
+test('an urgent holder can allow scale-ups while its own request is still listed', () => {
+  const slow = { urgent: true, interrupts: 'any' };
+  assert.equal(holders({ slow, first: SCALE_UP }, allowing(settle({ slow }))), 'slow first');
+});
+
+test('a repeated or late attempt writes nothing', () => {
+  const allowed = allowing(settle({ slow: ZONE }));
+  const stopped = allowing(allowed, false);
+  assert.equal(allowing(allowed), allowed);
+  assert.equal(allowing(allowed, false, '0'), allowed);
+  assert.equal(allowing(stopped, false), stopped);
+});
+
+test('an operation that has lost its lock allows no scale-up', () => {
+  const lives = new Map([
+    ['roll', 'at work'],
+    ['slow', 'lost'],
+  ]);
+  const [released, revoked] = [{ slow: ZONE }, { roll: WEB, slow: JOIN }].map((scopes) =>
+    nextLockState(allowing(settle(scopes)), [], { lives, at: 'later' }),
+  );
+  for (const lock of [released, revoked]) assert.equal(allowing(lock, true, '2'), lock);
+  assert.equal(holderAllowingScaleUps(revoked.holders), undefined);
+});
+
+test("a user's join is no scale-up", () => {
+  assert.deepEqual([{ scaleUp: { count: 1 } }, { scaleUp: undefined }, {}].map(isScaleUp), [
+    true,
+    false,
+    false,
+  ]);
+});

@@ -114,15 +114,35 @@ export const TARGETS: readonly Target[] = [
     tests: ['domain/obsolete-objects'],
     only: ['hasFixedData', 'isFilledAtRunTime', 'isBuiltIn', 'isNeverDeleted', 'isMarkedToKeep'],
   },
-  { file: 'domain/applications/deletion.ts', tests: ['domain/application-deletion'] },
+  {
+    file: 'domain/applications/deletion.ts',
+    tests: ['domain/application-deletion', 'activities/application-pruning'],
+  },
   {
     file: 'domain/applications/references.ts',
     tests: ['domain/application-deletion'],
     only: ['needsIn'],
   },
   { file: 'domain/zone/kubernetes/resource-changes.ts', tests: ['domain/obsolete-objects'] },
-  { file: 'activities/application/pruning.ts', tests: ['activities/application-pruning'] },
-  { file: 'domain/autoscaling/scale-down.ts', tests: ['domain/autoscaling', 'domain/scale-down'] },
+  {
+    file: 'activities/application/pruning.ts',
+    tests: ['activities/application-pruning'],
+    reasons: {
+      'readUnlisted: refs.length === 0 → false': 'Only saves a request.',
+      "withReasonsToStay: kind === 'PriorityClass' → true":
+        'Only saves listing other namespaces, whose objects cannot need this one.',
+      "withReasonsToStay: type.kind === 'Pod' → false":
+        'Only saves listing the pods of ReplicaSets, which are left out later too.',
+    },
+  },
+  {
+    file: 'domain/autoscaling/scale-down.ts',
+    tests: ['domain/autoscaling', 'domain/scale-down'],
+    reasons: {
+      'planScaleDown: candidates.length === 0 → false': 'Only saves time.',
+      'planScaleDown: blocksGrowth → true': 'Readers treat false like a missing field.',
+    },
+  },
   {
     file: 'domain/autoscaling/decisions.ts',
     tests: ['domain/autoscaling', 'domain/scale-down'],
@@ -237,6 +257,7 @@ export const TARGETS: readonly Target[] = [
   {
     file: 'domain/lock/scope.ts',
     tests: ['domain/leases', 'domain/lock-joins', 'domain/waiting-list', 'domain/fencing'],
+    reasons: { "isScaleUp: 'scaleUp' in input → true": 'Narrows a type: a missing scaleUp is undefined.' },
   },
   {
     file: 'domain/lock/leases.ts',
@@ -247,6 +268,7 @@ export const TARGETS: readonly Target[] = [
       'domain/waiting-list',
       'domain/fencing',
     ],
+    reasons: { 'withScaleUps: false → true': 'Without an earlier change, the time alone decides.' },
   },
   {
     file: 'domain/lock/urgency.ts',
@@ -258,10 +280,19 @@ export const TARGETS: readonly Target[] = [
   },
 
   // What a user, a pipeline or a border may do.
-  ...['changeable-fields', 'protected-changes'].map((name) => ({
-    file: `domain/approvals/${name}.ts`,
+  {
+    file: 'domain/approvals/changeable-fields.ts',
     tests: ['domain/confinement', 'domain/confined-releases', 'domain/confined-fields'],
-  })),
+    reasons: {
+      "KINDS: type === 'ClusterIP' → true": 'A Service of another type is judged by EXPOSED_SERVICE.',
+      "isExposedService: object.kind === 'Service' → true":
+        'No other changeable kind has spec.type or spec.externalIPs.',
+    },
+  },
+  {
+    file: 'domain/approvals/protected-changes.ts',
+    tests: ['domain/confinement', 'domain/confined-releases', 'domain/confined-fields'],
+  },
   { file: 'domain/approvals/confined-objects.ts', tests: ['domain/confined-releases', 'domain/confinement'] },
   {
     file: 'domain/approvals/confined-release.ts',
@@ -280,7 +311,7 @@ export const TARGETS: readonly Target[] = [
   },
   {
     file: 'domain/approvals/permissions.ts',
-    tests: ['domain/approval-policy', 'domain/confined-releases', 'domain/user-rights'],
+    tests: ['domain/approval-policy', 'domain/confined-releases', 'domain/user-rights', 'domain/identities'],
     except: ['describePermissions', 'describeRule'],
   },
   { file: 'domain/approvals/scope.ts', tests: ['domain/approval-policy', 'domain/user-rights'] },
@@ -290,7 +321,11 @@ export const TARGETS: readonly Target[] = [
   },
   { file: 'domain/approvals/proof.ts', tests: ['domain/signed-requests'], except: ['text'] },
   { file: 'domain/approvals/proof-store.ts', tests: ['domain/signed-requests'] },
-  { file: 'domain/access.ts', tests: ['domain/signed-requests'], only: ['personWithArn'] },
+  {
+    file: 'domain/access.ts',
+    tests: ['domain/signed-requests', 'domain/identities'],
+    only: ['personWithArn'],
+  },
   { file: 'domain/users/rights.ts', tests: ['domain/user-rights'] },
   {
     file: 'clients/slack/policy.ts',
