@@ -66,7 +66,7 @@ import { encryptStream } from '../../connections/backups/age.ts';
 import { writeLockRecord } from '../../activities/cloud/store/locks.ts';
 import { routerReportKey, routingDefinitionKey } from '../../domain/discovery/keys.ts';
 import { routerReportSchema } from '../../domain/discovery/values.ts';
-import { initialLockState, type LockRequest, nextLockState } from '../../domain/lock/leases.ts';
+import { initialLockState, type LockRequest, nextLockState, withScaleUps } from '../../domain/lock/leases.ts';
 import { urgencyOf } from '../../domain/lock/urgency.ts';
 import { MACHINE_ROLES } from '../../domain/pki/facts.ts';
 import { readServices } from '../../planning/services/read-services.ts';
@@ -107,6 +107,7 @@ const FEATURES: Record<string, (recording: Recording) => Promise<MemoryCloud | v
   'without-nat': (recording) => planZoneSettings(recording, 'without-nat.yaml'),
   'mapped-registry': mapRegistryOfApplication,
   'shared-lease': grantSharedLease,
+  'scale-up-lease': shareLeaseWithScaleUp,
   'locked-rollback': rollBackLockedBackup,
   'control-plane': installControlPlane,
   'self-test': beginSelfTest,
@@ -425,11 +426,24 @@ async function grantSharedLease(recording: Recording): Promise<void> {
   ]);
 }
 
-async function grantLease({ cloud, bucket, manifest }: Recording, requests): Promise<void> {
+async function shareLeaseWithScaleUp(recording: Recording): Promise<void> {
+  const [removal, join] = ['NodeRemove', 'NodeJoin'].map((type) =>
+    recording.run(type).inputOf<LockRequest>('keeper.ask'),
+  );
+  await grantLease(recording, [removal, { ...join, ...WORKER_JOIN_SCOPE, isScaleUp: true }], (state) =>
+    withScaleUps(state, removal.operation, { allowed: true, at: state.since }),
+  );
+}
+
+async function grantLease(
+  { cloud, bucket, manifest }: Recording,
+  requests,
+  afterGrant = (state) => state,
+): Promise<void> {
   const { zone, updatedAt: at } = manifest;
   const lives = new Map(requests.map(({ operation }) => [operation, 'at work']));
   const holding = requests.reduce(
-    (state, one) => nextLockState(state, [one], { lives, at }),
+    (state, one) => afterGrant(nextLockState(state, [one], { lives, at })),
     initialLockState(zone),
   );
   cloud.objects.delete(`zones/${zone}/fence.json`);
