@@ -41,7 +41,16 @@ function assertReplayed(
 }
 
 test('recorded toy operations replay, for every outcome', async () => {
-  const ends = ['done', 'approved', 'rolled-back', 'kept', 'waited', 'machine-failed', 'paused-and-aborted'];
+  const ends = [
+    'done',
+    'approved',
+    'rolled-back',
+    'kept',
+    'waited',
+    'machine-failed',
+    'paused-and-aborted',
+    'revived',
+  ];
   const names = new Set(toys.map(({ name }) => name));
   assert.deepEqual([...names].toSorted(), ends.map((end) => `ToyZone-${end}`).toSorted());
   assertReplayed(await replayed(await toyBundle(), toys), toys);
