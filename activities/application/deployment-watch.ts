@@ -45,14 +45,22 @@ async function currentPods(
   if (live === undefined) return {};
   if (live.spec.replicas === 0) return { count: 0 };
   if (set && hasTemplate(set, live.spec.template)) return {};
-  const images = containersOf(live.spec.template.spec).map(({ image }) => image);
-  if (set && containersOf(set.spec.template.spec).some(({ image }) => !images.includes(image)))
-    throw new ZonewrightError(
-      'GateFailed',
-      `Another writer has changed the images of ${objectLabel(ref)} to ${images.join(', ')} during the release`,
-    );
+  if (set) assertImagesAreKept(objectLabel(ref), set.spec.template, live);
   const current = (await listReplicaSets(cluster, version)).find((one) =>
     hasTemplate(one, live.spec.template),
   );
   return current ? { templateHash: templateHashOf(current) } : {};
+}
+
+export function assertImagesAreKept(
+  label: string,
+  released: Deployment['spec']['template'],
+  live: Deployment,
+): void {
+  const images = containersOf(live.spec.template.spec).map(({ image }) => image);
+  if (containersOf(released.spec).some(({ image }) => !images.includes(image)))
+    throw new ZonewrightError(
+      'GateFailed',
+      `Another writer has changed the images of ${label} to ${images.join(', ')} during the release`,
+    );
 }

@@ -19,6 +19,7 @@ import { listStatefulSets, patchStatefulSet } from '../service/stateful-sets.ts'
 import { whileReportingTraffic, type TrafficDetails } from '../service/traffic-readings.ts';
 import { pollCheck } from '../service/watch-changes.ts';
 import { bundledRef, CONCURRENT_REQUESTS } from './cluster.ts';
+import { assertImagesAreKept } from './deployment-watch.ts';
 import { deploymentRef, replicaSetRef, type ReplicaSet } from './deployments.ts';
 import { asInstalled } from './objects.ts';
 import type { ReleasedDeployment, RunningRelease, TrialSizes } from './running-release.ts';
@@ -147,8 +148,7 @@ export class ReleaseReadiness {
     const [ref, set] = [deploymentRef(target), await cluster.read<ReplicaSet>(replicaSetRef(target, hash))];
     const trial = set && isTrial(set) ? set : undefined;
     const live = trial ? undefined : await cluster.read(ref);
-    const wasTried = deployment.method === 'trial' && set === undefined;
-    if (wasTried) throw new ZonewrightError('GateFailed', `The trial of ${objectLabel(ref)} was deleted`);
+    if (deployment.method === 'trial' && set === undefined) await this.#requireHandedOver(deployment);
     // The handover of a trial without room takes several checks. Until it ends, the Deployment is paused and would count as ready.
     if (startsNewPods(deployment) && valueAt(live, 'spec.paused')) {
       await this.#running.handOver(deployment);
@@ -164,6 +164,15 @@ export class ReleaseReadiness {
       validUntil: temporalNow() + Math.max(MIN_LIST_PAUSE_MS, deployment.count * LIST_PAUSE_MS_PER_POD),
     });
     return [waiting];
+  }
+
+  /** After the handover, another writer's change can make the trial an old revision, which Kubernetes may delete. */
+  async #requireHandedOver(deployment: ReleasedDeployment): Promise<void> {
+    const ref = deploymentRef(deployment.target);
+    const { content, live } = (await this.#running.versionOf(deployment)).wanted;
+    if (deployment.service in this.#sizes || live === undefined)
+      throw new ZonewrightError('GateFailed', `The trial of ${objectLabel(ref)} was deleted`);
+    assertImagesAreKept(objectLabel(ref), content.spec.template, live);
   }
 
   /** Looks at the new pods of a Deployment that is not ready, and makes room for its trial if necessary. */

@@ -81,6 +81,26 @@ suite('capacity', { concurrency: 4 }, () => {
       await untilServing(app, name === 'full' ? '22' : '222');
     });
 
+  test('without a revision history, a restart fails no release, but another image does', async () => {
+    const [app, more] = [new TestApplication(lab, 'forgetful'), published('forgetful')];
+    const version = (tag) => application('forgetful', { tag, spec: { revisionHistoryLimit: 0 } });
+    await app.apply(version('1'), { more });
+    writers.set('forgetful', async (activity) => {
+      if (activity === 'application.shift') await app.kubectl('rollout', 'restart', 'deployment/forgetful');
+      if (activity === 'application.handOver')
+        await until('one ReplicaSet', 60, async () => (await app.list('replicasets')).length === 1);
+    });
+    await app.apply(version('2'), { more, options: { soakSeconds: 1 } });
+    await untilServing(app, '22');
+    writers.set('forgetful', async (activity) => {
+      if (activity !== 'application.handOver') return;
+      await app.kubectl('set', 'image', 'deployment/forgetful', 'app=web:1');
+      await untilServing(app, '11');
+      await until('one ReplicaSet', 60, async () => (await app.list('replicasets')).length === 1);
+    });
+    await app.fails(version('3'), /Another writer .* to web:1/, { more });
+  });
+
   test("an image that a person sets during the soak is not committed as the release's, and stays", async () => {
     const [app, spec] = [new TestApplication(lab, 'hotfix'), { strategy: { type: 'Recreate' } }];
     await app.apply([deployment('hotfix', { spec })]);
