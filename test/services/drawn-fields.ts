@@ -27,7 +27,7 @@ const FIXED =
   /^spec\.(replicas|selector|template\.spec\.containers\.0\.(name|image|env\.0|ports\.0|envFrom\.[01]))(\.|$)/;
 /** These can keep pods from starting in the test's zone, so only a Deployment without replicas gets them. */
 const UNSCHEDULABLE =
-  /"(paused|progressDeadlineSeconds|node(Name|Selector)|required\w+|DoNotSchedule|schedul\w+|readinessGates|resourceClaims|persistentVolumeClaim|ephemeral|finalizers|ownerReferences|runtimeClassName|priority\w*|preemptionPolicy|overhead|\w+Disk|awsElasticBlockStore|rbd|iscsi)"/;
+  /"(paused|progressDeadlineSeconds|node(Name|Selector|Affinity)|required\w+|DoNotSchedule|schedul\w+|readinessGates|resourceClaims|persistentVolumeClaim|ephemeral|finalizers|ownerReferences|runtimeClassName|priority\w*|preemptionPolicy|overhead|\w+Disk|awsElasticBlockStore|rbd|iscsi)"/;
 
 const at = (object, path) => path.reduce((value, key) => value?.[key], object);
 
