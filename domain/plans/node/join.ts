@@ -9,6 +9,7 @@ import { joiningDirectorConfig, withEtcdMemberSteps } from '../../zone/steps/dir
 import { chooseWorkerPool, chooseMachineSlot, chooseSlotInPool } from './join-slot.ts';
 import { inheritLabels } from './label.ts';
 import {
+  machinesWithRole,
   zoneLayoutWithMachines,
   planExistingMachine,
   planExternalHost,
@@ -17,10 +18,11 @@ import {
   type ZoneLayout,
 } from '../../zone/layout/layout.ts';
 import { machineStepIdPrefix, parseMachineName } from '../../zone/layout/machine-names.ts';
-import { machineSteps, type RenderUserData } from '../../zone/steps/machine-steps.ts';
+import { certificatesStep, machineSteps, type RenderUserData } from '../../zone/steps/machine-steps.ts';
 import {
   zoneOverview,
   assertZoneActive,
+  resourceRefsByStep,
   type ManifestEntry,
   type ResourceRef,
   type ZoneOverview,
@@ -125,10 +127,11 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
  * @throws {ZonewrightError} `Conflict` if the zone lacks a needed resource
  */
 export function buildFinalJoinPlan(
-  { layout, machine, steps, needs }: JoinSteps,
+  join: JoinSteps,
   parts: readonly ManifestEntry[],
   client: ClientRelease,
 ): JoinPlan {
+  const { layout, machine, steps, needs } = withoutUnfinishedMachines(join, parts);
   const { zone, domain, spec, facts } = layout;
   const uses = requireExistingResources(steps, needs, parts, `Cannot join ${machine.name} to zone "${zone}"`);
   const plan = {
@@ -141,6 +144,22 @@ export function buildFinalJoinPlan(
     uses,
   };
   return { ...plan, hash: hashPlan({ join: plan }, client) };
+}
+
+/** A worker node needs a working director and border, but not one whose own join is unfinished or has failed. */
+function withoutUnfinishedMachines(join: JoinSteps, parts: readonly ManifestEntry[]): JoinSteps {
+  if (join.machine.role !== 'worker') return join;
+  const refs = resourceRefsByStep(parts);
+  const unfinished = (['director', 'border'] as const).flatMap((role): string[] => {
+    const all = machinesWithRole(join.layout, role).map(({ name }) => certificatesStep(name));
+    return all.some((step) => refs.has(step)) ? all.filter((step) => !refs.has(step)) : [];
+  });
+  const isNeeded = (step: string): boolean => !unfinished.includes(step);
+  return {
+    ...join,
+    steps: join.steps.map((step) => (step.after ? { ...step, after: step.after.filter(isNeeded) } : step)),
+    needs: join.needs.filter(isNeeded),
+  };
 }
 
 /** Plans the join of one machine. */
