@@ -4,7 +4,7 @@ import type { InputOf } from '../../domain/operations.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { planners } from '../../domain/plans/planners.ts';
 import { planKey, serializePlanSplittingUserData } from '../../domain/store/plan.ts';
-import { replanUpdate } from '../../domain/plans/zone/replan-update.ts';
+import { replanUpdate, requestForRest } from '../../domain/plans/zone/replan-update.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { planStore, readPlan } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -28,7 +28,10 @@ export const windowMutations = (
     const [store, checks] = [planStore(clients.s3, bucket), createCompatibilityChecks(clients, bucket)];
     const approved = await readPlan<'UpdateZone'>(store, operation, signal);
     await checks.beforePlanning('UpdateZone', input);
-    const fresh = await planners.UpdateZone(input, createPlannerDependencies(clients, bucket));
+    const fresh = await planners.UpdateZone(
+      requestForRest(input, approved, done),
+      createPlannerDependencies(clients, bucket),
+    );
     await checks.afterPlanning(input.zone, fresh);
     await recheck?.('UpdateZone', input, fresh);
     const plan = replanUpdate(approved, fresh, done);

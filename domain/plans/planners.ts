@@ -34,7 +34,7 @@ import { planNodeReplace } from './node/regain-quorum.ts';
 import { onlyDirector, planRestore } from './etcd/restore.ts';
 import { assertDirectorLost } from './etcd/restore-checks.ts';
 import { withNamedOutages, type ControlPlaneState } from '../zone/state/control-plane.ts';
-import { planUpdate, summarizeUpdatePlan } from './zone/update.ts';
+import { planUpdate, summarizeUpdatePlan, type UpdateRequest } from './zone/update.ts';
 import { planDirectorFallback } from './zone/director-fallback.ts';
 import { assertImageFitsUpdate } from './zone/upgrade-kubernetes.ts';
 import { planUpgrade } from './zone/upgrade.ts';
@@ -157,7 +157,7 @@ export const planners = {
   },
 
   UpdateZone: async (
-    { zone, ...request }: InputOf<'UpdateZone'>,
+    { zone, ...request }: InputOf<'UpdateZone'> & Pick<UpdateRequest, 'leavingDirectors'>,
     { userData, sources }: PlannerDependencies,
   ): Promise<StoredUpdatePlan> => {
     const manifest = await sources.manifest(zone);

@@ -25,6 +25,14 @@ export interface StoredUpdatePlan extends UpdatePlan, ReturnType<typeof waveSect
 /** The sections that a repair does not change. Labels are missing, because they follow the nodes. */
 const FIXED_SECTIONS = ['rules', 'outside', 'tags', 'settings', 'watch', 'backups', 'encryption'] as const;
 
+/** The request for the fresh plan. Without it, a director whose replacement has just joined would be replaced again. */
+export const requestForRest = <Request>(request: Request, { moves }: UpdatePlan, done = 0) => ({
+  ...request,
+  leavingDirectors: moves
+    .slice(done)
+    .flatMap(({ remove, inSlot }) => (remove?.role === 'director' && !inSlot ? [remove.machine] : [])),
+});
+
 /**
  * Replaces the rest of the approved machine changes by those of a fresh plan for the same request. Finished changes and
  * waves keep their indexes, so no section that the workflow has read changes.

@@ -45,6 +45,7 @@ type Role = 'director' | 'border';
  * machines, add missing ones, replace outdated ones, remove surplus ones.
  *
  * @param next the manifest with the new spec
+ * @param leaving these machines are the first to count as surplus, because their replacements may have joined already
  * @returns the moves, and an approximation of the resulting manifest for planning further moves
  */
 export function planDirectorOrBorderChanges(
@@ -52,10 +53,13 @@ export function planDirectorOrBorderChanges(
   role: Role,
   userDataOf: RenderUserData,
   client: ClientRelease,
+  leaving: readonly string[] = [],
 ) {
   const planner = new MovePlanner(next, role, userDataOf, client);
   const { count } = next.spec[role];
-  const existing = planner.machines;
+  const existing = planner.machines.toSorted(
+    (a, b) => Number(leaving.includes(a)) - Number(leaving.includes(b)),
+  );
   const lackingKey = next.spec.kubernetes.encryptSecrets ? directorsWithoutSecretsKey(next.made) : [];
   const stale = existing
     .slice(0, count)

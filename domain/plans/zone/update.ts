@@ -306,6 +306,8 @@ export interface UpdateRequest extends SettingsRequest {
   readonly imageId: string;
   /** The maintenance window, which is approved with the plan. */
   readonly window?: string | undefined;
+  /** Set when a running update is planned again: the directors that it has yet to remove for good. */
+  readonly leavingDirectors?: readonly string[];
 }
 
 /** The changes that make a zone match its zone file. Plain JSON. */
@@ -379,7 +381,7 @@ export interface ZoneUpdatePlanSummary extends Pick<
  */
 export function planUpdate(
   manifest: ZoneManifest,
-  { spec: given, imageId, missing, window, ...request }: UpdateRequest,
+  { spec: given, imageId, missing, window, leavingDirectors, ...request }: UpdateRequest,
   userDataOf: RenderUserData,
   client?: ClientRelease,
 ): UpdatePlan {
@@ -419,7 +421,7 @@ export function planUpdate(
   ];
   // Without `kubernetesUpgrade`, worker nodes get the new image: by their turn, every director has it.
   const upgraded = { ...next, made: withKey, kubernetesUpgrade: undefined };
-  const directors = planDirectorOrBorderChanges(upgraded, 'director', userDataOf, client);
+  const directors = planDirectorOrBorderChanges(upgraded, 'director', userDataOf, client, leavingDirectors);
   const borders = planDirectorOrBorderChanges(directors.then, 'border', userDataOf, client);
   const moves = [
     ...directors.moves,

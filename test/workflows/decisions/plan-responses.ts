@@ -10,6 +10,7 @@ import { zoneStateOf } from '../../../domain/services/state/zone-state.ts';
 import { observeControlPlane } from '../../../connections/ec2-readers.ts';
 import {
   replanUpdate,
+  requestForRest,
   supersedesStoredPlan,
   type StoredUpdatePlan,
 } from '../../../domain/plans/zone/replan-update.ts';
@@ -78,7 +79,8 @@ export const planResponses: Pick<Responses, 'plan.make' | 'plan.page' | 'update.
   },
   'update.replan': async ({ operation, input, done }, world) => {
     const approved = JSON.parse(world.plan) as StoredUpdatePlan;
-    const plan = replanUpdate(approved, await planners.UpdateZone(input, dependenciesOf(world)), done);
+    const fresh = await planners.UpdateZone(requestForRest(input, approved, done), dependenciesOf(world));
+    const plan = replanUpdate(approved, fresh, done);
     world.plan = serializePlanSplittingUserData(plan, { bucket: 'store', operation }).text;
     return approved.revisions?.length ?? 0;
   },
