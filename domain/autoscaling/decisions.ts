@@ -58,6 +58,8 @@ export const scalingMemorySchema = z.object({
     .default([]),
   /** By pool, how long its last successful join took. */
   joinMs: z.record(z.string(), z.number()).default({}),
+  /** The pools whose join is still running, although the watch no longer waits for it. */
+  slowJoins: z.array(z.number()).readonly().default([]),
   /** By pool. */
   failedJoins: backoffsSchema,
   /** By instance. */
@@ -86,12 +88,20 @@ const LONGEST_GAP_MS = 10 * MINUTE;
 const HOLD_MS = 3 * HOUR;
 const MAX_BACKOFFS = 20;
 const JOIN_BACKOFF = { firstMs: MINUTE, longestMs: 30 * MINUTE };
-const JOIN_TIMEOUT = { firstMs: 5 * MINUTE, longestMs: 30 * MINUTE };
+/** A healthy machine boots sooner. Until then, pending pods can wait for it instead of getting a second node. */
+export const SLOW_JOIN_MS = 5 * MINUTE;
+const JOIN_TIMEOUT = { firstMs: SLOW_JOIN_MS, longestMs: 30 * MINUTE };
 /** Each attempt can evict pods for nothing, so attempts are rare. */
 const REMOVAL_BACKOFF = { firstMs: HOUR, longestMs: DAY };
 
 export const activeBackoffs = (backoffs: Backoffs, now: number): string[] =>
   Object.keys(backoffs).filter((key) => backoffs[key]!.until > now);
+
+/** The pods of these pools go to the next suitable pool. A join that is slow after a failure will probably fail too. */
+const pausedPools = ({ failedJoins, slowJoins }: ScalingMemory, now: number): number[] => [
+  ...activeBackoffs(failedJoins, now).map(Number),
+  ...slowJoins.filter((pool) => pool in failedJoins),
+];
 
 export const demandQuery = (
   pools: readonly ScalingPool[],
@@ -105,7 +115,7 @@ export const demandQuery = (
       now < at + HOLD_MS ? [[place, kinds]] : [],
     ),
   ),
-  paused: activeBackoffs(memory.failedJoins, now).map(Number),
+  paused: pausedPools(memory, now),
   preferred: Object.keys(memory.unneededSince),
   spared: activeBackoffs(memory.failedRemovals, now),
 });
@@ -142,7 +152,7 @@ export function decideScaling(
   memory: ScalingMemory,
   now: number,
 ): ScalingDecision | number {
-  const join = nextJoin(pools, demand, activeBackoffs(memory.failedJoins, now));
+  const join = nextJoin(pools, demand, [...pausedPools(memory, now), ...memory.slowJoins]);
   if (join) return { ...join, count: Math.min(join.count, MAX_SCALE_UP) };
   const times = [memory.failedJoins, memory.failedRemovals]
     .flatMap((backoffs) => Object.values(backoffs))
@@ -167,16 +177,16 @@ export function decideScaling(
 function nextJoin(
   pools: readonly ScalingPool[],
   demand: Demand,
-  paused: readonly string[],
+  skipped: readonly number[],
 ): JoinDecision | undefined {
-  const [wanted] = demand.wanted;
+  const wanted = demand.wanted.find(({ pool }) => !skipped.includes(pool));
   if (wanted) {
     const [first, ...others] = wanted.workloads;
     const more = others.length === 0 ? '' : ' and other workloads';
     return { ...wanted, cause: 'pending-pods', reason: `no room for the pods of ${first}${more}` };
   }
   const [short] = pools
-    .filter(({ pool }) => !paused.includes(String(pool)))
+    .filter(({ pool }) => !skipped.includes(pool))
     .map((pool) => ({ pool, count: Math.min(missingNodes(pool, demand), pool.max - pool.machines.length) }))
     .filter(({ count }) => count > 0);
   if (short === undefined) return undefined;
@@ -221,12 +231,19 @@ export function withJoined(
 }
 
 /**
- * How long a join may wait for its first healthy node, which keeps the other pools waiting. A pool that boots slowly, as
- * metal instances do, gets more time after each failure, and keeps what it has needed.
+ * How long a join may wait for its first healthy node. A pool that boots slowly, as metal instances do, gets more time after
+ * each failure, and keeps what it has needed.
+ *
+ * @param sharesLease such a join cannot let other pools grow beside it, so failures earn it no more time
  */
-export function joinTimeoutMs({ joinMs, failedJoins }: ScalingMemory, pool: number): number {
+export function joinTimeoutMs(
+  { joinMs, failedJoins }: ScalingMemory,
+  pool: number,
+  sharesLease = false,
+): number {
   const firstMs = Math.max(JOIN_TIMEOUT.firstMs, 2 * (joinMs[pool] ?? 0));
-  return Math.min(JOIN_TIMEOUT.longestMs, firstMs * 2 ** (failedJoins[pool]?.failures ?? 0));
+  const failures = sharesLease ? 0 : (failedJoins[pool]?.failures ?? 0);
+  return Math.min(JOIN_TIMEOUT.longestMs, firstMs * 2 ** failures);
 }
 
 export function withFailure(

@@ -235,6 +235,24 @@ suite('autoscaling', () => {
     await shrinks('hollow', 0);
   });
 
+  for (const role of ['director', 'border'])
+    test(`a pool grows while the join of a ${role} asks, and its rollback leaves the new node`, async (t) => {
+      t.after(() => awsProxy().exhaust([]));
+      await awsProxy().exhaust([{ instanceType: 't3.small' }, { instanceType: 't3.medium' }]);
+      const { operation } = await json('node', 'join', zone.name, '--role', role, '--yes', '--detach');
+      await withTemporal(async ({ client }) => {
+        const handle = client.workflow.getHandle(operation);
+        await until('the question', 120, async () => (await handle.query('explain')).question);
+        await deploy('hollow', role);
+        await runs(role);
+        await good('op', 'decide', operation, 'roll-back');
+        await assert.rejects(handle.result(), ({ cause }) => /everything was undone/.test(cause.message));
+      });
+      await runs(role);
+      assert.deepEqual((await json('zone', 'drift', zone.name)).result.differences, []);
+      await shrinks('hollow', 0);
+    });
+
   test('a node stays if it holds data, or an anti-affinity leaves its pod no other place', async () => {
     await deploy('hollow', 'cache', {
       nodeSelector: { [ZONE_LABEL]: 'us-east-1b' },

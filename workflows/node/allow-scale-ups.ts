@@ -1,6 +1,6 @@
 /**
- * Lets pools grow during a slow drain or join: the drain may be waiting for that very node, and either can end in a question
- * that stays open for a day. The operation has steps to undo, so it keeps its lock, and scale-ups share its lease.
+ * Lets pools grow during a slow drain or join, or a question: the drain may be waiting for that very node, and a question can
+ * stay open for a day. The operation has steps to undo, so it keeps its lock, and scale-ups share its lease.
  */
 import { condition, patched, TemporalFailure, workflowInfo } from '@temporalio/workflow';
 import { DAY, MINUTE } from '../../domain/durations.ts';
@@ -10,18 +10,19 @@ import { scheduleActivityWithoutLockLease } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { pollingOptions, SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 
-/** Patch id. Older runs keep scale-ups waiting. */
+/** Patch ids. Older runs keep scale-ups waiting. */
 const ALLOWS_SCALE_UPS = 'slow-steps-allow-scale-ups';
+const QUESTIONS_ALLOW_SCALE_UPS = 'questions-allow-scale-ups';
 
 /** Other operations, such as a restore or a key rotation, must know every machine. So must the parent of one of these. */
 const TYPES: readonly string[] = ['NodeJoin', 'NodeRemove', 'NodeReplace', 'UpdateZone'];
 
-/** These finish or give up soon, and a scale-up would undo or repeat their work. */
-const AUTOMATIC_INPUTS: readonly string[] = ['scaleUp', 'scaleDown', 'terminatesAt'];
+/** These removals finish or give up soon, and a scale-up would undo or repeat their work. */
+const AUTOMATIC_INPUTS: readonly string[] = ['scaleDown', 'terminatesAt'];
 
 export interface SlowStep {
-  /** How long the step runs before it counts as slow. A question counts at once. */
-  readonly afterMs: number;
+  /** How long the step runs before it counts as slow (default: only a question counts). A question counts at once. */
+  readonly afterMs?: number;
   /** Scale-ups also wait until this is true. */
   readonly isSafe?: () => boolean;
 }
@@ -37,9 +38,9 @@ export async function allowingScaleUps<T>(
   if (!mayAllowScaleUps(operation) || !patched(ALLOWS_SCALE_UPS)) return step();
   let [hasEnded, isAllowed] = [false, false];
   const allowWhenSlow = async (): Promise<void> => {
-    await condition(() => hasEnded || operation.status.question !== undefined, afterMs, {
-      summary: 'delay before pools may grow',
-    });
+    const isOverOrAsks = (): boolean => hasEnded || operation.status.question !== undefined;
+    if (afterMs === undefined) await condition(isOverOrAsks);
+    else await condition(isOverOrAsks, afterMs, { summary: 'delay before pools may grow' });
     await condition(() => hasEnded || isSafe());
     if (hasEnded) return;
     isAllowed = true;
@@ -52,6 +53,25 @@ export async function allowingScaleUps<T>(
   const result = await step().finally(() => (hasEnded = true));
   if (isAllowed && (await stopAndWait(operation))) operation.mayHaveNewNodes = true;
   return result;
+}
+
+/**
+ * Lets pools grow while `work` asks about a failure. Use it for work that joins no worker node, such as the replacement of a
+ * director: a scale-up could take that node's name.
+ */
+export async function allowingScaleUpsWhileAsking<T>(
+  operation: Operation,
+  work: () => Promise<T>,
+): Promise<T> {
+  if (!mayAllowScaleUps(operation) || !patched(QUESTIONS_ALLOW_SCALE_UPS)) return work();
+  // The default is `retry` while the zone lacks a machine, which must not wait for a scale-up.
+  const isSafe = (): boolean => (operation.status.question?.default ?? 'retry') !== 'retry';
+  operation.waitForDecision = (decision) => allowingScaleUps(operation, { isSafe }, () => decision);
+  try {
+    return await work();
+  } finally {
+    operation.waitForDecision = undefined;
+  }
 }
 
 const mayAllowScaleUps = ({ id, fence, input }: Operation): boolean =>

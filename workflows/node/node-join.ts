@@ -6,7 +6,7 @@
  * - `EveryMachineMustJoin`, for a plan that a user has approved: the operation's failure policy applies, and by default asks.
  * - `AnyNodeMayJoin`, for a pool that grows and for spot replacements: try other availability zones, and go on without the node.
  *
- * While a stage of worker nodes is slow or asks, pools may grow beside it: see `allow-scale-ups.ts`.
+ * While a stage asks, or is slow for worker nodes, pools may grow beside it: see `allow-scale-ups.ts`.
  */
 import { patched } from '@temporalio/workflow';
 import { operations, type InputOf } from '../../domain/operations.ts';
@@ -15,6 +15,7 @@ import type { JoinPlan } from '../../domain/plans/node/join.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
+import { allowingScaleUpsWhileAsking } from './allow-scale-ups.ts';
 import { AnyNodeMayJoin, forgetStepsOfEarlierRuns, type BatchProgress } from './join/any-node.ts';
 import { addBordersToTraffic, checkMachineHealth, checkZoneAcceptsMachines } from './join/checks.ts';
 import { EveryMachineMustJoin } from './join/every-machine.ts';
@@ -45,10 +46,12 @@ export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
       const names = [plan, ...(plan.others ?? [])].map(({ machine }) => machine.name).join(', ');
       return { plan, hash: plan.hash, action: `join ${names} to ${plan.domain}` };
     },
-    apply: (operation: Operation<BatchProgress>, input, plan) =>
-      plan.alternatives && patched('join-with-alternatives')
-        ? joinAnyNode(AnyNodeMayJoin.begin(operation, input, plan))
-        : joinMachine(operation, input, plan, ...(plan.others ?? [])),
+    apply(operation: Operation<BatchProgress>, input, plan) {
+      if (plan.alternatives && patched('join-with-alternatives'))
+        return joinAnyNode(AnyNodeMayJoin.begin(operation, input, plan));
+      const join = () => joinMachine(operation, input, plan, ...(plan.others ?? []));
+      return input.role === 'worker' ? join() : allowingScaleUpsWhileAsking(operation, join);
+    },
     resume: (operation, input: InputOf<'NodeJoin'>, progress) =>
       joinAnyNode(AnyNodeMayJoin.resume(operation, input, progress)),
     afterFailure: forgetStepsOfEarlierRuns,

@@ -24,7 +24,7 @@ import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
 import { deleteMachineFilesFromStore } from '../shared/resources.ts';
-import { allowingScaleUps, SLOW_DRAIN } from './allow-scale-ups.ts';
+import { allowingScaleUps, allowingScaleUpsWhileAsking, SLOW_DRAIN } from './allow-scale-ups.ts';
 import { removeBorderFromTraffic } from './border.ts';
 import { deleteMachineResources } from './delete-machine.ts';
 import { emptyUnderusedMachine } from './scale-down.ts';
@@ -37,7 +37,10 @@ export const nodeRemove = (raw: unknown): Promise<NodeRemoveResult> =>
       await checkQuorumAfterRemoval(operation, plan);
       return { plan: { plan, state }, hash: plan.hash, action: describeMachineRemoval(plan, state.seen) };
     },
-    apply: (operation, input, { plan, state }) => removeMachine(operation, input, plan, state),
+    apply(operation, input, { plan, state }) {
+      const remove = () => removeMachine(operation, input, plan, state);
+      return plan.role === 'worker' ? remove() : allowingScaleUpsWhileAsking(operation, remove);
+    },
   });
 
 const ETCD_KINDS: readonly Kind[] = ['etcd-member', 'etcd-voter'];

@@ -27,6 +27,7 @@ import {
   checkQuorumIfDirector,
   replaceMachineInPlace,
 } from './replace-in-slot.ts';
+import { allowingScaleUpsWhileAsking } from './allow-scale-ups.ts';
 import { joinMachine } from './node-join.ts';
 import type { NodeReplaceResult } from '../../domain/operations/node.ts';
 import { describeMachine, describeMachineRemoval, type StateOfMachineToRemove } from './remove-machine.ts';
@@ -42,7 +43,7 @@ interface Replacement {
   readonly plan: NodeReplacePlan;
   /** The old machine. Absent if several directors are replaced together. */
   readonly old?: StateOfMachineToRemove;
-  readonly isUnresponsive?: boolean;
+  readonly isUnresponsive?: boolean | undefined;
 }
 
 export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
@@ -69,28 +70,37 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
       };
     },
 
-    async apply(operation, input, { plan, old, isUnresponsive }) {
+    apply(operation, input, { plan, old, isUnresponsive }) {
       if (old === undefined) return regainQuorum(operation, input, plan);
-      const { join, remove } = plan;
-      if (isUnresponsive)
-        await (old.parts.some(isSpotPoolInstance) ? terminateMachine : stopMachine)(operation, remove);
-      const before = isUnresponsive ? { ...old, alive: false } : old;
-      if (plan.restart) return startAgain(operation, remove, old);
-      if (plan.inSlot) return replaceMachineInPlace(operation, input, plan, before);
-      if (plan.goesFirst)
-        return operation.stops.replaceWithoutStop(`${join.machine.name} has joined`, async () => {
-          const removed = await removeMachine(operation, input, remove, before);
-          return { zone: input.zone, joined: await joinMachine(operation, input, join), removed };
-        });
-      const joined = await joinMachine(operation, input, join);
-      operation.commit(`${join.machine.name} has joined`);
-      // The old machine's pods may have changed during the join.
-      const found = await describeMachine(operation, input, remove);
-      refuseIfRunning(input, found);
-      const removed = await removeMachine(operation, input, remove, found);
-      return { zone: input.zone, joined, removed };
+      const replace = () => replaceMachine(operation, input, { plan, old, isUnresponsive });
+      return plan.remove.role === 'worker' ? replace() : allowingScaleUpsWhileAsking(operation, replace);
     },
   });
+
+async function replaceMachine(
+  operation: Operation,
+  input: InputOf<'NodeReplace'>,
+  { plan, old, isUnresponsive }: Replacement & { readonly old: StateOfMachineToRemove },
+): Promise<NodeReplaceResult> {
+  const { join, remove } = plan;
+  if (isUnresponsive)
+    await (old.parts.some(isSpotPoolInstance) ? terminateMachine : stopMachine)(operation, remove);
+  const before = isUnresponsive ? { ...old, alive: false } : old;
+  if (plan.restart) return startAgain(operation, remove, old);
+  if (plan.inSlot) return replaceMachineInPlace(operation, input, plan, before);
+  if (plan.goesFirst)
+    return operation.stops.replaceWithoutStop(`${join.machine.name} has joined`, async () => {
+      const removed = await removeMachine(operation, input, remove, before);
+      return { zone: input.zone, joined: await joinMachine(operation, input, join), removed };
+    });
+  const joined = await joinMachine(operation, input, join);
+  operation.commit(`${join.machine.name} has joined`);
+  // The old machine's pods may have changed during the join.
+  const found = await describeMachine(operation, input, remove);
+  refuseIfRunning(input, found);
+  const removed = await removeMachine(operation, input, remove, found);
+  return { zone: input.zone, joined, removed };
+}
 
 function replacementText(
   { join, remove, inSlot, goesFirst }: ReplacePlan,

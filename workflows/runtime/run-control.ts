@@ -36,6 +36,8 @@ export class RunControl implements QuestionContext {
   isPreempted = false;
   /** True once the operation has planned without the zone lock. The zone may have changed since. */
   hasPlannedWithoutLock = false;
+  /** If set, `askOnFailure` waits through this function for the decision about a failed step. */
+  waitForDecision: ((decision: Promise<void>) => Promise<void>) | undefined;
   #isPlanningWithoutLock = false;
   #ending: TemporalFailure | undefined;
   #lastDecision: Promise<void> = Promise.resolve();
@@ -175,7 +177,7 @@ export class RunControl implements QuestionContext {
             : handleStepFailure(this, step, error, retries),
         );
         this.#lastDecision = decided.catch(() => undefined);
-        await decided;
+        await (this.waitForDecision?.(decided) ?? decided);
         this.#retried.set(error, step);
       }
     }

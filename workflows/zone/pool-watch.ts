@@ -4,14 +4,16 @@
  * 1. A border reports which nodes the pending pods need, and which nodes are unneeded.
  * 2. Start NodeJoin for the former at once, or NodeRemove for a node that has been unneeded for long enough.
  *
- * The watch itself changes nothing, and runs one operation at a time. It does not queue for the zone lock, because its
- * decision would be outdated by the time that it gets the lock.
+ * The watch itself changes nothing. It runs one operation at a time, except that it goes on with the other pools beside a
+ * slow join. It does not queue for the zone lock, because its decision would be outdated by the time that it gets the lock.
  */
 import {
   ActivityCancellationType,
+  condition,
   continueAsNew,
   executeChild,
   ParentClosePolicy,
+  patched,
   setCurrentDetails,
   setWorkflowOptions,
   sleep,
@@ -21,13 +23,16 @@ import {
 } from '@temporalio/workflow';
 import { z } from 'zod';
 import type { ZonePools } from '../../activities/autoscaling/pool-queries.ts';
+import type { ScalingPool } from '../../domain/autoscaling/cluster.ts';
 import {
   activeBackoffs,
   deadNodeNotes,
   decideScaling,
   demandQuery,
   joinTimeoutMs,
+  poolText,
   scalingMemorySchema,
+  SLOW_JOIN_MS,
   withDemand,
   withFailure,
   withJoined,
@@ -56,6 +61,8 @@ import { activityFailureReason } from './watch-checks.ts';
 import { parseWatchInput } from './watch-state.ts';
 
 const MAX_EVENTS = 400;
+/** The next run would not get the result of a slow join, so the history may grow longer meanwhile. */
+const MAX_EVENTS_BESIDE_JOIN = 4_000;
 /** The poll sends no heartbeats, which keeps an idle zone cheap. A border's death goes unnoticed for up to this long. */
 const POLL_MS = 2.5 * MINUTE;
 /** How soon a decision that waits for the zone lock is made again. */
@@ -69,12 +76,21 @@ const stateSchema = z.strictObject({
 });
 type State = z.output<typeof stateSchema>;
 
+/** Patch id. Older runs wait for a join however long it takes. */
+const LEAVES_SLOW_JOINS = 'pool-watch-leaves-slow-joins';
+
+/** Each pool as it was when its last join began. Each workflow has its own copy of this module. */
+const poolsBeforeJoin = new Map<number, ScalingPool>();
+
+const mustContinueAsNew = ({ memory }: State): boolean =>
+  isHistoryLong(memory.slowJoins.length > 0 ? MAX_EVENTS_BESIDE_JOIN : MAX_EVENTS);
+
 export async function poolWatch(raw: unknown): Promise<void> {
   const given = parseWatchInput(stateSchema, raw);
   // Any Temporal client can start this workflow, but only an earlier run may say how long a node has been unneeded.
   const state = workflowInfo().continuedFromExecutionRunId ? given : stateSchema.parse({ zone: given.zone });
   upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [state.zone] });
-  while (!isHistoryLong(MAX_EVENTS)) {
+  while (!mustContinueAsNew(state)) {
     try {
       if ((await followDemand(state)) === 'ended') return;
     } catch (error) {
@@ -82,6 +98,7 @@ export async function poolWatch(raw: unknown): Promise<void> {
       await sleep(RETRY_MS, { summary: 'retry delay: cannot read the demand' });
     }
   }
+  await condition(() => state.memory.slowJoins.length === 0);
   await continueAsNew<typeof poolWatch>(state);
 }
 
@@ -93,7 +110,7 @@ async function followDemand(state: State): Promise<'ended' | undefined> {
   let zone = await readPools(state);
   if (zone === null) return 'ended';
   const { pools } = zone;
-  for (let known: string | undefined, limitMs = POLL_MS; !isHistoryLong(MAX_EVENTS);) {
+  for (let known: string | undefined, limitMs = POLL_MS; !mustContinueAsNew(state);) {
     const demand = await pollDemand(state, zone, known, limitMs);
     state.memory = withDemand(state.memory, demand, Date.now());
     const decision = decideScaling(pools, demand, state.memory, Date.now());
@@ -119,11 +136,16 @@ async function followDemand(state: State): Promise<'ended' | undefined> {
   return undefined;
 }
 
-const readPools = ({ zone }: State): Promise<ZonePools | null> =>
-  scheduleReadOnlyActivity['pools.look'](
-    { zone },
+/** Leaves out the machines of a slow join. They would seem to fill their pool, although its pods are waiting for them. */
+async function readPools(state: State): Promise<ZonePools | null> {
+  const zone = await scheduleReadOnlyActivity['pools.look'](
+    { zone: state.zone },
     { ...SHORT_ACTIVITY_OPTIONS, summary: 'reading the pools' },
   );
+  const withoutJoining = (one: ScalingPool): ScalingPool =>
+    state.memory.slowJoins.includes(one.pool) ? poolsBeforeJoin.get(one.pool)! : one;
+  return zone && { ...zone, pools: zone.pools.map(withoutJoining) };
+}
 
 const pollDemand = (
   { zone, memory }: State,
@@ -143,8 +165,28 @@ const pollDemand = (
     zone,
   );
 
-/** Runs a decision as an operation, which records and notifies its own outcome. */
+/** Returns when the decision's operation has ended, or is a join that has become slow. */
 async function carryOut(state: State, zone: ZonePools, decision: ScalingDecision): Promise<undefined> {
+  if (decision.cause === 'underused' || !patched(LEAVES_SLOW_JOINS))
+    return runDecision(state, zone, decision);
+  const { pool } = decision;
+  let hasEnded = false;
+  void runDecision(state, zone, decision).then(() => {
+    hasEnded = true;
+    state.memory = { ...state.memory, slowJoins: state.memory.slowJoins.filter((one) => one !== pool) };
+  });
+  await condition(() => hasEnded, SLOW_JOIN_MS, { summary: 'delay before other pools may grow' });
+  if (hasEnded) return undefined;
+  poolsBeforeJoin.set(
+    pool,
+    zone.pools.find((one) => one.pool === pool)!,
+  );
+  state.memory = { ...state.memory, slowJoins: [...state.memory.slowJoins, pool] };
+  return undefined;
+}
+
+/** Runs a decision as an operation, which records and notifies its own outcome. */
+async function runDecision(state: State, zone: ZonePools, decision: ScalingDecision): Promise<undefined> {
   const { type, workflowId, input } = operationFor(state, zone, decision);
   const startedAt = Date.now();
   const options = { workflowId, args: [input], parentClosePolicy: ParentClosePolicy.ABANDON };
@@ -168,7 +210,7 @@ async function carryOut(state: State, zone: ZonePools, decision: ScalingDecision
 
 function operationFor(
   { zone, memory }: State,
-  { environment, bucket }: ZonePools,
+  { environment, bucket, blocksJoins }: ZonePools,
   decision: ScalingDecision,
 ) {
   const actor = zoneWatchInitiatorName(zone);
@@ -192,7 +234,8 @@ function operationFor(
     return { type: 'NodeRemove', workflowId: `scale-down-${zone}-${machine}`, input };
   }
   const { pool, count, availabilityZones } = decision;
-  const scaleUp = { count, availabilityZones: [...availabilityZones], giveUpMs: joinTimeoutMs(memory, pool) };
+  const giveUpMs = joinTimeoutMs(memory, pool, blocksJoins !== undefined);
+  const scaleUp = { count, availabilityZones: [...availabilityZones], giveUpMs };
   const input: StartInput<'NodeJoin'> = { ...common, role: 'worker', machine: `pool-${pool}`, pool, scaleUp };
   return { type: 'NodeJoin', workflowId: `scale-up-${zone}-pool-${pool}`, input };
 }
@@ -206,10 +249,13 @@ function statusOf(
   const failures = [memory.failedJoins, memory.failedRemovals].flatMap((backoffs) =>
     activeBackoffs(backoffs, Date.now()).map((key) => backoffs[key]!.because),
   );
+  const slow = pools
+    .filter(({ pool }) => memory.slowJoins.includes(pool))
+    .map((pool) => `${poolText(pool)} is waiting for its new nodes to become healthy`);
   return {
     pools: pools.map(({ pool, machines, min, max }) => ({ pool, nodes: machines.length, min, max })),
     unplaced: demand.unplaced,
-    notes: [...notes, ...failures, ...deadNodeNotes(pools, demand), ...demand.staying],
+    notes: [...notes, ...slow, ...failures, ...deadNodeNotes(pools, demand), ...demand.staying],
   };
 }
 

@@ -12,7 +12,7 @@
  * 5. Apply changed `resources`, and revoke what the old settings needed: see `update-settings.ts`.
  *
  * In a zone with pools that scale, a long wait for workloads gives up the zone lock, because their pods may need a node.
- * A slow drain or join keeps the lock, but lets pools grow: see `node/allow-scale-ups.ts`.
+ * A slow drain or join, or a question, keeps the lock but lets pools grow: see `node/allow-scale-ups.ts`.
  * With a maintenance window, the update waits without the zone lock before steps 1 and 4, and before each machine or wave.
  * If a repair or a pool has changed the machines meanwhile, it plans its machine changes again: see `update-window.ts`.
  *
@@ -33,6 +33,8 @@ import {
   isHistoryLong,
   collapseFinishedSteps,
 } from '../runtime/continue-as-new.ts';
+import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
+import { allowingScaleUpsWhileAsking } from '../node/allow-scale-ups.ts';
 import { EveryMachineMustJoin } from '../node/join/every-machine.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../node/join/join.ts';
 import { updateResource, createManifestEditor } from '../shared/zone-manifest.ts';
@@ -132,8 +134,10 @@ async function update(
     await checkpoint(operation, { outline, done: moves.length });
     await continueInWindow(operation, input, { outline, done: moves.length });
   }
-  if (outline.encryption !== undefined) await finishEncryptingSecrets(operation, input);
-  if (outline.changesSettings) await finishSettingsUpdate(operation, input);
+  if (outline.encryption !== undefined)
+    await allowingScaleUpsWhileAsking(operation, () => finishEncryptingSecrets(operation, input));
+  if (outline.changesSettings)
+    await allowingScaleUpsWhileAsking(operation, () => finishSettingsUpdate(operation, input));
   return {
     zone: input.zone,
     joined: moves.flatMap(({ join = [] }) => join),
@@ -168,17 +172,26 @@ async function changeMachines(
     if (at === outline.moves.length) break;
     if (isInWave(outline, at))
       ({ outline, done: at } = await replaceWorkerNodes(operation, input, { outline, done: at }));
-    else {
-      const added = addedAt(outline, at);
-      await (added > 1
-        ? addWorkerNodes(operation, input, outline, at, added)
-        : runMove(operation, input, outline, at));
-      at += added;
-    }
+    else at += await changeNextMachines(operation, input, outline, at);
   }
   // Every tainted node is gone.
   taintedInThisRun = false;
   return outline;
+}
+
+/** Runs the machine change at index `at`, or the batch of added worker nodes that starts there. Returns how many changes it has run. */
+async function changeNextMachines(
+  operation: Update,
+  input: Input,
+  outline: ZoneUpdatePlanSummary,
+  at: number,
+): Promise<number> {
+  const [added, { join, remove }] = [addedAt(outline, at), outline.moves[at]!];
+  const run = () => runMove(operation, input, outline, at);
+  if (added > 1) await addWorkerNodes(operation, input, outline, at, added);
+  else if (parseMachineName(join ?? remove!)?.role === 'worker') await run();
+  else await allowingScaleUpsWhileAsking(operation, run);
+  return added;
 }
 
 async function cleanUp(operation: Update, input: Input, end: RollbackOutcome): Promise<void> {

@@ -42,7 +42,7 @@ export function scriptedActivities(runOf: (workflowId: string, runId: string) =>
     'keeper.release': async () => {},
     'keeper.yield': async () => {},
     'keeper.allowScaleUps': async () => {
-      (await currentRun()).cloud.world.scaleUps.areAllowed = true;
+      Object.assign((await currentRun()).cloud.world.scaleUps, { areAllowed: true, wereAllowed: true });
     },
     'keeper.stopScaleUps': async () => {
       const { scaleUps } = (await currentRun()).cloud.world;

@@ -47,7 +47,7 @@ const DELETED_WITH: Partial<Record<Kind, readonly Kind[]>> = {
 /** The simulated state: the resources that steps have created, and the contents of the zone store. */
 export class World {
   /** What the zone lock says about scale-ups beside the operation. */
-  readonly scaleUps = { areAllowed: false, haveRun: false };
+  readonly scaleUps = { areAllowed: false, wereAllowed: false, haveRun: false };
   things: readonly Resource[] = [];
   manifest: ZoneManifest | undefined;
   services: Readonly<Record<string, RecordedService>> = {};

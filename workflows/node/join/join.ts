@@ -1,5 +1,5 @@
 /** What the stages in `node-join.ts` work on. Each subclass is a policy for machines that fail. */
-import { MINUTE } from '../../../domain/durations.ts';
+import { SLOW_JOIN_MS } from '../../../domain/autoscaling/decisions.ts';
 import type { NodeJoinResult } from '../../../domain/operations/node.ts';
 import { requireOutput, type PlannedStep } from '../../../domain/plan.ts';
 import type { JoinPlan } from '../../../domain/plans/node/join.ts';
@@ -16,9 +16,6 @@ export type StageName = 'prepare' | 'launch' | 'connect' | 'register' | 'check' 
 
 /** History length, in events, at which an operation continues as new before it joins several nodes, or begins their next stage. */
 export const MAX_HISTORY_EVENTS_BEFORE_JOIN = 300;
-
-/** A healthy machine boots sooner. Until then, pending pods can wait for it instead of getting a second node. */
-const SLOW_STAGE_MS = 5 * MINUTE;
 
 export interface ZoneLocation {
   readonly zone: string;
@@ -84,7 +81,7 @@ export abstract class Join {
     const isSafe = (): boolean =>
       nextStage !== 'launch' ||
       this.names().every((name) => this.ledger.hasRecorded(machineStepIdPrefix(name)));
-    return allowingScaleUps(this.operation, { afterMs: SLOW_STAGE_MS, isSafe }, stage);
+    return allowingScaleUps(this.operation, { afterMs: SLOW_JOIN_MS, isSafe }, stage);
   }
 
   get ledger(): ManifestEditor {
