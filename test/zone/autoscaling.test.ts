@@ -7,11 +7,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, afterEach, before, beforeEach, suite, test } from 'node:test';
 import { parse } from 'yaml';
-import { withTemporal } from '../../connections/session.ts';
 import { assertRequests } from '../request-loss.ts';
 import { awsProxy, good, json, operations, root, until } from '../system/cli.ts';
 import { kubectl, machinesOf } from '../system/machines.ts';
 import { eventually } from '../waiting.ts';
+import { whileJoinAsks } from './asking-join.ts';
 import { updateWithBlockedDrain } from './blocked-drain.ts';
 import { applyOn, dedicatedPool, deploymentFor, nodesOfApp } from './demand.ts';
 import { runFleet } from './hollow/fleet.ts';
@@ -217,17 +217,12 @@ suite('autoscaling', () => {
     await runs('guarded');
   });
 
-  test('a pool grows while a join asks about its machine, and that join can go on', async (t) => {
-    t.after(() => awsProxy().exhaust([]));
-    await awsProxy().exhaust([{ instanceType: 't3.small' }, { instanceType: 't3a.small' }]);
-    const { operation } = await json('node', 'join', zone.name, '--pool', '1', '--yes', '--detach');
-    await withTemporal(async ({ client }) => {
-      const handle = client.workflow.getHandle(operation);
-      await until('the question', 120, async () => (await handle.query('explain')).question);
+  test('a pool grows while a join asks about its machine, and that join can go on', async () => {
+    await whileJoinAsks([zone.name, '--pool', '1'], ['t3.small', 't3a.small'], async (handle) => {
       await deploy('hollow', 'beside');
       await runs('beside');
       await awsProxy().exhaust([]);
-      await good('op', 'decide', operation, 'retry');
+      await good('op', 'decide', handle.workflowId, 'retry');
       await handle.result();
     });
     assert.deepEqual((await json('zone', 'drift', zone.name)).result.differences, []);
@@ -236,16 +231,11 @@ suite('autoscaling', () => {
   });
 
   for (const role of ['director', 'border'])
-    test(`a pool grows while the join of a ${role} asks, and its rollback leaves the new node`, async (t) => {
-      t.after(() => awsProxy().exhaust([]));
-      await awsProxy().exhaust([{ instanceType: 't3.small' }, { instanceType: 't3.medium' }]);
-      const { operation } = await json('node', 'join', zone.name, '--role', role, '--yes', '--detach');
-      await withTemporal(async ({ client }) => {
-        const handle = client.workflow.getHandle(operation);
-        await until('the question', 120, async () => (await handle.query('explain')).question);
+    test(`a pool grows while the join of a ${role} asks, and its rollback leaves the new node`, async () => {
+      await whileJoinAsks([zone.name, '--role', role], ['t3.small', 't3.medium'], async (handle) => {
         await deploy('hollow', role);
         await runs(role);
-        await good('op', 'decide', operation, 'roll-back');
+        await good('op', 'decide', handle.workflowId, 'roll-back');
         await assert.rejects(handle.result(), ({ cause }) => /everything was undone/.test(cause.message));
       });
       await runs(role);
