@@ -6,7 +6,7 @@ import { awsProxy } from '../cli.ts';
 import { kubectlOnBorder, objects, record, running, ZONE } from './commands.ts';
 import { killServe, serve } from './control-plane.ts';
 import { SERVICES } from './model.ts';
-import { control, describe, settle } from './operator.ts';
+import { control, decide, describe, explain, follow, settle, start } from './operator.ts';
 import { variants } from './variants.ts';
 
 const JOIN = `scale-up-${ZONE}-pool-2`;
@@ -56,19 +56,52 @@ async function assertPoolFollows(replicas) {
   await eventually(follows, 360, 3_000);
 }
 
+/** Raises the demand, runs `meanwhile`, and lowers the demand node by node. */
+async function riseAndFall(day, meanwhile) {
+  day.faults.push(() => kubectlOnBorder('delete', 'deployment', 'report', '--ignore-not-found'));
+  const peak = day.drawNumber(1, 2);
+  await demand(peak);
+  await meanwhile(peak);
+  await assertPoolFollows(peak);
+  for (let replicas = peak - 1; replicas >= 0; replicas--) {
+    await demand(replicas);
+    await assertPoolFollows(replicas);
+  }
+  await settle(day);
+}
+
 export const changingDemand = variants(
   { meanwhile: Object.keys(MEANWHILE) },
   ({ meanwhile }) => `demand rises while ${meanwhile}, and falls again`,
-  async (day, { meanwhile }) => {
-    day.faults.push(() => kubectlOnBorder('delete', 'deployment', 'report', '--ignore-not-found'));
-    const peak = day.drawNumber(1, 2);
-    await demand(peak);
-    await MEANWHILE[meanwhile](day);
+  (day, { meanwhile }) => riseAndFall(day, () => MEANWHILE[meanwhile](day)),
+);
+
+const JOINING = { 'a worker node': '--pool 0', 'a director': '--role director' };
+
+/** Each ends the join that asks, while the scale-up shares its lease or after it. */
+const ENDINGS = {
+  'is aborted during the scale-up': async (id) => {
+    await joinStarts();
+    await control(id, 'abort');
+  },
+  'is rolled back after the scale-up': async (id, peak) => {
     await assertPoolFollows(peak);
-    for (let replicas = peak - 1; replicas >= 0; replicas--) {
-      await demand(replicas);
-      await assertPoolFollows(replicas);
-    }
-    await settle(day);
+    await decide(id, (await explain(id)).question, 'roll-back');
+  },
+};
+
+export const demandBesideQuestion = variants(
+  { machine: Object.keys(JOINING), ending: Object.keys(ENDINGS) },
+  ({ machine, ending }) => `demand rises while the join of ${machine} asks, which ${ending}`,
+  async (day, { machine, ending }) => {
+    record('# t3.medium has no capacity');
+    day.faults.push(() => awsProxy().exhaust([]));
+    await awsProxy().exhaust([{ instanceType: 't3.medium' }]);
+    const id = await start(`node join ${ZONE} ${JOINING[machine]}`);
+    await until('the question', 120, async () => (await explain(id)).question, 2_000);
+    await riseAndFall(day, async (peak) => {
+      await ENDINGS[ending](id, peak);
+      assert.match((await follow(day, id)).headline, /everything was undone/);
+    });
   },
 );

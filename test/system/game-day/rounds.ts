@@ -1,7 +1,7 @@
 /** Chooses the rounds of a day. */
 import assert from 'node:assert/strict';
 import { drawPoints, sampleAt, sampled, seed } from '../../sampling.ts';
-import { changingDemand } from './demand-rounds.ts';
+import { changingDemand, demandBesideQuestion } from './demand-rounds.ts';
 import { disaster, mishap } from './overlap-rounds.ts';
 import {
   badRelease,
@@ -21,7 +21,7 @@ const SMALL_ZONE = [
   { redGate, interruptedRoll, secondWriter },
   { onlyBorder },
   { nodeDiesInRoll, deadNode, onlyDirector },
-  { changingDemand },
+  { changingDemand, demandBesideQuestion },
 ];
 const GROWN_ZONE = [{ mishap }, { disaster }];
 
