@@ -5,6 +5,7 @@ import { DAY } from '../../../domain/durations.ts';
 import { spotWatchWorkflowId } from '../../../domain/zone/automation/spot.ts';
 import { awsProxy, good, until } from '../../system/cli.ts';
 import { kubectl, machinesOf, powerCut } from '../../system/machines.ts';
+import { whileJoinAsks } from '../../zone/asking-join.ts';
 import { startBeforeWindow } from '../../zone/node-operations/waves.ts';
 import { OwnZone } from '../../zone/own-zone.ts';
 import { recordHistory, recordLatest, runsOf } from './histories.ts';
@@ -58,7 +59,7 @@ async function repairNode(client: Client, zone: OwnZone): Promise<void> {
 }
 
 async function scalePool(client: Client, zone: OwnZone): Promise<void> {
-  await zone.update({ 'workers.1': dedicatedPool('batch', { instanceType: 't3.small', max: 4 }) });
+  await zone.update({ 'workers.1': dedicatedPool('batch', { instanceType: 't3.small', max: 6 }) });
   for (const [replicas, prefix, name] of [
     [1, 'scale-up', 'NodeJoin-scaled-up'],
     [0, 'scale-down', 'NodeRemove-scaled-down'],
@@ -68,11 +69,39 @@ async function scalePool(client: Client, zone: OwnZone): Promise<void> {
     const run = await until(name, 300, async () => (await runsOf(client, query))[0], 2_000);
     console.log(await recordHistory(name, run));
   }
-  await updateWithBlockedDrain(zone, 'batch', 1, { 'workers.1.spot': true });
+  await scaleBesideQuestion(client, zone);
+  await updateWithBlockedDrain(zone, 'batch', 2, { 'workers.1.spot': true });
   await recordLatest(client, 'UpdateZone-beside-scale-ups');
   await kubectl(await zone.machine('border-0'), 'delete', 'deployment/guarded');
   await zone.update({ 'workers.1': undefined });
   const watch = client.workflow.getHandle(`pool-watch-${zone.name}`);
   await watch.result();
   console.log(await recordHistory('PoolWatch-scaled', watch));
+}
+
+/** The pool's first machine has no network, so the watch leaves that join behind after five minutes. */
+async function scaleBesideQuestion(client: Client, zone: OwnZone): Promise<void> {
+  const [border, before] = [await zone.machine('border-0'), await machinesOf(zone.name)];
+  await applyOn(border, deploymentFor('batch', 'report'));
+  const launched = async () => [...(await machinesOf(zone.name))].find(([name]) => !before.has(name));
+  const [, broken] = await until('a new machine', 90, launched, 300);
+  await awsProxy().links([broken.id], false);
+  const [slow] = await runsOf(client, `WorkflowId STARTS_WITH 'scale-up-'`);
+  await slow!.result().catch(() => undefined);
+  await whileJoinAsks([zone.name, '--role', 'director'], ['t3.large'], async (join) => {
+    await kubectl(border, 'rollout', 'status', 'deployment/report', '--timeout=240s');
+    await good('op', 'decide', join.workflowId, 'retry');
+    await until('the second question', 120, async () =>
+      (await join.query('explain')).question?.id.startsWith('failure-2'),
+    );
+    await good('op', 'abort', join.workflowId, '--yes', '--reason', 'recorded');
+    await join.result().catch(() => undefined);
+    console.log(await recordHistory('NodeJoin-director-beside-scale-up', join));
+  });
+  console.log(await recordHistory('NodeJoin-slow-scale-up', slow!));
+  const { workflowId, runId } = (await slow!.describe()).parentExecution!;
+  console.log(
+    await recordHistory('PoolWatch-beside-slow-join', client.workflow.getHandle(workflowId, runId)),
+  );
+  await kubectl(border, 'delete', 'deployment/report');
 }
