@@ -79,6 +79,10 @@ async function deadService(): Promise<void> {
   assert.equal((await rollTo('v3', '--soak', '5m', '--detach')).code, 0);
   await waitForStep('watch', id);
   await good('op', 'abort', id, '--reason', 'for a test', '--yes');
+  const asks = async () =>
+    /asks: .*no old instance of frail is healthy/.test((await run('op', 'show', id)).stdout);
+  await until('the question whether to stop the only healthy instance', 60, asks, 1_000);
+  await good('op', 'decide', id, 'continue');
   assert.match(
     (await run('op', 'show', id, '--follow', '--wait', '3m', '--json')).stdout,
     /everything was undone/,
