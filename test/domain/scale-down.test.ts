@@ -67,9 +67,9 @@ test('a pool for which pods wait does not shrink, but other pools do', () => {
 test("each node waits for its own pool's delay, and the watch wakes for the first that is due", () => {
   const pools = [pool(0, { scaleDownAfterMs: 900 }), pool(1, { scaleDownAfterMs: 600 })];
   const memory = {
+    ...scalingMemorySchema.parse({}),
     unneededSince: { 'i-0': 0, 'i-1': 0 },
     failedJoins: { 0: { until: 100 } },
-    failedRemovals: {},
   };
   const decide = (now) => decideScaling(pools, { unneeded: idle, wanted: [] }, memory, now);
   assert.equal(decide(100), 600);
