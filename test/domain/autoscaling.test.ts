@@ -223,6 +223,22 @@ test('a join gets more time after each failure, and keeps what it has needed', (
   assert.deepEqual([...waits, minutes()], [5, 10, 20, 30, 24]);
 });
 
+test('a join that shares a lease gets no more time after a failure', () => {
+  const memory = withFailure(scalingMemorySchema.parse({}), { pool: 0 }, 'too slow', 0);
+  assert.deepEqual([joinTimeoutMs(memory, 0), joinTimeoutMs(memory, 0, true)], [10 * MINUTE, 5 * MINUTE]);
+});
+
+test('pods wait for a slow join, unless the last join of its pool has failed', () => {
+  const pools = [pool(0), pool(1)];
+  const nextPool = (memory) => {
+    const demand = assess(pools, { pending: [pod(1)] }, demandQuery(pools, memory, HOUR));
+    return decideScaling(pools, demand, memory, HOUR).pool;
+  };
+  const slow = scalingMemorySchema.parse({ slowJoins: [0] });
+  const failed = withFailure(slow, { pool: 0 }, 'too slow', 0);
+  assert.deepEqual([slow, failed, { ...failed, slowJoins: [] }].map(nextPool), [undefined, 1, 0]);
+});
+
 for (const [what, nodes, settings, unneeded, staying = /^$/] of [
   ['empty nodes go, down to zero', [node(0), node(1), node(2)], {}, THREE.machines],
   ['the minimum stays', [node(0, [pod(1)]), node(1), node(2, [pod(0.5)])], { min: 2 }, ['worker-1']],
