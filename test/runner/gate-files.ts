@@ -186,7 +186,7 @@ export const GATE_FILES = {
     'test/zone/upgrade.test.ts': 9.7,
     'test/zone/public-domain.test.ts': 6.3,
     'test/zone/hollow-nodes.test.ts': 10.8,
-    'test/zone/autoscaling.test.ts': 15.2,
+    'test/zone/autoscaling.test.ts': 18.9,
   },
   // Last, because the hostile account removes the baked images.
   alone: {
@@ -220,7 +220,7 @@ export const GATE_FILES = {
     'test/system/upgrade-from-0.2.0.test.ts': 15.2,
     'test/system/upgrade-from-0.3.0.test.ts': 8,
     'test/system/upgrade-from-0.4.0.test.ts': 12.8,
-    'test/system/upgrade-from-0.5.0.test.ts': 15.5,
+    'test/system/upgrade-from-0.5.0.test.ts': 19.3,
     'test/system/stock-host.test.ts': 28.1,
     'test/system/container-demo.test.ts': 1.3,
     'test/faults/hostile.test.ts': 4.8,
