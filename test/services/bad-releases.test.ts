@@ -106,6 +106,13 @@ for (const [kind, Kind] of Object.entries(KINDS))
       );
       const load = underLoad(t, service);
       await service.deploy('2');
+      // As after `kubectl rollout status`, the last old pod is terminating, and may not have left the router yet.
+      if (kind === 'deployment')
+        await untilValue(
+          () => service.answers(4),
+          (answers) => !(1 in answers),
+          5,
+        );
       assert.deepEqual([(await load.stop()).errors, await service.answers(4)], [{}, { 2: 4 }]);
     });
 
