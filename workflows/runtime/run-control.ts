@@ -177,8 +177,12 @@ export class RunControl implements QuestionContext {
             : handleStepFailure(this, step, error, retries),
         );
         this.#lastDecision = decided.catch(() => undefined);
+        // The next step with this failure must find the answer at once, however long `waitForDecision` takes.
+        void decided.then(
+          () => this.#retried.set(error, step),
+          () => undefined,
+        );
         await (this.waitForDecision?.(decided) ?? decided);
-        this.#retried.set(error, step);
       }
     }
   }
