@@ -8,7 +8,7 @@ import { availabilityZonesThatAccept, hasRoomFor, roomOf } from '../../domain/zo
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { whyPodIsNotReady, lastExitText } from '../../domain/failures/pod.ts';
 import { hasReadinessCheck, notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
-import { podNeeds } from '../autoscaling/pod-needs.ts';
+import { podNeeds } from '../cloud/kubernetes/pod-needs.ts';
 import { unreadyObjects } from '../cloud/kubernetes/installer.ts';
 import { whyPodIsDown, statusWithLastOutput } from '../cloud/kubernetes/pods.ts';
 import { activityAgeMs, temporalNow } from '../runtime/clock.ts';

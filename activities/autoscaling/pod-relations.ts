@@ -3,7 +3,7 @@ import type { V1LabelSelector, V1PodAffinityTerm, V1TopologySpreadConstraint } f
 import type { LabelledPod, PodRelations, PodTerm, Spread } from '../../domain/autoscaling/topology.ts';
 import type { LabelSelector } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import type { VolumesByClaim } from '../cloud/kubernetes/persistent-volumes.ts';
-import { nodeSelectorsOf, podNeeds, type Pod } from './pod-needs.ts';
+import { nodeSelectorsOf, podNeeds, type Pod } from '../cloud/kubernetes/pod-needs.ts';
 
 const NAMESPACE_NAME_LABEL = 'kubernetes.io/metadata.name';
 /** What a missing selector means. */

@@ -24,7 +24,7 @@ import {
   readyPodsIfRestartable,
 } from '../cloud/kubernetes/sole-pods.ts';
 import { volumeClaimsOf, volumesByClaim } from '../cloud/kubernetes/persistent-volumes.ts';
-import { parseResources } from './pod-needs.ts';
+import { parseResources } from '../cloud/kubernetes/pod-needs.ts';
 import { labelledPod } from './pod-relations.ts';
 import { whyNodeItselfStays, whyPodKeepsNode } from './removal-checks.ts';
 

@@ -6,6 +6,7 @@ import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/cl
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { patchNode } from '../cloud/kubernetes/nodes.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { SLOT_LABEL } from '../../domain/zone/spec/node-labels.ts';
 
 /** Only a preference, so that a pod that fits on no new node still runs. */
 export const OUTDATED_TAINT = { key: 'zonewright.dev/outdated', effect: 'PreferNoSchedule' } as const;
@@ -18,7 +19,7 @@ export const taintMutations = (access: KubernetesAccess) => ({
       const signal = Context.current().cancellationSignal;
       const update = async (node: V1Node) => {
         const before = node.spec?.taints ?? [];
-        const isOutdated = machines.includes(`worker-${node.metadata?.labels?.['zonewright.dev/slot']}`);
+        const isOutdated = machines.includes(`worker-${node.metadata?.labels?.[SLOT_LABEL]}`);
         const taints = [
           ...before.filter(({ key }) => key !== OUTDATED_TAINT.key),
           ...(isOutdated ? [OUTDATED_TAINT] : []),

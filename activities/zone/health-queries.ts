@@ -24,6 +24,7 @@ import type { controlPlaneQueries } from '../node/control-plane-queries.ts';
 import type { etcdUpkeepQueries } from '../etcd/upkeep-queries.ts';
 import { ETCD_CLUSTERS } from '../../domain/etcd/clusters.ts';
 import { alarmLines } from '../../domain/etcd/upkeep.ts';
+import { SLOT_LABEL } from '../../domain/zone/spec/node-labels.ts';
 
 export interface ClusterHealthPollInput {
   readonly directors: readonly Director[];
@@ -111,7 +112,7 @@ async function healthOf(
 async function workersOf(nodes: readonly V1Node[], servers: readonly V1Pod[], hostnames: readonly string[]) {
   const workers = nodes.map((node) => {
     const { name = '', labels = {} } = node.metadata ?? {};
-    const slot = labels['zonewright.dev/slot'];
+    const slot = labels[SLOT_LABEL];
     return {
       node,
       machine: slot === undefined ? name : `worker-${slot}`,

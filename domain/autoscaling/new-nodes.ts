@@ -2,6 +2,7 @@
 import { isEqualJson } from '../hash.ts';
 import { HOSTNAME_LABEL, type NodeShape } from '../zone/kubernetes/pod-fit.ts';
 import type { Place } from './places.ts';
+import { SLOT_LABEL } from '../zone/spec/node-labels.ts';
 
 export interface WantedNodes {
   readonly pool: number;
@@ -24,7 +25,7 @@ const MAX_NAMED_WORKLOADS = 2;
 
 export const newNode = (place: Place, name: string, places: readonly Place[]): NewNode => {
   const own = places.filter(({ pool }) => pool === place.pool);
-  const labels = { ...place.labelled.labels, [HOSTNAME_LABEL]: name, 'zonewright.dev/slot': name };
+  const labels = { ...place.labelled.labels, [HOSTNAME_LABEL]: name, [SLOT_LABEL]: name };
   return { ...place.shape, labels, place, choices: own, suitable: own, workloads: new Set() };
 };
 

@@ -8,6 +8,7 @@ import type { ZoneSpec } from '../zone/spec/spec.ts';
 import type { ZoneManifest } from '../zone/state/zone-manifest.ts';
 import type { ScalingPool } from './cluster.ts';
 import { HOSTNAME_LABEL, type NodeShape } from '../zone/kubernetes/pod-fit.ts';
+import { SLOT_LABEL } from '../zone/spec/node-labels.ts';
 
 export interface InstanceTypeFacts extends Hardware {
   readonly architecture: 'amd64' | 'arm64';
@@ -51,7 +52,7 @@ function shapeOfNewNode(spec: ZoneSpec, pool: number, facts: InstanceTypeFacts):
     taints,
     labels: {
       ...labels,
-      'zonewright.dev/slot': 'new',
+      [SLOT_LABEL]: 'new',
       [HOSTNAME_LABEL]: 'new',
       'kubernetes.io/os': 'linux',
       'kubernetes.io/arch': facts.architecture,

@@ -1,7 +1,7 @@
 /** The expected values follow Kubernetes' pages on init containers, sidecars, pod overhead and volume topology. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { podNeeds } from '../../activities/autoscaling/pod-needs.ts';
+import { podNeeds } from '../../activities/cloud/kubernetes/pod-needs.ts';
 import { whyNodeItselfStays, whyPodKeepsNode } from '../../activities/autoscaling/removal-checks.ts';
 import { acceptsPod } from '../../domain/zone/kubernetes/pod-fit.ts';
 

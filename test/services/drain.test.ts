@@ -225,6 +225,42 @@ test('a Deployment whose strategy allows no second pod is not restarted, and kee
   }
 });
 
+test('a Deployment that selects its node is not restarted, and the plan names its budget', async (t) => {
+  const { service, node } = await deployCart(t);
+  const { labels } = (await api.core.readNode({ name: node })).metadata;
+  const [hostname, slot] = ['kubernetes.io/hostname', 'zonewright.dev/slot'];
+  const other = nodes.find((one) => one !== node);
+  const among = (key, ...values) => [{ key, operator: 'In', values }];
+  const affinity = (...nodeSelectorTerms) => ({
+    affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } },
+  });
+  async function place(placement) {
+    for (const spec of [{ nodeName: null, nodeSelector: null, affinity: null }, placement])
+      await patchCart({ template: { spec } });
+    await service.app.kubectl('rollout', 'status', 'deployment/cart');
+    await settlesAt(1);
+    return (await usedNodes())[0];
+  }
+  for (const placement of [
+    { nodeName: node },
+    { nodeSelector: { [hostname]: node } },
+    { nodeSelector: { [slot]: labels[slot] } },
+    affinity({ matchExpressions: among(hostname, node) }),
+    affinity({ matchFields: among('metadata.name', node) }),
+  ]) {
+    assert.equal(await place(placement), node);
+    assert.equal((await look(node)).restarts, undefined, JSON.stringify(placement));
+    await eventually('the budget', async () =>
+      /budget own needs 1/.test((await look(node)).blocked[0]?.because),
+    );
+  }
+  for (const placement of [
+    affinity({ matchExpressions: among(hostname, node, other) }),
+    affinity(...[node, other].map((name) => ({ matchFields: among('metadata.name', name) }))),
+  ])
+    assert.deepEqual((await look(await place(placement))).restarts, ['cart/cart']);
+});
+
 test('a pod whose replacement finds no room is left to its budget, or ends a scale-down', async (t) => {
   const { node } = await deployCart(t);
   await Promise.all(nodes.map(cordon));

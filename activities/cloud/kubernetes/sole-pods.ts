@@ -9,10 +9,11 @@ import {
   budgetsMatchingPod,
   type DisruptionBudgetView,
 } from '../../../domain/zone/kubernetes/disruption-budgets.ts';
-import { HOSTNAME_LABEL } from '../../../domain/zone/kubernetes/pod-fit.ts';
+import { HOSTNAME_LABEL, selectsOneNode } from '../../../domain/zone/kubernetes/pod-fit.ts';
 import { isPodServing } from '../../../domain/zone/kubernetes/pods.ts';
 import { volumeClaimsOf, type VolumesByClaim } from './persistent-volumes.ts';
 import { httpStatusOfKubernetesError } from './errors.ts';
+import { podNeeds } from './pod-needs.ts';
 import { summarizePod, type KubernetesApis } from './pods.ts';
 
 /** The `<namespace>/<name>` of the pod's Deployment, if it has one. */
@@ -42,6 +43,7 @@ export function deploymentOfCopyablePod(
   const isCopyable =
     isPodServing(view) &&
     volumeClaimsOf(pod).every(isShared) &&
+    !selectsOneNode(podNeeds(pod, volumes).selectors) &&
     rivals.every(({ topologyKey }) => topologyKey === HOSTNAME_LABEL) &&
     // Such a budget says that the pod must not be moved at all.
     !budgetsMatchingPod(view, budgets).some(({ needsAll }) => needsAll);
@@ -56,6 +58,7 @@ export function readyPodsIfRestartable({ metadata, spec, status }: V1Deployment)
     surge > 0 &&
     unavailable < (spec?.replicas ?? 1) &&
     !spec?.paused &&
+    !spec?.template.spec?.nodeName &&
     status?.updatedReplicas === status?.replicas &&
     // An operator would take the change back.
     !metadata?.ownerReferences?.some(({ controller }) => controller);

@@ -10,6 +10,7 @@ import {
   nodeAcceptsPods,
   schedulingGroupsInLabels,
   servicePlacementLabelKey,
+  SLOT_LABEL,
 } from '../../zone/spec/node-labels.ts';
 
 /** The properties of a worker node that placement uses. */
@@ -31,7 +32,7 @@ export interface LabelledNode {
 }
 
 export const workerFromLabels = ({ name, labels }: LabelledNode): WorkerNode => ({
-  machine: `worker-${labels['zonewright.dev/slot']}`,
+  machine: `worker-${labels[SLOT_LABEL]}`,
   instanceId: name.split('.')[0] ?? '',
   availabilityZone: labels['topology.kubernetes.io/zone'] ?? '',
   groups: schedulingGroupsInLabels(labels),

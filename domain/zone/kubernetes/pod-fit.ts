@@ -4,6 +4,7 @@
  */
 import { repelsPods, type Taint } from '../../machines/taints.ts';
 import { selectorMatches, type LabelSelector } from './disruption-budgets.ts';
+import { SLOT_LABEL } from '../spec/node-labels.ts';
 
 /** Amounts by Kubernetes' resource name, in cores, bytes or units. */
 export type Resources = Readonly<Record<string, number>>;
@@ -70,6 +71,25 @@ export const acceptsPod = (
 ): boolean =>
   selectors.every((choices) => choices.some((selector) => selectorMatches(selector, labels))) &&
   taints.filter(repelsPods).every((taint) => tolerations.some((one) => tolerates(one, taint)));
+
+/** The labels whose value belongs to one node. A node's name is matched like a label. */
+const UNIQUE_LABELS = [HOSTNAME_LABEL, SLOT_LABEL, 'metadata.name'];
+
+function onlyNodeOf({ matchLabels = {}, matchExpressions = [] }: LabelSelector): string | undefined {
+  const valueOf = (label: string): string | undefined =>
+    matchLabels[label] ??
+    matchExpressions.find(
+      ({ key, operator, values }) => key === label && operator === 'In' && values?.length === 1,
+    )?.values?.[0];
+  return UNIQUE_LABELS.map(valueOf).find((value) => value !== undefined);
+}
+
+/** Whether the selectors name a single node, so that no other node can take the pod, not even a new one. */
+export const selectsOneNode = (selectors: PodNeeds['selectors']): boolean =>
+  selectors.some((choices) => {
+    const nodes = new Set(choices.map(onlyNodeOf));
+    return nodes.size === 1 && !nodes.has(undefined);
+  });
 
 /** The volumes of older EBS drivers select their availability zone by the driver's own label. */
 export const inAvailabilityZone = (shape: NodeShape, name: string): NodeShape => ({

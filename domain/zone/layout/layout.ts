@@ -8,7 +8,7 @@ import {
   type ZoneAddresses,
 } from './addresses.ts';
 import { pickInstanceOptions, type InstanceOptions } from '../../resources/instance-options.ts';
-import { labelsForSchedulingGroups, NO_PODS_LABEL } from '../spec/node-labels.ts';
+import { labelsForSchedulingGroups, NO_PODS_LABEL, SLOT_LABEL } from '../spec/node-labels.ts';
 import type { ZoneFacts } from './facts.ts';
 import { zoneDomain, type ZoneSpec } from '../spec/spec.ts';
 import { zoneName } from '../spec/zone-names.ts';
@@ -221,7 +221,7 @@ const nodeLabels = (spec: ZoneSpec, machine: MachinePlan, poolLabels: Readonly<R
   ...(!machine.spot && !machine.otherTypes && { 'node.kubernetes.io/instance-type': machine.instanceType }),
   'node-role.kubernetes.io/worker': '',
   'zonewright.dev/zone': zoneName(spec.zone),
-  'zonewright.dev/slot': String(machine.slot),
+  [SLOT_LABEL]: String(machine.slot),
 });
 
 export const machinesWithRole = (layout: ZoneLayout, role: MachineRole): MachinePlan[] =>

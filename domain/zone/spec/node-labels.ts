@@ -32,4 +32,7 @@ export const isAssignedNode = (labels: Labels, service: string): boolean =>
  * Label and taint of nodes in a pool with `pods: false`. Only pods that tolerate all taints, like CoreDNS, run there.
  */
 export const NO_PODS_LABEL = 'zonewright.dev/no-pods';
+
+/** The number in a worker node's machine name. No two nodes of a zone have the same. */
+export const SLOT_LABEL = 'zonewright.dev/slot';
 export const nodeAcceptsPods = (labels: Labels = {}): boolean => !(NO_PODS_LABEL in labels);

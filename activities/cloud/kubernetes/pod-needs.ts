@@ -1,9 +1,9 @@
 /** Reads from a pod's spec what the pod needs of a node. */
 import type { V1Container, V1NodeSelector, V1Pod, V1PodSpec } from '@kubernetes/client-node';
-import { combineResources, type PodNeeds, type Resources } from '../../domain/zone/kubernetes/pod-fit.ts';
-import { quantityValue } from '../../domain/quantities.ts';
-import type { LabelSelector } from '../../domain/zone/kubernetes/disruption-budgets.ts';
-import { volumeClaimsOf, type VolumesByClaim } from '../cloud/kubernetes/persistent-volumes.ts';
+import { combineResources, type PodNeeds, type Resources } from '../../../domain/zone/kubernetes/pod-fit.ts';
+import { quantityValue } from '../../../domain/quantities.ts';
+import type { LabelSelector } from '../../../domain/zone/kubernetes/disruption-budgets.ts';
+import { volumeClaimsOf, type VolumesByClaim } from './persistent-volumes.ts';
 
 export type Pod = Pick<V1Pod, 'metadata' | 'spec'>;
 
