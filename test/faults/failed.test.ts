@@ -195,7 +195,10 @@ suite('operations that fail leave nothing', () => {
     test(name, (t) => {
       t.diagnostic(`seed ${seed}`);
       const { outcome, message } = CASES[name] as Case;
-      failed(phase.ended[n], outcome, message);
+      const ended = phase.ended[n];
+      // An early abort can arrive before the first step.
+      const isUntouched = outcome === 'aborted' && ended?.record?.steps.length === 0;
+      failed(ended, outcome, isUntouched ? /Aborted; nothing was created/ : message);
     });
   }
 
