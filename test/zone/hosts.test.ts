@@ -168,15 +168,31 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
     t.after(() => client.connection.close());
     await client.workflow.getHandle(`join-${zone.name}-worker-1`).result();
     await servePage();
+    // The failover agent releases a service's instance once the host is unreachable. Only the kubelet can end this pod.
+    const border = await zone.machine('border-0');
+    const spec = { nodeSelector: { [`${GROUP_LABEL_PREFIX}outside`]: 'true' } };
+    const options = ['--image=zonewright.dev/busybox:1', `--overrides=${JSON.stringify({ spec })}`];
+    await kubectl(border, 'run', 'held', ...options, '--command', '--', 'sleep', '3600');
+    await kubectl(border, 'wait', '--for=condition=Ready', 'pod/held', '--timeout=60s');
     await awsProxy().removeHosts();
     const removal = `remove-${zone.name}-worker-1`;
-    await good('node', 'remove', zone.name, 'worker-1', '--yes', '--drain-deadline', '10s', '--detach');
+    await good(
+      'node',
+      'remove',
+      zone.name,
+      'worker-1',
+      '--yes',
+      '--force',
+      '--drain-deadline',
+      '10s',
+      '--detach',
+    );
     const asks = async () =>
       /^.*not drained in time.*$/m.exec((await good('op', 'explain', removal)).stdout)?.[0];
     t.diagnostic(await until('the question', 300, asks, 3_000));
     await good('op', 'decide', removal, 'terminate');
     await client.workflow.getHandle(removal).result();
-    assert.doesNotMatch(await kubectl(await zone.machine('border-0'), 'get', 'nodes'), /i-ffff/);
+    assert.doesNotMatch(await kubectl(border, 'get', 'nodes'), /i-ffff/);
     await good('service', 'rm', zone.name, 'page', '--yes');
     assert.match((await good('zone', 'drift', zone.name)).stdout, /matches its zone manifest/);
     await zone.waitUntilHealthy();
