@@ -168,7 +168,8 @@ suite('a host outside EC2', { timeout: 2_400_000 }, () => {
     t.after(() => client.connection.close());
     await client.workflow.getHandle(`join-${zone.name}-worker-1`).result();
     await servePage();
-    // The failover agent releases a service's instance once the host is unreachable. Only the kubelet can end this pod.
+    // The removal asks only if a pod remains. The failover agent force-deletes the service's evicted pod once the host is
+    // unreachable, but leaves a pod without a controller, which stays terminating.
     const border = await zone.machine('border-0');
     const spec = { nodeSelector: { [`${GROUP_LABEL_PREFIX}outside`]: 'true' } };
     const options = ['--image=zonewright.dev/busybox:1', `--overrides=${JSON.stringify({ spec })}`];
