@@ -83,7 +83,7 @@ test('without the permissions, the quota or the instance type, nothing is create
   });
   const before = await inventory();
 
-  assert.match(await carol.run(UP, 3), /no-ec2\/carol may not call ec2:.*ec2:RunInstances/);
+  assert.match(await carol.run(UP, 3), /no-ec2\/carol may not call autoscaling:.*ec2:RunInstances/);
   assert.match(await alice.run(`${UP} --instance-type t4g.small`, 2), /--instance-type[^]*t4g\.small/);
   assert.match(await alice.run(`${UP} --files missing`, 2), /Invalid --files "missing"/);
   await sandboxCall('quotas', { vCpus: 1 });
