@@ -138,6 +138,11 @@ suite('node router', { timeout: deadlineMs(120) }, () => {
   });
 
   test('keeps routing without a border, and sends no report while nothing changes', async () => {
+    // HAProxy spreads the first health checks over time, and each result is a change that the router reports.
+    await until('the router has checked every instance', 60, async () => {
+      const unreached = (await routing()).routers.get(node)?.unreached?.['web'] ?? {};
+      return Object.keys(unreached).join() === '3' && unreached['3']?.failure !== undefined;
+    });
     await border.stopAgents();
     await border.killHaproxy();
     assert.match(await httpGet(), /^web-/);
