@@ -1,6 +1,15 @@
 /** Tests the `configure` service of docker-compose.yml, with temporary folders in place of its mounts. */
 import assert from 'node:assert/strict';
-import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
@@ -14,6 +23,7 @@ import { SERVICES, type Service, type Variables } from '../../workers/compose/cr
 
 const HOME = '/home/alice/.config/zonewright';
 process.env['ZONEWRIGHT_HOME'] = HOME;
+const RELEASES = join(import.meta.dirname, '../fixtures/releases');
 const CONTEXT = renderContextFile(projectSettings({ region: 'eu-central-1', domain: 'prod.example.com' }));
 
 const key = (prefix: string, name: string): Variables => ({
@@ -122,11 +132,51 @@ test('payload keys and the price list are copied, and Slack secrets go only to t
     host.mount(path);
   host.mount('SLACK_SIGNING_SECRET_FILE');
   host.configure({ ...ENV, SLACK_SIGNING_SECRET_FILE: '/srv/signing' });
-  const { payloadEncryption, prices } = host.contextOf('workflows');
+  const { payloadEncryption } = host.contextOf('workflows');
   assert.equal(host.read('workflows', payloadEncryption?.keys[0]?.file), 'text-of-payload.key');
-  assert.equal(host.read('workflows', prices), 'text-of-prices.yaml');
+  assert.equal(host.read('aws', host.contextOf('aws').prices), 'text-of-prices.yaml');
   assert.equal(host.read('slack', '/config/files/slack-signing-secret'), 'text-of-SLACK_SIGNING_SECRET_FILE');
   assert.deepEqual(host.servicesWith('text-of-slack-bot-token'), ['slack']);
+});
+
+/** The dotted paths of all keys in a document, as `file-keys.txt` of a release lists them. */
+const keysOf = (value: unknown): string[] =>
+  typeof value !== 'object' || value === null || Array.isArray(value)
+    ? []
+    : Object.entries(value).flatMap(([name, inner]) =>
+        ['', ...keysOf(inner)].map((rest) => `.${name}${rest}`),
+      );
+
+for (const release of readdirSync(RELEASES).filter((name) => name !== '0.1.0')) {
+  test(`release ${release} knows every key of the context that "workers-previous" reads`, (t) => {
+    const host = createHost(t, {
+      'alerts.email': 'ops@example.com',
+      'environment.publicDomain': false,
+      'store.keepRecordsDays': 90,
+      'zoneProxy.formerNamespaces': ['earlier'],
+      people: { alice: { aws: 'arn:aws:iam::123456789012:user/alice', may: 'view' } },
+    });
+    host.configure(ENV);
+    const known = readFileSync(join(RELEASES, release, 'file-keys.txt'), 'utf8').split('\n');
+    const keys = keysOf(parse(host.read('workflows', 'contexts/compose.yaml')));
+    assert.ok(keys.includes('.zoneProxy.address'));
+    assert.deepEqual(
+      keys.filter((one) => !known.includes(`context ${one}`)),
+      [],
+    );
+    assert.equal(host.contextOf('aws').zoneProxy?.checkReachability, true);
+    assert.deepEqual(host.contextOf('zone-proxy').zoneProxy?.formerNamespaces, ['earlier']);
+  });
+}
+
+test('a private CA for AWS is copied, unless it may be a file of the image', (t) => {
+  const host = createHost(t, { 'aws.caFile': `${HOME}/aws-ca.crt` });
+  host.mount('CONTEXT_HOME/aws-ca.crt');
+  host.configure(ENV);
+  assert.equal(host.read('aws', host.contextOf('aws').aws.caFile), 'text-of-aws-ca.crt');
+  const other = createHost(t, { 'aws.caFile': '/etc/ssl/certs/ca-certificates.crt' });
+  other.configure(ENV);
+  assert.equal(other.contextOf('aws').aws.caFile, '/etc/ssl/certs/ca-certificates.crt');
 });
 
 test("a second run removes a key that is no longer set, and keeps the proxy's issued key", (t) => {
@@ -170,7 +220,7 @@ test('a .env file of release 0.2.0 still works, with a warning that names the se
   );
   for (const text of ['secret-of-shared', 'shared-token'])
     assert.deepEqual(host.servicesWith(text), ['aws', 'keeper', 'zone-proxy', 'slack', 'metrics']);
-  const sample = join(import.meta.dirname, '../fixtures/releases/0.2.0/files/context/docker-compose.yaml');
+  const sample = join(RELEASES, '0.2.0/files/context/docker-compose.yaml');
   const { zoneProxy: oldProxy, ...old } = contextSchema.parse(parse(readFileSync(sample, 'utf8')));
   const { zoneProxy, ...context } = host.contextOf('zone-proxy');
   assert.deepEqual([context, zoneProxy?.address], [old, oldProxy?.address]);

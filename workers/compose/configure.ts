@@ -45,6 +45,9 @@ function configurationOf(service: Service, settings: UserSettings): ServiceConfi
     aws: awsSettings(service, aws),
     zoneProxy: zoneProxySettings(service, zoneProxy, copy),
   };
+  // A file elsewhere may be one of the image's own, such as the system's trust store.
+  if (aws.caFile !== undefined && settings.isMounted(aws.caFile))
+    context.aws.caFile = copy('aws.caFile', aws.caFile);
   if (prices !== undefined) context.prices = copy('prices', prices);
   if (payloadEncryption !== undefined) {
     const keys = payloadEncryption.keys.map((one, index) =>
@@ -52,12 +55,24 @@ function configurationOf(service: Service, settings: UserSettings): ServiceConfi
     );
     context.payloadEncryption = { ...payloadEncryption, keys };
   }
-  if (service === 'workflows') {
-    // The previous release's worker reads this context too, and refuses keys that it does not know.
-    context.store = { bucket: context.store.bucket };
-    if (context.approvals === undefined) delete context.people;
-  }
-  return { context, files };
+  return { context: service === 'workflows' ? workflowsContext(context) : context, files };
+}
+
+/**
+ * Keeps only the keys that a worker for workflows needs. The previous release's worker reads this context too, and refuses
+ * keys that it does not know.
+ */
+function workflowsContext(context: ContextFile): ContextFile {
+  const { temporal, aws, zoneProxy, store, environment, payloadEncryption, approvals, people } = context;
+  return {
+    temporal,
+    aws,
+    store: { bucket: store.bucket },
+    environment: { name: environment.name, domain: environment.domain },
+    ...(zoneProxy && { zoneProxy }),
+    ...(payloadEncryption && { payloadEncryption }),
+    ...(approvals && { approvals, ...(people && { people }) }),
+  };
 }
 
 /** Leaves out the user's own credentials, and the IAM roles of the other services. */
@@ -73,6 +88,7 @@ function zoneProxySettings(
   {
     address,
     checkReachability,
+    formerNamespaces,
     certFile = '',
     keyFile = '',
     caFile,
@@ -83,16 +99,17 @@ function zoneProxySettings(
   const common = {
     address,
     listen: '0.0.0.0:7234',
-    ...(checkReachability !== undefined && { checkReachability }),
+    ...(service !== 'workflows' && checkReachability !== undefined && { checkReachability }),
     // A proxy with its own CA creates these files, and they outlive its container.
     certFile: `${HOME}/issued/zone-proxy.crt`,
     keyFile: `${HOME}/issued/zone-proxy.key`,
     ...(caFile !== undefined && { caFile: copy('zoneProxy.caFile', caFile) }),
   };
   if (service !== 'zone-proxy') return common;
-  if (caKeyFile !== undefined) return { ...common, caKeyFile: copy('zoneProxy.caKeyFile', caKeyFile) };
+  const own = { ...common, ...(formerNamespaces !== undefined && { formerNamespaces }) };
+  if (caKeyFile !== undefined) return { ...own, caKeyFile: copy('zoneProxy.caKeyFile', caKeyFile) };
   return {
-    ...common,
+    ...own,
     certFile: copy('zoneProxy.certFile', certFile),
     keyFile: copy('zoneProxy.keyFile', keyFile),
   };

@@ -17,6 +17,8 @@ export interface UserSettings {
   /** The context as the user wrote it, without the schema's defaults, which an earlier release might not know. */
   readonly context: ContextFile & { readonly zoneProxy: ZoneProxy };
   readonly keys: AwsKeys;
+  /** True if a path of the host is below CONTEXT_HOME. */
+  readonly isMounted: (path: string) => boolean;
   /** Reads the file at a path of the host. @param key the context key that names the file */
   readonly readFile: (key: string, path: string) => Buffer;
   /** The Slack bot's secrets that exist, by file name. */
@@ -83,13 +85,14 @@ function fromContext(env: Variables, mounts: string): Omit<UserSettings, 'slackS
   const { temporal, zoneProxy } = context;
   const issues = composeIssues(context, env);
   if (zoneProxy === undefined || issues.length > 0) throw new InvalidInput(where, issues);
+  const isMounted = (path: string): boolean => isAbsolute(path) && !relative(home, path).startsWith('../');
   return {
+    isMounted,
     context: { ...(written as ContextFile), temporal, zoneProxy },
     keys: separateKeys(env, payloadKmsKeysOf(context).length > 0),
     readFile: (key, path) => {
-      const inHome = relative(home, path);
-      if (isAbsolute(path) && !inHome.startsWith('../'))
-        return readMounted(join(mounted, inHome), path, `"${key}" of ${where}`);
+      if (isMounted(path))
+        return readMounted(join(mounted, relative(home, path)), path, `"${key}" of ${where}`);
       const alternative = key in CERTIFICATE_VARIABLES ? `, or ${CERTIFICATE_VARIABLES[key]} in .env` : '';
       const expected = `an absolute path below CONTEXT_HOME, "${home}"${alternative}`;
       throw new InvalidInput(where, [{ path: key, value: path, expected }]);
@@ -123,6 +126,7 @@ function composeIssues({ temporal, zoneProxy }: ContextFile, env: Variables): In
 
 const fromVariables = (env: Variables, mounts: string): Omit<UserSettings, 'slackSecrets'> => ({
   ...contextFromVariables(env),
+  isMounted: () => false,
   readFile: (key, path) =>
     readMounted(join(mounts, 'project', path), path, CERTIFICATE_VARIABLES[key] ?? key),
 });
