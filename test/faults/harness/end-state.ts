@@ -36,9 +36,9 @@ export const LOST_ZONE = 'zone14';
 
 /**
  * Only the first run creates these prefixes: content-addressed objects, the index of operation records, the environment's
- * record, and a wiped zone's fence.
+ * record, the marker that detects a restore of Temporal's database, and a wiped zone's fence.
  */
-const CREATED_ONCE = new RegExp(`^[^/]+/(services|operations/[.]by-end|zones/${LOST_ZONE})?$`);
+const CREATED_ONCE = new RegExp(`^[^/]+/(services|operations/[.](by-end|temporal)|zones/${LOST_ZONE})?$`);
 
 /** A director uploads its audit log on a timer, so a short run may or may not leave one. */
 const isAuditLog = ({ kind, id }: InventoryItem): boolean => kind === 's3-prefix' && id.includes('/audit/');
