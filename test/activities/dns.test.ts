@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawn, type ChildProcess } from 'node:child_process';
+import { execFileSync, spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createSocket } from 'node:dgram';
@@ -12,6 +12,7 @@ import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { dnsRecordValues } from '../../domain/network/dns.ts';
 import { delegationPlanLines } from '../../domain/zone/dns/delegation.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
+import { AS_ROOT } from '../as-root.ts';
 import { inActivity, retryActivity } from './run-handler.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 
@@ -164,6 +165,17 @@ test('a malformed response or an invalid name fails the lookup', async (t) => {
   corrupt = (query) => query.subarray(0, 20);
   await failsWith('a.example', /buffer overflow/);
   await failsWith('a..b', /labels of 1 to 63/);
+});
+
+test('a name server to which there is no route fails the lookup, not the process', AS_ROOT, () => {
+  const script = `
+    import { DnsLookup } from '${import.meta.resolve('../../connections/dns-lookup.ts')}';
+    await new DnsLookup({ resolvers: ['192.0.2.1', '2001:db8::1'] })
+      .resolve('a.example', 'A', AbortSignal.timeout(10_000))
+      .catch((error) => console.log(error.message));`;
+  const withoutNetwork = ['--net', process.execPath, '--input-type=module', '--eval', script];
+  const output = execFileSync('unshare', withoutNetwork, { encoding: 'utf8' });
+  assert.equal(output, 'Cannot look up "a.example": no name server responded\n');
 });
 
 async function stop(server: ChildProcess | undefined): Promise<void> {
