@@ -217,7 +217,7 @@ for (const release of releases) {
         } else if (path.startsWith('store/services/')) {
           const services = await readServicesSpecOrThrow(clients.s3, { bucket, services: digest }, signal);
           assert.deepEqual(lostIn(services, JSON.parse(text)), []);
-        } else if (path.startsWith('store/resources/')) {
+        } else if (path.startsWith('store/resources/') && !path.endsWith('.receipt')) {
           const page = await new MockActivityEnvironment().run(
             renderedResourceQueries(clients)['resources.page'],
             {
