@@ -123,8 +123,9 @@ function queryOverUdp({ address, port }: Server, query: Packet): Promise<DnsMess
       else resolve(result);
     };
     socket.once('error', done);
+    // Unlike the callback of `connect`, this event does not fire if connecting fails.
     socket.once('connect', () => socket.send(dnsPacket.encode(query)));
-    // A connected socket receives datagrams only from this server. A callback here would also be called for a failure.
+    // A connected socket receives datagrams only from this server.
     socket.connect(port, address);
     socket.on('message', (bytes) => {
       if (bytes.length < 12 || bytes.readUInt16BE(0) !== query.id) return;
