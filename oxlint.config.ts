@@ -59,6 +59,7 @@ interface Scope {
 }
 
 const API_CLIENTS = 'cloud/ holds API clients and must not import the activities that use them.';
+const PATCH_TABLE = 'workflows/patches.ts';
 
 /** Rules inside a layer. Only the last entry that matches a file applies, so an entry without `deny` is an exemption. */
 const SCOPES: readonly Scope[] = [
@@ -89,6 +90,7 @@ const SCOPES: readonly Scope[] = [
     ],
   },
   { files: 'workflows/compat/**' },
+  { files: PATCH_TABLE },
   {
     files: 'planning/**',
     deny: [/connections\/errors\.ts$/, 'Exit codes belong to the CLI. Throw a ClientError.', ['EXIT']],
@@ -136,6 +138,10 @@ function importRules({ files, allow = [], deny }: Scope): object {
   if (deny) {
     const [path, message, importNames] = deny;
     patterns.push({ regex: path.source, message, importNames });
+  }
+  if (layer === 'workflows' && files !== PATCH_TABLE) {
+    const message = `Add the patch to ${PATCH_TABLE}, and call its isPatched().`;
+    patterns.push({ regex: '^@temporalio/workflow$', importNames: ['patched', 'deprecatePatch'], message });
   }
   // This pattern comes last, because oxlint stops at the first pattern that exempts a path.
   if (packages) {

@@ -1,13 +1,10 @@
-import { patched } from '@temporalio/workflow';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import {
   formatMetricGateThreshold,
   queriesWithoutNaN,
   type MetricGate,
 } from '../../domain/services/spec/strategy.ts';
-
-/** Patch id. In runs that started before the patch, a NaN query result fails the metric gate. */
-const IGNORES_NAN = 'gate-ignores-nan';
+import { isPatched } from '../patches.ts';
 
 /**
  * Evaluates a metric gate, ignoring NaN results. A border that runs release 0.2.0 fails on NaN, so it is asked again
@@ -18,7 +15,7 @@ export async function askIgnoringNaN(gate: MetricGate, ask: (query: string) => P
     return await ask(gate.query);
   } catch (error) {
     const isNaN = reasonOf(error).includes(` is NaN, expected ${formatMetricGateThreshold(gate)}`);
-    if (!isNaN || !patched(IGNORES_NAN)) throw error;
+    if (!isNaN || !isPatched('gate-ignores-nan')) throw error;
   }
   const { ofVector, ofScalar } = queriesWithoutNaN(gate.query);
   try {

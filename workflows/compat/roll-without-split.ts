@@ -1,10 +1,10 @@
 /** The roll of a zone whose routers predate 0.4.0. The old instances stop before the soak, and no requests are counted. */
-import { patched } from '@temporalio/workflow';
 import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { SurgeStep } from '../../domain/plans/service/rollout-settings.ts';
 import { rollChecksOf, type RollPlan } from '../../domain/plans/service/roll.ts';
+import { isPatched } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { applyPlan } from '../runtime/steps.ts';
@@ -21,7 +21,7 @@ import {
 } from '../service/instances.ts';
 import { metricGateText, waitForMetricGate } from '../service/metric-gate.ts';
 import { soakByPolling } from '../service/soak.ts';
-import { InstanceHistory, STRICT_SOAK } from '../shared/instance-history.ts';
+import { InstanceHistory } from '../shared/instance-history.ts';
 import { commitRoll, withRollPolicy } from '../service/roll.ts';
 import type { RollResult } from '../../domain/operations/services.ts';
 
@@ -111,7 +111,7 @@ async function start(
 async function soak(operation: Operation, plan: RollPlan): Promise<void> {
   const { service, next, shape, soakSeconds } = plan;
   if (soakSeconds === 0) return;
-  if (patched(STRICT_SOAK)) return soakByPolling(operation, plan, next, shape.health, soakSeconds);
+  if (isPatched('strict-soak')) return soakByPolling(operation, plan, next, shape.health, soakSeconds);
   const text = formatServiceInstanceRange(service, next);
   const until = new Date(Date.now() + soakSeconds * 1_000).toISOString();
   const instances = { service, ...next, until, health: shape.health };
@@ -134,7 +134,7 @@ async function tryCanary(operation: Operation, plan: RollPlan, count: number): P
   const text = formatServiceInstanceRange(service, first);
   await operation.asStep(`try ${text}`, async () => {
     await waitUntilInstancesRegistered(operation, plan, first, count);
-    const history = patched(STRICT_SOAK) ? new InstanceHistory(plan, first) : undefined;
+    const history = isPatched('strict-soak') ? new InstanceHistory(plan, first) : undefined;
     const look = () => operation.askOnFailure(`watch ${text}`, async () => history?.look());
     if (history) await look();
     const question = numberedCanaryText(plan, { count });

@@ -1,7 +1,8 @@
 import { MINUTE } from '../../domain/durations.ts';
 import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
+import { isPatched } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { CancellationScope, patched, sleep, workflowInfo } from '@temporalio/workflow';
+import { CancellationScope, sleep, workflowInfo } from '@temporalio/workflow';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
 
@@ -21,15 +22,12 @@ export const deliverBackupKey = (
     { what: `the "pki" Temporal worker to deliver the backup's encryption key to the border`, giveUpMs },
   );
 
-/** Patch id. In older runs, a new border waits for the key until the proof's time limit. */
-const DELIVERS_AGAIN = 'proof-delivers-key-again';
-
 /** Delivers the key again at growing intervals while `work` runs. A proof holds no lock, so its border can be replaced. */
 export async function whileDeliveringKey<T>(
   place: { readonly zone: string; readonly folder: string },
   work: () => Promise<T>,
 ): Promise<T> {
-  if (!patched(DELIVERS_AGAIN)) return work();
+  if (!isPatched('proof-delivers-key-again')) return work();
   const scope = new CancellationScope();
   const options = { ...SHORT_ACTIVITY_OPTIONS, summary: "delivering the backup's encryption key again" };
   const deliveries = scope.run(async () => {

@@ -1,20 +1,11 @@
-import {
-  isCancellation,
-  log,
-  ParentClosePolicy,
-  patched,
-  startChild,
-  TemporalFailure,
-} from '@temporalio/workflow';
+import { isCancellation, log, ParentClosePolicy, startChild, TemporalFailure } from '@temporalio/workflow';
 import { isDueForDefragmentation } from '../../domain/etcd/upkeep.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { InputOf, StartInput } from '../../domain/operations.ts';
 import { isStartedBySchedule } from '../../domain/operations/definition.ts';
 import { etcdMaintenanceId } from '../../domain/plans/etcd/maintain-etcd.ts';
+import { isPatched } from '../patches.ts';
 import { inspectEtcdUsage } from './inspect-usage.ts';
-
-/** Patch id. Older scheduled backups end without looking at etcd's size. */
-const DEFRAGMENTS_AFTER_BACKUP = 'defragments-after-backup';
 
 /**
  * After a scheduled backup, starts MaintainEtcd if that is due, and does not wait for it. The check comes first so that
@@ -26,7 +17,7 @@ export async function defragmentEtcdWhenDue({
   zone,
   bucket,
 }: Pick<InputOf<'MaintainEtcd'>, 'actor' | 'environment' | 'zone' | 'bucket'>): Promise<void> {
-  if (!isStartedBySchedule(actor) || !patched(DEFRAGMENTS_AFTER_BACKUP)) return;
+  if (!isStartedBySchedule(actor) || !isPatched('defragments-after-backup')) return;
   try {
     const [due, alsoDue] = (await inspectEtcdUsage({ zone })).filter(isDueForDefragmentation);
     if (due === undefined) return;

@@ -13,7 +13,7 @@
  *
  * An attached cluster gets no recovery set and no copy, and is never defragmented.
  */
-import { ApplicationFailure, isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
+import { ApplicationFailure, isCancellation, TemporalFailure } from '@temporalio/workflow';
 import {
   backupFolder,
   type BackupOrigin,
@@ -25,9 +25,9 @@ import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import { isPatched } from '../patches.ts';
 import {
   isDamagedBackupFailure,
-  RECOVERY_SET_PATCH,
   requireBackupSource,
   type BackupSource,
   verifyBackupByRestoring,
@@ -65,7 +65,7 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     // The copy comes last, so that a broken replica does not stop retention and defragmentation.
     const copied = attached ? {} : await copyBackupToReplica(operation, { zone, backup }, limitMs);
     const notCompared = skippedChecksText(checks);
-    const problems = retained.problems && patched(ALWAYS_ASSESSES_PATCH) ? retained.problems : undefined;
+    const problems = retained.problems && isPatched('backup-always-assesses') ? retained.problems : undefined;
     const concern =
       problems?.map(({ text }) => text).join('\n') ??
       retained.contentLoss ??
@@ -109,7 +109,7 @@ async function proveOrKeepUnproven(
   } catch (error) {
     const couldNotRun =
       error instanceof TemporalFailure && !isCancellation(error) && !isDamagedBackupFailure(error);
-    if (couldNotRun && patched(KEEP_UNPROVEN_PATCH)) {
+    if (couldNotRun && isPatched('backup-keep-unproven')) {
       operation.commit(`backup ${backup} is kept as unproven`, 'etcd-backup');
       // Without retention, a border whose disk stays full would fill the bucket with unproven backups.
       await applyRetention(operation, input);
@@ -117,12 +117,6 @@ async function proveOrKeepUnproven(
     throw error;
   }
 }
-
-/** Patch id. Older runs delete a backup whose proof could not run. */
-const KEEP_UNPROVEN_PATCH = 'backup-keep-unproven';
-
-/** Patch id. Older runs accept a snapshot of any cluster, and call no outside monitor. */
-const CHECKS_CLUSTER_PATCH = 'backup-checks-cluster';
 
 export interface TakenBackup {
   readonly snapshot: SnapshotRecord;
@@ -145,7 +139,7 @@ export async function takeBackup(
   const { zone } = origin;
   const backup = operation.id;
   const folder = backupFolder(zone, backup);
-  const cluster = patched(CHECKS_CLUSTER_PATCH)
+  const cluster = isPatched('backup-checks-cluster')
     ? await operation.read['backup.cluster']({ bucket, ...origin }, 'reading which cluster to expect')
     : null;
   await applyPlan(operation, [claimStep(operation, { ...origin, ...marks }, bucket)]);
@@ -164,7 +158,7 @@ export async function takeBackup(
   // The set follows the snapshot, so that it has every key that the snapshot's Secrets can be encrypted with. It
   // precedes the metadata, so that a backup is not listed as complete without it.
   const { missing } =
-    !attached && patched(RECOVERY_SET_PATCH)
+    !attached && isPatched('backup-recovery-set')
       ? await operation.mutate['backup.collect']({ bucket, zone, backup }, 'storing the recovery set')
       : { missing: [] };
   await operation.mutate['backup.settle']({ bucket, folder, record }, 'recording the snapshot metadata');
@@ -197,9 +191,6 @@ const ASSESSMENT_MS = 60_000;
 export const exemptBackupFromRollback = (operation: Operation): void =>
   operation.commit(`backup ${operation.id} is proven`, 'etcd-backup');
 
-/** Patch id. Older runs check nothing if retention waits or fails, and ignore the problems that a newer `aws` worker reports. */
-const ALWAYS_ASSESSES_PATCH = 'backup-always-assesses';
-
 type Retained = RetentionOutcome & Pick<EtcdBackupResult, 'notRemoved'>;
 
 /** Retention assesses the backups itself, so they are read a second time only if it has waited or failed. */
@@ -209,7 +200,7 @@ async function assessAndApplyRetention(
 ): Promise<Retained> {
   const { bucket, zone } = input;
   const retained = await applyRetention(operation, input, operation.id);
-  if (retained.notRemoved === undefined || !patched(ALWAYS_ASSESSES_PATCH)) return retained;
+  if (retained.notRemoved === undefined || !isPatched('backup-always-assesses')) return retained;
   try {
     const assessed = await operation.mutateNonCancellable['backup.assess'](
       { bucket, zone, proven: operation.id },
@@ -231,7 +222,7 @@ async function applyRetention(
   const summary = 'deleting expired backups';
   const options = { giveUpMs: RETENTION_MS };
   try {
-    if (patched('retention-waits-for-restores') && (await isRestoreOpen(zone)))
+    if (isPatched('retention-waits-for-restores') && (await isRestoreOpen(zone)))
       return { removed: [], notRemoved: 'a restore is open, and may need one of them' };
     return await operation.asStep(
       'retention',
@@ -263,7 +254,7 @@ async function pingMonitor(
   zone: string,
   problems: Retained['problems'],
 ): Promise<Pick<EtcdBackupResult, 'notPinged'>> {
-  if (!patched(CHECKS_CLUSTER_PATCH)) return {};
+  if (!isPatched('backup-checks-cluster')) return {};
   if (problems !== undefined)
     return { notPinged: 'no outside monitor is called while the backups have an open problem' };
   try {

@@ -14,13 +14,14 @@
  * 9. Encrypt the restored Secrets, if the zone turned encryption on after it was created.
  * 10. Try to replace other dead borders, and to join the directors of an availability zone that is down.
  */
-import { ApplicationFailure, patched } from '@temporalio/workflow';
+import { ApplicationFailure } from '@temporalio/workflow';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { requireOutput } from '../../domain/plan.ts';
 import type { PlannerResult } from '../../domain/plans/planners.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { etcdRevisionBumpForRestore } from '../../domain/plans/etcd/restore.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
+import { isPatched } from '../patches.ts';
 import { finishEncryptingSecrets } from '../shared/encrypt-secrets.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../node/join/join.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
@@ -41,7 +42,6 @@ import { assertRestorePossible, pinForRestore, pinSafetyBackup, takeSafetyBackup
 import {
   endInterruptedRolls,
   recordRestoredServices,
-  RECORDS_FOLLOW,
   recordServicesAfterFailure,
   routeToCommittedVersions,
 } from './restore-services.ts';
@@ -128,15 +128,12 @@ async function replaceDeadBorders(
   }
 }
 
-/** Patch id. Older runs add a margin even if that puts the revision ahead of the clock. */
-const REVISION_FOLLOWS_CLOCK = 'restore-revision-follows-clock';
-
 function revisionBump({ snapshot }: Plan, seen: readonly string[]): number {
   const [byClock, byMargin] = [
     etcdRevisionBumpForRestore(snapshot, seen, Date.now()),
     etcdRevisionBumpForRestore(snapshot, seen),
   ];
-  return patched(REVISION_FOLLOWS_CLOCK) ? byClock : Math.max(byClock, byMargin);
+  return isPatched('restore-revision-follows-clock') ? byClock : Math.max(byClock, byMargin);
 }
 
 async function restoreOnNewDirector(
@@ -182,7 +179,7 @@ async function restoreOnNewDirector(
   await deleteSnapshotCopy(operation);
   if (plan.encryptsSecrets) await manifest.recordSecretsEncryption('started');
   const source = sourceOf(input, plan);
-  const isDeferred = isHistoryLong() && patched(RECORDS_FOLLOW);
+  const isDeferred = isHistoryLong() && isPatched('restore-updates-services');
   const takeOver = async (): Promise<string[]> => {
     const services = await deleteOldDirectors(operation, input, plan, manifest, () =>
       isDeferred ? Promise.resolve([]) : recordRestoredServices(operation, source),
@@ -242,9 +239,6 @@ const withoutTemporaryKinds = (ledger: StepRecorder): StepRecorder => ({
   },
 });
 
-/** Patch id. Older runs fail without a question if the snapshot copy cannot be deleted. */
-const ASKS_ABOUT_COPY = 'restore-asks-about-snapshot-copy';
-
 /** Deletes the snapshot copy that the new director restored from. It holds all of etcd's data and is no longer needed. */
 async function deleteSnapshotCopy(operation: Operation): Promise<void> {
   const remove = async (): Promise<void> => {
@@ -255,7 +249,9 @@ async function deleteSnapshotCopy(operation: Operation): Promise<void> {
       'Leftover',
     );
   };
-  await (patched(ASKS_ABOUT_COPY) ? operation.askOnFailure('deleting the snapshot copy', remove) : remove());
+  await (isPatched('restore-asks-about-snapshot-copy')
+    ? operation.askOnFailure('deleting the snapshot copy', remove)
+    : remove());
 }
 
 /** Writes a marker key to the old etcd. No backup contains it, so its absence later shows that etcd was replaced. */

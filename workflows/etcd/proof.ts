@@ -1,5 +1,5 @@
 import { MINUTE } from '../../domain/durations.ts';
-import { ApplicationFailure, patched } from '@temporalio/workflow';
+import { ApplicationFailure } from '@temporalio/workflow';
 import {
   backupFolder,
   type BackupOrigin,
@@ -9,6 +9,7 @@ import {
 import { failedChecksText } from '../../domain/etcd/proof.ts';
 import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
+import { isPatched } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { deliverBackupKey, whileDeliveringKey } from './backup-key.ts';
 
@@ -19,9 +20,6 @@ export interface ZoneBackup {
   /** The backup's snapshot record, if the caller has it. Default: it is read from the zone store. */
   readonly snapshot?: SnapshotRecord;
 }
-
-/** Patch id. Older runs store no recovery set, and their proofs read no Secret. */
-export const RECOVERY_SET_PATCH = 'backup-recovery-set';
 
 /** The zone or attached cluster to back up. */
 export type BackupSource = BackupOrigin & { readonly attached?: true };
@@ -71,7 +69,7 @@ export async function verifyBackupByRestoring(
 ): Promise<ProofRecord> {
   const { bucket, zone, backup } = target;
   const folder = backupFolder(zone, backup);
-  const apiServer = patched(RECOVERY_SET_PATCH)
+  const apiServer = isPatched('backup-recovery-set')
     ? await prepareCanaryCheck(operation, target, limitMs)
     : undefined;
   const input = { bucket, folder, backup, operation: operation.id, ...(apiServer && { apiServer }) };

@@ -1,11 +1,9 @@
-import { ApplicationFailure, isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
+import { ApplicationFailure, isCancellation, TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import { isPatched } from '../patches.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
-
-/** Patch id. Older runs make no copy. */
-const COPIES_TO_REPLICA = 'copies-to-replica';
 
 /** Enough for the largest etcd. It bounds the wait for a replica that is unreachable. */
 const LONGEST_COPY_MS = 30 * MINUTE;
@@ -22,7 +20,7 @@ export async function copyBackupToReplica(
   { zone, backup }: { readonly zone: string; readonly backup: string },
   limitMs: number,
 ): Promise<{ readonly replica?: string }> {
-  if (!patched(COPIES_TO_REPLICA)) return {};
+  if (!isPatched('copies-to-replica')) return {};
   const { bucket } = await operation.read['backup.replica']({}, 'checking for a replica');
   if (bucket === null) return {};
   const leftMs = Date.parse(operation.status.progress().startedAt) + limitMs - Date.now();

@@ -1,10 +1,11 @@
 /** The end of a restore: tries to replace the machines that the zone can work without, and reports what is still broken. */
-import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
+import { isCancellation, TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
 import type { ChildOperation } from '../../domain/operations.ts';
 import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
+import { isPatched } from '../patches.ts';
 import { readRecordedServices } from '../shared/services.ts';
 import { runChildOperationOnce } from '../runtime/child-operations.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -29,7 +30,7 @@ export async function settleRemains<T extends Remains>(
   bucket: string,
   restored: T,
 ): Promise<T> {
-  if (!patched('restore-names-remains')) return restored;
+  if (!isPatched('restore-names-remains')) return restored;
   let result = restored;
   const report: Report = (key, text) => {
     result = { ...result, [key]: [...(result[key] ?? []), truncateMiddle(text, 1_000)] };

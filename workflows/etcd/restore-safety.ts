@@ -1,16 +1,14 @@
 /** What a restore does before it stops anything: it checks that it can succeed, and backs up the current etcd. */
-import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
+import { isCancellation, TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
+import { isPatched } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { takeBackup } from './etcd-backup-restore.ts';
 import { verifyBackupByRestoring, type BackupSource } from './proof.ts';
 import type { BackupName } from '../../activities/cloud/store/backups.ts';
-
-/** Patch id. Older runs notice a damaged snapshot or an unusable key only at the step that needs it. */
-const CHECKS_FIRST = 'restore-checks-first';
 
 /** Ends the operation, without a question, if the snapshot, the zone's image or its keys cannot be used. */
 export async function assertRestorePossible(
@@ -18,7 +16,7 @@ export async function assertRestorePossible(
   { zone, backup }: RestorePlan,
   bucket: string,
 ): Promise<void> {
-  if (!patched(CHECKS_FIRST)) return;
+  if (!isPatched('restore-checks-first')) return;
   const then = 'the restore fails';
   await operation.waitOrThrow['restore.check'](
     { bucket, zone, backup },
@@ -91,7 +89,7 @@ export function takeProvenSafetyBackup(
 
 /** Keeps a backup from retention until a user unpins it. */
 export async function pinForRestore(operation: Operation, name: BackupName, reason: string): Promise<void> {
-  if (!patched('restore-pins-backups')) return;
+  if (!isPatched('restore-pins-backups')) return;
   const pin = { ...name, operation: operation.id, reason, at: new Date().toISOString() };
   await operation.mutateNonCancellable['recovery.pin'](pin, `pinning ${name.backup}`, {
     giveUpMs: 5 * MINUTE,

@@ -1,5 +1,4 @@
 /** Makes the records and routes of a zone's services follow its restored cluster. */
-import { patched } from '@temporalio/workflow';
 import type { BackupName } from '../../activities/cloud/store/backups.ts';
 import { chunksOf } from '../../domain/pagination.ts';
 import { generationsOf, type RecordedService } from '../../domain/services/state/record.ts';
@@ -7,27 +6,22 @@ import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { committedVersionOf } from '../../domain/services/state/committed.ts';
 import { splitForCommittedVersion } from '../../domain/services/state/restored.ts';
+import { isPatched } from '../patches.ts';
 import { applyMissedChangesToEtcd } from '../shared/catch-up.ts';
 import { readRecordedServices, readServicesInBatches } from '../shared/services.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 
-/** Patch id. Older runs leave the records as they were before the restore. */
-export const RECORDS_FOLLOW = 'restore-updates-services';
-
 const BATCH = 10;
 const recordedBy = new WeakSet<Operation>();
-
-/** Patch id. In older runs, a rejected version gets traffic until its roll is ended. */
-const SPLITS_FIRST = 'restore-splits-traffic';
 
 /**
  * A backup holds the pods of an unfinished roll, but not its traffic split. Call this before the routers load the new
  * discovery etcd. There is no undo, because rolling back the restore discards that etcd.
  */
 export async function routeToCommittedVersions(operation: Operation, source: BackupName): Promise<void> {
-  if (!patched(SPLITS_FIRST)) return;
+  if (!isPatched('restore-splits-traffic')) return;
   const { zone } = source;
   const names = await operation.read['recovery.serviceNames'](source, 'listing the services of the backup');
   const found = await readServicesInBatches(names, (services) =>
@@ -55,7 +49,7 @@ export async function routeToCommittedVersions(operation: Operation, source: Bac
 
 /** Has no undo. Returns the services that were being rolled when the backup was taken. */
 export async function recordRestoredServices(operation: Operation, source: BackupName): Promise<string[]> {
-  if (!patched(RECORDS_FOLLOW)) return [];
+  if (!isPatched('restore-updates-services')) return [];
   const names = await operation.read['recovery.serviceNames'](source, 'listing the services of the backup');
   const all: [string, RecordedService | null][] = [];
   for (const batch of chunksOf(names, BATCH))

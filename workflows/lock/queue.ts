@@ -1,5 +1,5 @@
 /** The lock manager's queue of operations that wait for a zone's lock, and the signals that answer them. */
-import { getExternalWorkflowHandle, log, patched, TemporalFailure } from '@temporalio/workflow';
+import { getExternalWorkflowHandle, log, TemporalFailure } from '@temporalio/workflow';
 import { z } from 'zod';
 import { chunksOf } from '../../domain/pagination.ts';
 import type { Fence } from '../../domain/lock/fence.ts';
@@ -18,10 +18,8 @@ import {
   MAX_QUEUE_LENGTH,
   WaitingList,
 } from '../../domain/lock/waiting-list.ts';
+import { isPatched } from '../patches.ts';
 import { lockReplySignal } from '../runtime/messages.ts';
-
-/** Patch id. Older runs hold every request, and start a `keeper.settle` for each new one however far back it is. */
-const BOUNDED_QUEUE = 'bounded-lock-queue';
 
 const carriedRequestSchema = lockRequestSchema.extend({
   /** True if the operation has not yet been told that it is queued. */
@@ -136,7 +134,7 @@ export class LockQueue {
 
   /** True if the queue is longer than its front. A short queue behaves the same with and without the patch. */
   #isLong(): boolean {
-    return this.requests.length > FRONT_LENGTH && patched(BOUNDED_QUEUE);
+    return this.requests.length > FRONT_LENGTH && isPatched('bounded-lock-queue');
   }
 
   /** What a request waits for, according to the latest decision. Undefined if that left the zone unlocked. */

@@ -12,7 +12,6 @@ import {
   condition,
   continueAsNew,
   log,
-  patched,
   setCurrentDetails,
   setHandler,
   setWorkflowOptions,
@@ -33,6 +32,7 @@ import { escapeMarkdown } from '../../domain/text/markdown.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
+import { isPatched } from '../patches.ts';
 import { lockRequestSignal, lockReleaseSignal, lockQueuePositionQuery } from '../runtime/messages.ts';
 import { SHORT_ACTIVITY_OPTIONS, pollingOptions } from '../runtime/retries.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
@@ -54,13 +54,11 @@ const RETRY_MS = 15_000;
 const MONTH_MS = 30 * 24 * 3_600_000;
 /** The number of queued operations that Current Details lists. */
 const MAX_LISTED = 20;
-/** Patch id. Older runs continue as new only at a moment when no signal is being sent, which a burst of requests delays. */
-const FINISH_SIGNALS = 'finish-lock-signals';
 
 export const zoneKeeper = async (raw: unknown, ...queue: unknown[]): Promise<void> =>
   new LockManager(keeperInput.parse(raw), lockQueueSchema.parse(queue).flat()).run();
 
-/** ZoneKeeper is long-lived, so it auto-upgrades to each new release. Every change to its commands needs `patched()`. */
+/** ZoneKeeper is long-lived, so it auto-upgrades to each new release. Every change to its commands needs `isPatched()`. */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, zoneKeeper);
 
 class LockManager {
@@ -93,7 +91,7 @@ class LockManager {
     upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [this.#input.zone] });
     for (;;) {
       await this.#wake();
-      if (this.#shouldContinueAsNew && this.#queue.isSignalling && patched(FINISH_SIGNALS))
+      if (this.#shouldContinueAsNew && this.#queue.isSignalling && isPatched('finish-lock-signals'))
         await condition(() => !this.#queue.isSignalling);
       if (this.#canContinueAsNew && isHistoryLong(this.#input.maxEvents))
         await continueAsNew<typeof zoneKeeper>(this.#nextInput(), ...this.#queue.batches);

@@ -2,17 +2,14 @@
  * Lets pools grow during a slow drain or join, or a question: the drain may be waiting for that very node, and a question can
  * stay open for a day. The operation has steps to undo, so it keeps its lock, and scale-ups share its lease.
  */
-import { condition, patched, TemporalFailure, workflowInfo } from '@temporalio/workflow';
+import { condition, TemporalFailure, workflowInfo } from '@temporalio/workflow';
 import { DAY, MINUTE } from '../../domain/durations.ts';
 import { holderOf } from '../../domain/lock/fence.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
+import { isPatched } from '../patches.ts';
 import { scheduleActivityWithoutLockLease } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { pollingOptions, SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
-
-/** Patch ids. Older runs keep scale-ups waiting. */
-const ALLOWS_SCALE_UPS = 'slow-steps-allow-scale-ups';
-const QUESTIONS_ALLOW_SCALE_UPS = 'questions-allow-scale-ups';
 
 /** Other operations, such as a restore or a key rotation, must know every machine. So must the parent of one of these. */
 const TYPES: readonly string[] = ['NodeJoin', 'NodeRemove', 'NodeReplace', 'UpdateZone'];
@@ -35,7 +32,7 @@ export async function allowingScaleUps<T>(
   { afterMs, isSafe = () => true }: SlowStep,
   step: () => Promise<T>,
 ): Promise<T> {
-  if (!mayAllowScaleUps(operation) || !patched(ALLOWS_SCALE_UPS)) return step();
+  if (!mayAllowScaleUps(operation) || !isPatched('slow-steps-allow-scale-ups')) return step();
   let [hasEnded, isAllowed] = [false, false];
   const allowWhenSlow = async (): Promise<void> => {
     const isOverOrAsks = (): boolean => hasEnded || operation.status.question !== undefined;
@@ -63,7 +60,7 @@ export async function allowingScaleUpsWhileAsking<T>(
   operation: Operation,
   work: () => Promise<T>,
 ): Promise<T> {
-  if (!mayAllowScaleUps(operation) || !patched(QUESTIONS_ALLOW_SCALE_UPS)) return work();
+  if (!mayAllowScaleUps(operation) || !isPatched('questions-allow-scale-ups')) return work();
   // The default is `retry` while the zone lacks a machine, which must not wait for a scale-up.
   const isSafe = (): boolean => (operation.status.question?.default ?? 'retry') !== 'retry';
   operation.waitForDecision = (decision) => allowingScaleUps(operation, { isSafe }, () => decision);

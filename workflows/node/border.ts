@@ -2,7 +2,7 @@
  * Moves traffic to and from a border through the zone's public DNS records and load balancer, and registers borders in
  * service discovery. A border receives traffic only while its router responds.
  */
-import { ApplicationFailure, isCancellation, patched, sleep, TemporalFailure } from '@temporalio/workflow';
+import { ApplicationFailure, isCancellation, sleep, TemporalFailure } from '@temporalio/workflow';
 import { borderKey } from '../../domain/discovery/keys.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import { resolveOutputs, type PlannedStep, type StepOutputs } from '../../domain/plan.ts';
@@ -19,6 +19,7 @@ import { PUBLIC_DNS_STEP } from '../../domain/zone/dns/dns-steps.ts';
 import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
 import { discoveryMemberStepId, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
+import { isPatched } from '../patches.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import type { StepRecorder } from '../runtime/steps.ts';
@@ -82,11 +83,8 @@ export async function removeBorderFromTraffic(
   await operation.status.whileWaiting({ what, until, then: 'the machine is removed' }, () =>
     sleep(ms, { summary: what }),
   );
-  if (patched(CLOSES_KEEP_ALIVE)) await closeKeepAliveConnections(operation, border);
+  if (isPatched('closes-keep-alive-connections')) await closeKeepAliveConnections(operation, border);
 }
-
-/** Patch id. Older runs terminate a border with its keep-alive connections open, which resets them. */
-const CLOSES_KEEP_ALIVE = 'closes-keep-alive-connections';
 
 /** HAProxy's `timeout http-keep-alive`, and time for the reload. */
 const KEEP_ALIVE_MS = 12_000;

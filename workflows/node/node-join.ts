@@ -8,10 +8,10 @@
  *
  * While a stage asks, or is slow for worker nodes, pools may grow beside it: see `allow-scale-ups.ts`.
  */
-import { patched } from '@temporalio/workflow';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { NodeJoinResult } from '../../domain/operations/node.ts';
 import type { JoinPlan } from '../../domain/plans/node/join.ts';
+import { isPatched } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -47,7 +47,7 @@ export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
       return { plan, hash: plan.hash, action: `join ${names} to ${plan.domain}` };
     },
     apply(operation: Operation<BatchProgress>, input, plan) {
-      if (plan.alternatives && patched('join-with-alternatives'))
+      if (plan.alternatives && isPatched('join-with-alternatives'))
         return joinAnyNode(AnyNodeMayJoin.begin(operation, input, plan));
       const join = () => joinMachine(operation, input, plan, ...(plan.others ?? []));
       return input.role === 'worker' ? join() : allowingScaleUpsWhileAsking(operation, join);

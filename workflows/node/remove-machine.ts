@@ -1,5 +1,5 @@
 /** Describes a machine that is to be removed, and moves its pods elsewhere. Shared by NodeRemove, NodeReplace and UpdateZone. */
-import { patched, TemporalFailure } from '@temporalio/workflow';
+import { TemporalFailure } from '@temporalio/workflow';
 import type { DrainInput } from '../../activities/node/drain-mutations.ts';
 import type { NodeDescription } from '../../activities/node/node-queries.ts';
 import { MINUTE } from '../../domain/durations.ts';
@@ -10,6 +10,7 @@ import { blockedPodsText } from '../../domain/zone/kubernetes/drain.ts';
 import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { drainSteps, type RemovePlan } from '../../domain/plans/node/remove.ts';
+import { isPatched } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { convertScheduleToCloseTimeout } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -207,7 +208,11 @@ async function confirmVolumeLoss(
   { stored = [] }: NodeDescription,
 ): Promise<void> {
   const volumes = stored.filter((one) => one.startsWith('PersistentVolume ')).join(', ');
-  if (volumes === '' || !isStartedByZoneWatch(operation.input.actor) || !patched('watch-asks-about-volumes'))
+  if (
+    volumes === '' ||
+    !isStartedByZoneWatch(operation.input.actor) ||
+    !isPatched('watch-asks-about-volumes')
+  )
     return;
   const choice = await operation.ask({
     id: 'lost-volumes',

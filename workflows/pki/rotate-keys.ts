@@ -12,13 +12,14 @@
  *
  * Once the new keys are in use, a backup follows, because no earlier one holds them.
  */
-import { patched, sleep, TemporalFailure, workflowInfo } from '@temporalio/workflow';
+import { sleep, TemporalFailure, workflowInfo } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import { ETCD_CLUSTERS } from '../../domain/etcd/clusters.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { orderOf, remainingPhases, type Rotation } from '../../domain/pki/rotation.ts';
 import type { RotationPlan } from '../../domain/plans/pki/rotate-keys.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
+import { isPatched } from '../patches.ts';
 import { finishEncryptingSecrets } from '../shared/encrypt-secrets.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -52,7 +53,7 @@ export const rotateKeys = (raw: unknown): Promise<RotateKeysResult> =>
       for (const phase of phases)
         rotation = await runPhase({ operation, plan, bucket: input.bucket }, { ...rotation, phase });
       const isUsed = phases.some((phase) => phase !== 'trust');
-      const backup = isUsed && patched('rotation-backs-up') ? await backUp(operation, input) : undefined;
+      const backup = isUsed && isPatched('rotation-backs-up') ? await backUp(operation, input) : undefined;
       return { zone, targets, phases, left, ...(backup && { backup }) };
     },
   });

@@ -13,7 +13,6 @@ import {
   ApplicationFailure,
   CancellationScope,
   isCancellation,
-  patched,
   sleep,
   TemporalFailure,
 } from '@temporalio/workflow';
@@ -24,6 +23,7 @@ import { operations, type InputOf } from '../../domain/operations.ts';
 import { isStartedBySchedule } from '../../domain/operations/definition.ts';
 import type { DrillOutline, ServiceWithoutAws } from '../../domain/plans/recovery/drill.ts';
 import type { RecoveryReport } from '../../domain/recovery/report.ts';
+import { isPatched } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { markOperationApproved } from '../runtime/approval.ts';
 import { runChildOperation, runChildOperationNonCancellable } from '../runtime/child-operations.ts';
@@ -33,7 +33,7 @@ import { storePlanAndReturnSummary } from '../runtime/plan.ts';
 import { STATE_WRITE_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { assertKeysOpen, rebuildZone, withBackupPinned } from './rebuild.ts';
-import { InstanceHistory, pollUntilHealthyFor, STRICT_SOAK } from '../shared/instance-history.ts';
+import { InstanceHistory, pollUntilHealthyFor } from '../shared/instance-history.ts';
 
 type Input = InputOf<'RecoveryDrill'>;
 
@@ -53,7 +53,7 @@ export const recoveryDrill = (raw: unknown): Promise<RecoveryReport> =>
           report = await withBackupPinned(operation, plan, input.bucket, () =>
             withTimeout(input, () => rebuild(operation, plan, input)),
           );
-          if (plan.withoutAws && patched(CHECKS_WITHOUT_AWS))
+          if (plan.withoutAws && isPatched('drill-without-aws'))
             report = { ...report, withoutAws: await checkWithoutAws(operation, plan.zone, plan.withoutAws) };
         } catch (error) {
           if (error instanceof TemporalFailure && !isKept(error))
@@ -81,7 +81,7 @@ async function rebuild(operation: Operation, plan: DrillOutline, input: Input): 
       input: { zone, spec, facts, approvedPlan: creation },
     });
   const report = await rebuildZone(operation, plan, { bucket: input.bucket, create, isolated: true });
-  if (plan.services.length > 0 && patched(STRICT_SOAK)) await soakServices(operation, plan);
+  if (plan.services.length > 0 && isPatched('strict-soak')) await soakServices(operation, plan);
   return report;
 }
 
@@ -95,9 +95,6 @@ function soakServices(operation: Operation, { zone, services }: DrillOutline): P
     pollUntilHealthyFor(histories, `the instances of ${zone}`, SOAK_SECONDS, GIVE_UP_SECONDS),
   );
 }
-
-/** Patch id. Older runs do not check applications that need AWS. */
-const CHECKS_WITHOUT_AWS = 'drill-without-aws';
 
 /** Their pods have been starting since the objects were restored. */
 const READY_WITHOUT_AWS_MS = 3 * MINUTE;

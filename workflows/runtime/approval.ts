@@ -1,8 +1,9 @@
-import { patched, workflowInfo } from '@temporalio/workflow';
+import { workflowInfo } from '@temporalio/workflow';
 import { formatScope, scopeOf } from '../../domain/approvals/scope.ts';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import { operationInput, STARTERS_PLAN_MEMO } from '../../domain/operations/definition.ts';
 import { truncate } from '../../domain/text/truncate.ts';
+import { isPatched } from '../patches.ts';
 import type { RunControl } from './run-control.ts';
 import { createDeclinedFailure } from './questions.ts';
 
@@ -11,9 +12,6 @@ const approved = new WeakSet<RunControl>();
 
 /** The hash of the plan that the user approved before the operation took the zone lock. */
 const hashesApprovedBeforeLock = new WeakMap<RunControl, string>();
-
-/** Patch id. Older runs hold the zone lock while they wait for the approval. */
-const ASKS_BEFORE_LOCK = 'asks-before-admission';
 
 /**
  * True if this is a child operation that its parent's approval covers. For children of the ZoneWatch workflow, the
@@ -40,7 +38,7 @@ export async function approveInputIfSecondPersonNeeded(operation: RunControl): P
 export function asksBeforeLocking(operation: RunControl): boolean {
   const { row } = operation;
   const asks = row.approval && row.conflicts !== 'nothing' && !isApprovedInInput(operation);
-  return asks && !isApprovedWithParent(operation) && patched(ASKS_BEFORE_LOCK);
+  return asks && !isApprovedWithParent(operation) && isPatched('asks-before-admission');
 }
 
 /** Plans and asks before the zone lock is taken. This allows no change yet: `obtainPlanApproval` must get the same hash. */

@@ -4,7 +4,6 @@ import {
   CancellationScope,
   condition,
   isCancellation,
-  patched,
   upsertMemo,
   workflowInfo,
 } from '@temporalio/workflow';
@@ -44,6 +43,7 @@ import {
   type OperationInput,
 } from '../../domain/operations/definition.ts';
 import { zoneWatchWorkflowId } from '../../domain/zone/automation/watch.ts';
+import { isPatched } from '../patches.ts';
 import { scheduleReadOnlyActivity } from './activities.ts';
 import type { AuthorizeControl, ControlSender } from './controls.ts';
 import {
@@ -65,9 +65,6 @@ import { isForAutoscaling } from '../../domain/autoscaling/watch.ts';
 
 /** The memo field in which a parent tells its child who started and approved it. */
 export const PARENT_ACTORS_MEMO = 'parentActors';
-
-/** Patch id. Older runs inspect only a confined starter's release, and do not record it in the memo. */
-const RECORDS_RELEASE = 'records-release';
 
 const NEEDS_ANOTHER_APPROVAL =
   'its services have changed, so that it needs another approval; review the plan again';
@@ -168,7 +165,7 @@ export class Authorization {
     if (!isPermitted(policy, starter, 'start', { ...this.#scope, zones: [EVERY_ZONE] }))
       await checkResourcesInInput(this.#scope.zones, this.#input);
     if (this.#needsConfinedRule(policy)) await this.#confine();
-    else if (this.#mayAskConfinedApprover(policy) && patched(RECORDS_RELEASE))
+    else if (this.#mayAskConfinedApprover(policy) && isPatched('records-release'))
       await this.#inspectForApprovers();
   }
 
@@ -196,7 +193,7 @@ export class Authorization {
       services: release.services,
       staysWithinServices: release.beyondService === undefined,
     };
-    if (isNew && patched(RECORDS_RELEASE)) upsertMemo({ [RELEASE_MEMO]: recorded });
+    if (isNew && isPatched('records-release')) upsertMemo({ [RELEASE_MEMO]: recorded });
   }
 
   /** The services may have changed while the release waited, so that its approver's rule no longer covers it. */

@@ -4,13 +4,13 @@ import {
   CancellationScope,
   executeChild,
   ParentClosePolicy,
-  patched,
   TemporalFailure,
   workflowInfo,
 } from '@temporalio/workflow';
 import type { FailureType } from '../../domain/errors.ts';
 import type { ChildOperation } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import { isPatched } from '../patches.ts';
 import { PARENT_ACTORS_MEMO } from './authorization.ts';
 import { readAwsResourcesCreatedByCluster } from './cluster-resources.ts';
 import { failureType } from './failure-types.ts';
@@ -62,7 +62,7 @@ export async function undoChildOperations(operation: Operation): Promise<FailedU
     status.step(step, { state: 'undoing' });
     try {
       if (by.type === 'DestroyZone') await refuseIfHoldsData(by.input.zone);
-      if (patched(GUARDS_UNDO)) await guardUndo(operation, by);
+      if (isPatched('undo-keeps-what-works')) await guardUndo(operation, by);
       await start(operation, by);
       status.step(step, { state: 'undone' });
     } catch (error) {
@@ -76,9 +76,6 @@ export async function undoChildOperations(operation: Operation): Promise<FailedU
   }
   return [];
 }
-
-/** Patch id. Older runs neither check the zone that a rollback returns to, nor back up the one that it destroys. */
-const GUARDS_UNDO = 'undo-keeps-what-works';
 
 /** Throws unless the undo is safe, or the user insists on it. */
 async function guardUndo(operation: Operation, undo: ChildOperation): Promise<void> {

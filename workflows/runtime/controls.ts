@@ -6,7 +6,6 @@ import {
   ApplicationFailure,
   CancellationScope,
   currentUpdateInfo,
-  patched,
   setDefaultSignalHandler,
   setHandler,
   TemporalFailure,
@@ -22,6 +21,7 @@ import {
 } from '../../domain/operations/control-messages.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
+import { isPatched } from '../patches.ts';
 import { controlSignals, controlUpdates, explainQuery, progressQuery } from './messages.ts';
 import type { OperationStatus } from './status.ts';
 
@@ -52,12 +52,6 @@ interface Control {
 }
 
 const refuse = (message: string) => ApplicationFailure.nonRetryable(message, 'Declined');
-
-/** Patch id. Older runs ignored these signals. */
-const CONTROL_SIGNALS = 'control-signals';
-
-/** Patch id. Older runs refuse an abort while they pass a commit point. */
-const DEFERRED_ABORT = 'abort-after-commit-point';
 
 export const UNKNOWN_SIGNAL_REASON = 'There is no signal with this name';
 
@@ -120,7 +114,7 @@ export function installOperationHandlers(
   for (const signal of controlSignals) {
     const { name } = signal;
     setHandler(signal, async (payload) => {
-      if (!patched(CONTROL_SIGNALS)) return;
+      if (!isPatched('control-signals')) return;
       try {
         const message = read(name, payload);
         validate(message);
@@ -180,7 +174,7 @@ function createControls(status: OperationStatus, abort: () => void): Record<Cont
         mustBeRunning();
       },
       apply({ reason }, sender) {
-        if (status.noReturn !== undefined && !patched(DEFERRED_ABORT))
+        if (status.noReturn !== undefined && !isPatched('abort-after-commit-point'))
           throw refuse(`Cannot abort: ${status.noReturn}`);
         aborting = true;
         status.decided({ question: 'abort', choice: 'abort', reason, ...sender });

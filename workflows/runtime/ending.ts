@@ -1,16 +1,10 @@
 /** Ends an operation: cleans up after success, rolls back after a failure, and writes the operation's record. */
-import {
-  ApplicationFailure,
-  isCancellation,
-  log,
-  patched,
-  TemporalFailure,
-  workflowInfo,
-} from '@temporalio/workflow';
+import { ApplicationFailure, isCancellation, log, TemporalFailure, workflowInfo } from '@temporalio/workflow';
 import type { SweepScope } from '../../activities/cloud/aws/found.ts';
 import { splitIntoPages } from '../../domain/store/operation-text.ts';
 import { reasonOf, appendToFirstLine } from '../../domain/failures/failure.ts';
 import { KINDS_HANDLED_ON_BORDER, type Kind, type PlanOf } from '../../domain/resources/index.ts';
+import { isPatched } from '../patches.ts';
 import { scheduleMutation, type MutationInput } from './activities.ts';
 import { ABORTED_OPERATION_STATUS_LINE, abortReasonText } from './controls.ts';
 import {
@@ -117,7 +111,7 @@ export async function finishFailedOperation(
 ): Promise<TemporalFailure> {
   const { status, undos } = operation;
   const guard = undos.guards.steps;
-  const isGuarded = guard !== undefined && !isKept(failure) && patched('own-undo-keeps-what-works');
+  const isGuarded = guard !== undefined && !isKept(failure) && isPatched('own-undo-keeps-what-works');
   const error = isGuarded ? await guardRollback(operation, failure, guard) : failure;
   const kept = isKept(error);
   const outcome = kept ? 'kept' : isCancellation(error) ? 'aborted' : 'rolled back';

@@ -5,7 +5,6 @@
 import {
   ActivityCancellationType,
   ApplicationFailure,
-  patched,
   proxyActivities,
   upsertMemo,
   upsertSearchAttributes,
@@ -27,15 +26,13 @@ import {
 } from '../../domain/operations/hand-written-inputs.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
+import { isPatched } from '../patches.ts';
 import { approveWithoutLock } from './approval.ts';
 import { runChildOperation } from './child-operations.ts';
 import type { Operation } from './operation.ts';
 import { createDeclinedFailure } from './questions.ts';
 import { lockScopeOf } from '../../domain/lock/scope.ts';
 import { INTENT_MEMO } from '../../domain/operations/service-ids.ts';
-
-/** Patch id. Older runs fail on a hand-written input. */
-const HAND_WRITTEN_INPUTS = 'hand-written-inputs';
 
 const ACTIVITY_OPTIONS: ActivityOptions = {
   taskQueue: TASK_QUEUES.aws,
@@ -65,7 +62,7 @@ export function readHandWrittenInput(
 ): HandWrittenStart | undefined {
   const { workflowType: type, workflowId, parent } = workflowInfo();
   // A child is approved by its parent, which must therefore have planned it.
-  if (parent !== undefined || !isHandWrittenInput(type, raw) || !patched(HAND_WRITTEN_INPUTS))
+  if (parent !== undefined || !isHandWrittenInput(type, raw) || !isPatched('hand-written-inputs'))
     return undefined;
   try {
     assertUsableWorkflowId(workflowId);

@@ -1,12 +1,5 @@
 /** Questions that an operation asks the user, including what to do about a failed step or a failed undo. */
-import {
-  ApplicationFailure,
-  TemporalFailure,
-  condition,
-  isCancellation,
-  patched,
-  sleep,
-} from '@temporalio/workflow';
+import { ApplicationFailure, TemporalFailure, condition, isCancellation, sleep } from '@temporalio/workflow';
 import { HOUR, MAX_DURATION_MS, MINUTE } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
 import type { OperationQuestion } from '../../domain/explain.ts';
@@ -17,6 +10,7 @@ import {
 } from '../../domain/operations/definition.ts';
 import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
+import { isPatched } from '../patches.ts';
 import type { OperationStatus } from './status.ts';
 import type { StopPoints } from './stop-points.ts';
 import { failureType, markFailureAsNoRollback } from './failure-types.ts';
@@ -78,7 +72,7 @@ async function openQuestion(
   const decision = () => status.decisions.slice(before).find((one) => one.question === mine.id);
   const isRepeat = status.resemblesEarlierQuestion(mine);
   status.open(mine);
-  if (isRepeat && patched(REPEATED_QUESTION)) requireIdAtFirst(status, mine);
+  if (isRepeat && isPatched('repeated-question-needs-id')) requireIdAtFirst(status, mine);
   try {
     await condition(() => decision() !== undefined, deadlineMs, {
       summary: markdownSummary(`deadline of question: ${question.text}`),
@@ -88,9 +82,6 @@ async function openQuestion(
     status.close(mine);
   }
 }
-
-/** Patch id. Older runs start no timer for a repeated question. */
-const REPEATED_QUESTION = 'repeated-question-needs-id';
 
 /** How long a repeated question accepts only answers that name it. A user needs about this long to read and answer it. */
 const ID_REQUIRED_MS = 30_000;

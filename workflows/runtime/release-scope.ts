@@ -1,11 +1,11 @@
 /** Has the workers find out what a release touches. Nothing that the client says about it is trusted. */
-import { patched } from '@temporalio/workflow';
 import type { ReleaseInput } from '../../activities/service/release-scope-queries.ts';
 import type { ReleaseRequest } from '../../domain/applications/release.ts';
 import { widestReach } from '../../domain/approvals/confined-release.ts';
 import { comparisonRefusal } from '../../domain/approvals/decisions.ts';
 import { hasOnlyConfinedRules, isConfinedRule } from '../../domain/approvals/permissions.ts';
 import type { ReleaseReach, ReleaseScope } from '../../domain/approvals/scope.ts';
+import { isPatched } from '../patches.ts';
 import { scheduleReadOnlyActivity } from './activities.ts';
 import { CHECK_ACTIVITY_OPTIONS, identifyStarter, readApprovalPolicy } from './proofs.ts';
 import { createDeclinedFailure } from './questions.ts';
@@ -13,7 +13,7 @@ import { zoneMigrationCommandLine } from '../../domain/zone/state/border-needs.t
 import { type ClusterClaims, CHECKS_CLAIMS } from '../../domain/approvals/confined-objects.ts';
 
 /** False in a run that began when any bundle was delivered to any zone. */
-export const checksBundles = (): boolean => patched('bundles-bound-to-zones');
+export const checksBundles = (): boolean => isPatched('bundles-bound-to-zones');
 
 /**
  * @param comparesObjects false to check only that the release's manifests are meant for its zone
@@ -52,7 +52,7 @@ async function checkClaims(
 export async function checkResourcesInInput(zones: readonly string[], input: object): Promise<void> {
   const { facts, resources } = input as { facts?: { resources?: unknown }; resources?: unknown };
   const digests = [...new Set(JSON.stringify([facts?.resources, resources]).match(/(?<="digest":")[^"]+/g))];
-  if (digests.length === 0 || !patched('resources-bound-to-zones')) return;
+  if (digests.length === 0 || !isPatched('resources-bound-to-zones')) return;
   await scheduleReadOnlyActivity['resources.checkZones'](
     { zones, digests },
     { ...CHECK_ACTIVITY_OPTIONS, summary: 'checking for which zone the add-ons were uploaded' },

@@ -1,14 +1,12 @@
 /** What an operation asks when a restore of Temporal's database may have revived it after a user terminated it. */
-import { condition, patched, setHandler } from '@temporalio/workflow';
+import { condition, setHandler } from '@temporalio/workflow';
 import { isStartedBySchedule, isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { isForAutoscaling } from '../../domain/autoscaling/watch.ts';
+import { isPatched } from '../patches.ts';
 import { UNKNOWN_SIGNAL_REASON } from './controls.ts';
 import { markFailureAsNoRollback } from './failure-types.ts';
 import { restoredSignal } from './messages.ts';
 import { askUser, createDeclinedFailure, type QuestionContext } from './questions.ts';
-
-/** Patch id. Older runs refuse the signal. */
-const HANDLES_RESTORE = 'asks-after-database-restore';
 
 const SITUATION =
   "Temporal's database was restored from a backup, and a user may have terminated this operation after that backup.";
@@ -30,7 +28,8 @@ export class RestoreConfirmation {
   installHandler(): void {
     const { status, input } = this.#operation;
     setHandler(restoredSignal, () => {
-      if (!patched(HANDLES_RESTORE)) return status.refuseSignal(restoredSignal.name, UNKNOWN_SIGNAL_REASON);
+      if (!isPatched('asks-after-database-restore'))
+        return status.refuseSignal(restoredSignal.name, UNKNOWN_SIGNAL_REASON);
       // A schedule or a watch would start the same work again after a termination.
       this.isNeeded = !(
         isStartedBySchedule(input.actor) ||

@@ -1,8 +1,9 @@
-import { CancellationScope, condition, isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
+import { CancellationScope, condition, isCancellation, TemporalFailure } from '@temporalio/workflow';
 import type { FailureType } from '../../domain/errors.ts';
 import type { LockScopeInput } from '../../domain/lock/scope.ts';
 import type { OperationInput, OperationDefinition } from '../../domain/operations/definition.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import { isPatched } from '../patches.ts';
 import type { OperationStatus } from './status.ts';
 import { Authorization } from './authorization.ts';
 import { failureType, foreignResourceIds } from './failure-types.ts';
@@ -10,9 +11,6 @@ import { askUser, handleStepFailure, isSkip, type QuestionSpec, type QuestionCon
 import { RestoreConfirmation } from './restored-database.ts';
 import { UndoStack } from './undo.ts';
 import { StopPoints } from './stop-points.ts';
-
-/** Patch id. Older runs ask once for each step that a shared failure has hit. */
-const ASKS_ONCE = 'one-question-per-failure';
 
 /** Ends the planning without the zone lock. The operation then takes the lock, and plans again. */
 class ZoneLockNeeded extends Error {}
@@ -172,7 +170,7 @@ export class RunControl implements QuestionContext {
         for (const id of foreignResourceIds(error)) this.undos.exclude(id);
         // Failures are handled one at a time, because the decision about the first may end the operation.
         const decided = this.#lastDecision.then(() =>
-          (this.#retried.get(error) ?? step) !== step && patched(ASKS_ONCE)
+          (this.#retried.get(error) ?? step) !== step && isPatched('one-question-per-failure')
             ? undefined
             : handleStepFailure(this, step, error, retries),
         );

@@ -5,7 +5,6 @@ import {
   TemporalFailure,
   isCancellation,
   log,
-  patched,
   workflowInfo,
 } from '@temporalio/workflow';
 import type { z } from 'zod';
@@ -20,6 +19,7 @@ import {
   type OperationDefinition,
 } from '../../domain/operations/definition.ts';
 import { parse } from '../../domain/input/parse.ts';
+import { isPatched } from '../patches.ts';
 import { OperationStatus } from './status.ts';
 import { createZoneLockClient } from './admission.ts';
 import {
@@ -192,15 +192,12 @@ function parseInput<S extends InputSchema>(
   }
 }
 
-/** Patch id of the input size limits. Runs that started before the patch accept input of any size. */
-const INPUT_LIMITS = 'input-limits';
-
 /** Throws if a client's input exceeds the size limits. The input of a child or a continued run is not checked. */
 function refuseOversized(raw: unknown, what: string): void {
   const { parent, continuedFromExecutionRunId } = workflowInfo();
   if (parent !== undefined || continuedFromExecutionRunId !== undefined) return;
   const issue = inputLimitIssue(raw);
-  if (issue !== undefined && patched(INPUT_LIMITS)) throw new InvalidInput(what, [issue]);
+  if (issue !== undefined && isPatched('input-limits')) throw new InvalidInput(what, [issue]);
 }
 
 /** Throws if a client set `earlier`. That field points at saved undo state, so only continue-as-new can set it. */

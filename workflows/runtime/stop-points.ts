@@ -2,11 +2,9 @@
  * Where an operation may stop. By default that is between any two steps: a pause waits there, and an abort, a preemption
  * or a failure rolls back from there. A workflow declares the exceptions with the methods of `StopPoints`.
  */
-import { CancellationScope, CancelledFailure, patched, type TemporalFailure } from '@temporalio/workflow';
+import { CancellationScope, CancelledFailure, type TemporalFailure } from '@temporalio/workflow';
+import { isPatched } from '../patches.ts';
 import type { OperationStatus } from './status.ts';
-
-/** Patch id. Older runs pause anywhere, and can be aborted between a machine's deletion and its replacement. */
-const RUNS_ON = 'runs-on-to-a-safe-state';
 
 /** How often a failed step of an unfinished replacement is retried without an answer. */
 const DEFAULT_RETRIES = 2;
@@ -46,7 +44,7 @@ export class StopPoints {
   /** True if the operation is paused and may stop here. */
   mustPause(): boolean {
     const { paused, whyPauseWaits } = this.#operation.status;
-    return paused !== undefined && !(whyPauseWaits !== undefined && patched(RUNS_ON));
+    return paused !== undefined && !(whyPauseWaits !== undefined && isPatched('runs-on-to-a-safe-state'));
   }
 
   /** True if the default answer to a failure is `retry`, after the step has been retried `retries` times. */
@@ -62,7 +60,7 @@ export class StopPoints {
       this.#operation.end(new CancelledFailure('Aborted'));
       return 'now';
     }
-    if (!patched(RUNS_ON)) return 'deferred';
+    if (!isPatched('runs-on-to-a-safe-state')) return 'deferred';
     this.#isAbortDeferred = true;
     const { question, decisions } = status;
     const { actor = 'Temporal' } = decisions.findLast((one) => one.question === 'abort') ?? {};
@@ -91,7 +89,7 @@ export class StopPoints {
    * @param done what is committed at the end, as shown to the user: "border-0 has a new machine"
    */
   async replaceWithoutStop<T>(done: string, body: () => Promise<T>): Promise<T> {
-    if (this.#isReplacing || !patched(RUNS_ON)) return body();
+    if (this.#isReplacing || !isPatched('runs-on-to-a-safe-state')) return body();
     const { status, undos } = this.#operation;
     const { cancelRequested } = CancellationScope.current();
     this.#isReplacing = true;
@@ -118,7 +116,7 @@ export class StopPoints {
    * @param why shown to a user who pauses meanwhile: "the old directors are stopped"
    */
   async withoutPause<T>(why: string, body: () => Promise<T>): Promise<T> {
-    if (!patched(RUNS_ON)) return body();
+    if (!isPatched('runs-on-to-a-safe-state')) return body();
     const { status } = this.#operation;
     await this.#operation.waitIfPaused();
     status.setWhyPauseWaits(why);

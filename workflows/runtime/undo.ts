@@ -4,7 +4,6 @@ import {
   ApplicationFailure,
   CancellationScope,
   log,
-  patched,
   sleep,
   TemporalFailure,
 } from '@temporalio/workflow';
@@ -15,6 +14,7 @@ import type { Lease } from '../../domain/lock/fence.ts';
 import type { ChildOperation } from '../../domain/operations.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import { isPatched } from '../patches.ts';
 import { scheduleReadOnlyActivity } from './activities.ts';
 import type { OperationStatus } from './status.ts';
 import { isScheduleToStartTimeout } from './failure-types.ts';
@@ -214,9 +214,6 @@ export async function runUndos(
   return stuck;
 }
 
-/** Patch id. Older runs try every undo, whichever has failed before. */
-const KEEPS_PROTECTIONS = 'undo-keeps-protections';
-
 /** The failed undo, if any, because of which `entry` must stay. */
 export function failedUndoThatNeeds(
   entry: UndoEntry,
@@ -229,7 +226,7 @@ export function failedUndoThatNeeds(
         input.owner.step === step && layer > entry.layer && protectsAgainst(entry.kind, kind),
     ),
   );
-  return failed && patched(KEEPS_PROTECTIONS) ? failed : undefined;
+  return failed && isPatched('undo-keeps-protections') ? failed : undefined;
 }
 
 function keepStep(

@@ -1,4 +1,3 @@
-import { patched } from '@temporalio/workflow';
 import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import {
   addedInstances,
@@ -8,6 +7,7 @@ import {
 import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { isEqualJson } from '../../domain/hash.ts';
+import { isPatched } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesRecorder } from './record.ts';
@@ -19,7 +19,6 @@ import {
 } from './instances.ts';
 import type { RollResult } from '../../domain/operations/services.ts';
 import { soakByPolling, soakOnBorder, splitsTraffic } from './soak.ts';
-import { STRICT_SOAK } from '../shared/instance-history.ts';
 import { soakSecondsOf } from '../../domain/plans/service/rollout-settings.ts';
 import { serviceDefinitionUpdateStep, addInstancesStep, servicePlacementSteps } from './steps.ts';
 import {
@@ -35,9 +34,6 @@ import {
 } from '../compat/stateful-set-manifests.ts';
 import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
 
-/** Patch id. Older runs stop the highest numbers whatever the health of the others. */
-const KEEPS_HEALTHY = 'scale-down-keeps-healthy';
-
 /** Scales the running generation up or down and updates the service definition, without replacing any instance. */
 export async function updateServiceInPlace(
   operation: Operation,
@@ -52,7 +48,7 @@ export async function updateServiceInPlace(
   const [toStart, toStop] = [addedInstances(plan), removedInstances(plan)];
   await recorder.beginAdjustment(plan);
   if (toStart.count > 0) await start(operation, plan, toStart, registeredCount(found.generations));
-  if (toStart.count > 0 && patched(STRICT_SOAK)) await soak(operation, plan, toStart, found);
+  if (toStart.count > 0 && isPatched('strict-soak')) await soak(operation, plan, toStart, found);
   if (!isEqualJson(plan.definition, plan.definedAs)) {
     await applyPlan(operation, [serviceDefinitionUpdateStep(plan)]);
     await waitUntilRoutersLoadDefinition(operation, plan);
@@ -99,7 +95,7 @@ async function stop(
   toStop: Generation,
   described: Found,
 ): Promise<readonly string[]> {
-  const isDegraded = registeredCount(described) < plan.runs.count && patched(KEEPS_HEALTHY);
+  const isDegraded = registeredCount(described) < plan.runs.count && isPatched('scale-down-keeps-healthy');
   const repaired = isDegraded ? await repairInstancesThatStay(operation, plan, toStop) : undefined;
   const keep = repaired ? plan.count : Math.max(0, registeredCount(described) - toStop.count);
   const retirement = {

@@ -3,7 +3,6 @@ import {
   ActivityCancellationType,
   ApplicationFailure,
   CancellationScope,
-  patched,
   sleep,
   TemporalFailure,
 } from '@temporalio/workflow';
@@ -11,6 +10,7 @@ import type { WatchResult } from '../../activities/service/soak.ts';
 import { MAX_DURATION_MS } from '../../domain/durations.ts';
 import type { ServiceChecks } from '../../domain/plans/service/checks.ts';
 import type { CheckName, CheckResult } from '../../domain/services/health/check-results.ts';
+import { isPatched } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { pollingOptions } from '../runtime/retries.ts';
@@ -20,8 +20,7 @@ import { soakWaitOptions } from './soak.ts';
 import type { ServiceWaitParams } from './waits.ts';
 import type { Canary, Watch, Workload } from './workload.ts';
 
-/** Patch. Older runs can commit without a listed check, and time an application's canary by the clock alone. */
-export const requiresEveryCheck = (): boolean => patched('commit-requires-every-check');
+export const requiresEveryCheck = (): boolean => isPatched('commit-requires-every-check');
 
 /** Most steps end sooner than this, and then need no watch of their own. */
 const QUICK_MS = 1_000;

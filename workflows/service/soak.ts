@@ -1,18 +1,18 @@
 /** The soak: waits until instances have stayed healthy for a given time. */
-import { patched } from '@temporalio/workflow';
 import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import type { ReleaseWatch } from '../../activities/service/soak.ts';
 import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
+import { isPatched } from '../patches.ts';
 import type { Operation, OperationWaitOptions } from '../runtime/operation.ts';
 import { serviceWaitOptions, type ServiceWaitParams } from './waits.ts';
-import { InstanceHistory, pollUntilHealthyFor, STRICT_SOAK } from '../shared/instance-history.ts';
+import { InstanceHistory, pollUntilHealthyFor } from '../shared/instance-history.ts';
 
 /** Whether the zone's border can split traffic and watch a release. */
 export const splitsTraffic = ({ known = [] }: ServiceDescription): boolean =>
-  known.includes(SPLITS_TRAFFIC) && patched(STRICT_SOAK);
+  known.includes(SPLITS_TRAFFIC) && isPatched('strict-soak');
 
 /** Allows twice the soak time, because a disturbance just before the end restarts the soak. */
 export const soakWaitOptions = (

@@ -7,9 +7,6 @@ import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { FIRST_SURGE_POD_NUMBER } from '../../domain/discovery/traffic.ts';
 
-/** Patch id. Older runs only require instances to be healthy at the end of a soak, and split no traffic. */
-export const STRICT_SOAK = 'strict-soak';
-
 interface ServiceInZone {
   readonly zone: string;
   readonly service: string;

@@ -1,5 +1,4 @@
 /** Keeps the zone manifest up to date while an operation creates, changes or deletes resources. */
-import { patched } from '@temporalio/workflow';
 import { holderOf } from '../../domain/lock/fence.ts';
 import { isScaleUp } from '../../domain/lock/scope.ts';
 import type { InputOf } from '../../domain/operations.ts';
@@ -13,6 +12,7 @@ import {
 } from '../../domain/zone/state/zone-manifest.ts';
 import type { NewKubernetesVersion } from '../../domain/zone/state/kubernetes-versions.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
+import { isPatched } from '../patches.ts';
 import type { RollbackOutcome, Operation } from '../runtime/operation.ts';
 import { waitUntilResourceReady } from '../runtime/readiness.ts';
 import type { StartedStep, StepRecorder, FinishedStep } from '../runtime/steps.ts';
@@ -134,9 +134,6 @@ export function createManifestEditor(
 /** Maximum number of entries in one manifest write. Each entry takes about a kilobyte. */
 const MAX_ENTRIES = 20;
 
-/** Patch id. In older runs each step starts a manifest write of its own. */
-const SHARES_WRITES = 'steps-share-a-write';
-
 /** Serializes and batches one operation's writes to one manifest. */
 function openLedger(
   operation: Operation,
@@ -195,7 +192,7 @@ function openLedger(
     begin: (begun: StartedStep): Promise<void> => {
       noted.add(begun.step);
       pending.push(begun);
-      return patched(SHARES_WRITES) ? (next ??= flush()) : flush();
+      return isPatched('steps-share-a-write') ? (next ??= flush()) : flush();
     },
     note: (made: FinishedStep): void => {
       pending.push(made);

@@ -6,7 +6,7 @@
  * 2. List resources that are tagged for the zone but are not in the manifest.
  * 3. Check that the schedules and the watch of the zone file exist.
  */
-import { ApplicationFailure, patched } from '@temporalio/workflow';
+import { ApplicationFailure } from '@temporalio/workflow';
 import type { DriftPage } from '../../activities/zone/drift-queries.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import type { FailureType } from '../../domain/errors.ts';
@@ -14,6 +14,7 @@ import { operations } from '../../domain/operations.ts';
 import { isStartedBySchedule, isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { driftText } from '../../domain/plans/zone/drift.ts';
 import type { ResourceDrift, Drift } from '../../domain/operations/zone.ts';
+import { isPatched } from '../patches.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 
 /** Limit on the differences listed in the result, to keep the payload small. */
@@ -38,7 +39,7 @@ export const checkDrift = (raw: unknown): Promise<Drift> =>
     );
     for (const { kind, id, step } of strays)
       all.push({ change: 'stray', kind, id, step, how: ['not in the manifest'] });
-    const warnings = patched('drift-checks-automation')
+    const warnings = isPatched('drift-checks-automation')
       ? await operation.read['automation.missing']({ zone }, 'checking the schedules and the watch')
       : [];
     const drift = {

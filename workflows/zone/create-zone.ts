@@ -10,7 +10,7 @@
  * 7. Commit point, if the zone file asks for them: start the ZoneWatch workflow, and schedule the backups.
  * 8. In a large zone, join the remaining workers in batches. A failure undoes only the current batch.
  */
-import { ApplicationFailure, patched } from '@temporalio/workflow';
+import { ApplicationFailure } from '@temporalio/workflow';
 import { DAY, MINUTE } from '../../domain/durations.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
@@ -24,6 +24,7 @@ import {
   WORKER_NODE_BATCH_SIZE,
   type RemainingWorkerNodeBatches,
 } from '../../domain/plans/zone/waves.ts';
+import { isPatched } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { storePlanAndReturnSummary, readPlanItem, readPlanSection, makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -85,7 +86,7 @@ async function planAndCheckAccount(operation: Operation, input: Input): Promise<
     ? await storePlanAndReturnSummary(operation, 'CreateZone', input)
     : await makePlan(operation, 'CreateZone', input);
   await refuseOtherAccount(operation, plan);
-  if (patched(CHECKS_WRITE_ACCESS)) await mustBeWritable(operation, plan);
+  if (isPatched('create-looks-whether-it-may-write')) await mustBeWritable(operation, plan);
   return plan;
 }
 
@@ -160,9 +161,6 @@ function activeZoneOf(plan: Plan, refs: StepOutputs, answered: CreateZoneResult[
   const uses = Object.fromEntries([...refs].filter(([step]) => later.needs.includes(step)));
   return { result, hash, waves: later.waves, done: 0, uses };
 }
-
-/** Patch id of the zone store write check. Older runs skip it and fail later, at the first manifest write. */
-const CHECKS_WRITE_ACCESS = 'create-looks-whether-it-may-write';
 
 const mustBeWritable = async (operation: Operation, { bucket, zone }: ZonePlan): Promise<void> => {
   const name = { bucket, key: manifestKey(zone), operation: operation.id };

@@ -6,12 +6,13 @@
  * 3. Delete the zone's schedules, then the manifest's resources in reverse dependency order. No undo.
  * 4. Verify that no resource tagged for the zone remains, and mark the zone destroyed.
  */
-import { isCancellation, patched, TemporalFailure } from '@temporalio/workflow';
+import { isCancellation, TemporalFailure } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { storePrefixesWrittenByMachines, type DestroyStep } from '../../domain/plans/zone/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
+import { isPatched } from '../patches.ts';
 import type { MutationInput, ReadActivityResult } from '../runtime/activities.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -25,11 +26,6 @@ import type { DestroyZoneResult } from '../../domain/operations/zone.ts';
 
 /** Limit on the resources deleted concurrently, to keep payloads small in a zone of any size. */
 const BATCH = 20;
-
-/** Patch id. Older runs leave the zone's schedules in place. */
-const DELETES_SCHEDULES = 'destroy-deletes-schedules';
-/** Patch id. When older runs are undone, the zone's watches can stay stopped. */
-const RESTARTS_WATCHES = 'undone-destroy-restarts-watches';
 
 type Input = InputOf<'DestroyZone'>;
 
@@ -68,7 +64,7 @@ async function deleteZone(
     const wanted = { bucket, key: manifestKey(zone), limit: BATCH };
     const next = await operation.read['manifest.nextToGo'](wanted, 'reading the next resources to delete');
     // As late as possible, because an abort before the first deletion must leave the zone as it was.
-    if (isFirst && patched(DELETES_SCHEDULES)) await deleteSchedules(operation, found);
+    if (isFirst && isPatched('destroy-deletes-schedules')) await deleteSchedules(operation, found);
     if (next.length === 0) break;
     await deleteResources(operation, found, next);
     const prefixes = storePrefixesWrittenByMachines(zone, next);
@@ -107,7 +103,7 @@ async function begin(operation: Operation, input: Input, found: Checkpoint): Pro
     const before = { ...manifestChange(operation, input), made: [], state: found.state };
     await operation.mutateNonCancellable['manifest.note'](before, `marking the zone as ${found.state} again`);
     // Each watch ends when it finds the zone marked as destroying.
-    if (found.state === 'active' && patched(RESTARTS_WATCHES))
+    if (found.state === 'active' && isPatched('undone-destroy-restarts-watches'))
       await operation.mutateNonCancellable['zone.revive'](
         { zone: found.zone, environment: found.environment },
         "starting the zone's watches again",

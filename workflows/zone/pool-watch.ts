@@ -13,7 +13,6 @@ import {
   continueAsNew,
   executeChild,
   ParentClosePolicy,
-  patched,
   setCurrentDetails,
   setWorkflowOptions,
   sleep,
@@ -53,6 +52,7 @@ import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
 import type { NodeJoinResult } from '../../domain/operations/node.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
+import { isPatched } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
 import { isLockRefusal } from '../runtime/failure-types.ts';
@@ -75,9 +75,6 @@ const stateSchema = z.strictObject({
   decisions: z.record(z.string(), z.number()).default({}),
 });
 type State = z.output<typeof stateSchema>;
-
-/** Patch id. Older runs wait for a join however long it takes. */
-const LEAVES_SLOW_JOINS = 'pool-watch-leaves-slow-joins';
 
 /** Each pool as it was when its last join began. Each workflow has its own copy of this module. */
 const poolsBeforeJoin = new Map<number, ScalingPool>();
@@ -102,7 +99,7 @@ export async function poolWatch(raw: unknown): Promise<void> {
   await continueAsNew<typeof poolWatch>(state);
 }
 
-/** PoolWatch lives as long as its zone, so it auto-upgrades to each release. Changes to its commands need `patched()`. */
+/** PoolWatch lives as long as its zone, so it auto-upgrades to each release. Changes to its commands need `isPatched()`. */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, poolWatch);
 
 /** Returns when the pools have changed, an operation has run, or the history is long. */
@@ -167,7 +164,7 @@ const pollDemand = (
 
 /** Returns when the decision's operation has ended, or is a join that has become slow. */
 async function carryOut(state: State, zone: ZonePools, decision: ScalingDecision): Promise<undefined> {
-  if (decision.cause === 'underused' || !patched(LEAVES_SLOW_JOINS))
+  if (decision.cause === 'underused' || !isPatched('pool-watch-leaves-slow-joins'))
     return runDecision(state, zone, decision);
   const { pool } = decision;
   let hasEnded = false;

@@ -1,8 +1,8 @@
 /** Makes an update wait for its maintenance window, and decides afterwards whether its plan still holds. */
-import { patched } from '@temporalio/workflow';
 import type { InputOf } from '../../domain/operations.ts';
 import { cannotContinueUpdate, REPLANNED_ASSUMPTIONS } from '../../domain/plans/zone/update-assumptions.ts';
 import type { ZoneUpdatePlanSummary } from '../../domain/plans/zone/update.ts';
+import { isPatched } from '../patches.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import { closedUntil, waitForWindow } from '../runtime/maintenance-window.ts';
@@ -14,10 +14,6 @@ import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 type Input = InputOf<'UpdateZone'>;
 type Assumptions = Record<string, string>;
 
-/** Patch ids. Older runs stop if a machine was replaced while they waited. */
-const REPLANS_BEFORE_START = 'update-replans-before-start';
-const REPLANS_REST = 'update-replans-rest';
-
 /** Waits for the first window. Returns a new summary if the machine changes had to be planned again. */
 export async function beginInWindow(
   operation: Operation,
@@ -26,7 +22,7 @@ export async function beginInWindow(
 ): Promise<ZoneUpdatePlanSummary | undefined> {
   const opensMs = await closedUntil(operation, window);
   if (opensMs === undefined) return undefined;
-  const before = patched(REPLANS_BEFORE_START) ? await readAssumptions(operation, 0) : undefined;
+  const before = isPatched('update-replans-before-start') ? await readAssumptions(operation, 0) : undefined;
   await waitForWindow(operation, window, opensMs);
   try {
     await confirmPlan(operation, 'UpdateZone', input);
@@ -53,7 +49,7 @@ export async function replanAfter(
   await wait();
   const changed = await changedSince(operation, before, done);
   if (changed.length === 0) return undefined;
-  refuseChanges(patched(REPLANS_REST) ? changed.filter(isFixed) : changed);
+  refuseChanges(isPatched('update-replans-rest') ? changed.filter(isFixed) : changed);
   return replan(operation, input, done);
 }
 

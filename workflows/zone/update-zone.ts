@@ -19,11 +19,11 @@
  * On failure only the current label change, machine or batch is rolled back. Finished changes are kept. If no new director
  * has worked yet, the zone manifest gets the directors' previous settings back. For a zone's only director, see `node/replace-only-director.ts`.
  */
-import { patched } from '@temporalio/workflow';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { withEncryptSecrets } from '../../domain/plans/zone/encrypt-secrets.ts';
 import type { ZoneUpdatePlanSummary } from '../../domain/plans/zone/update.ts';
 import { WORKER_NODE_BATCH_SIZE } from '../../domain/plans/zone/waves.ts';
+import { isPatched } from '../patches.ts';
 import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
 import { storePlanAndReturnSummary, readPlanItem, readPlanSection } from '../runtime/plan.ts';
@@ -93,9 +93,6 @@ const isTainted = (operation: Update): boolean =>
 
 /** True while the zone manifest has settings that no director has run with. A repair or a restore would launch one with them. */
 let hasUntriedSettings = false;
-
-/** Patch id. Older runs leave a director that does not come up, and its settings in the zone manifest. */
-const FALLS_BACK = 'update-falls-back';
 
 const checkpoint = (operation: Update, state: Checkpoint, events?: number): Promise<void> =>
   continueAsNewIfHistoryIsLong(
@@ -212,7 +209,7 @@ async function recordPreviousSettings(operation: Update, input: Input): Promise<
 
 /** True if the first new director is among the machine changes from `at`, and its settings are recorded before it works. */
 const triesSettings = ({ fallbackMove = -1, kubernetes }: ZoneUpdatePlanSummary, at: number): boolean =>
-  at <= fallbackMove && kubernetes?.firstMoves === undefined && patched(FALLS_BACK);
+  at <= fallbackMove && kubernetes?.firstMoves === undefined && isPatched('update-falls-back');
 
 const isInWave = ({ waves = [] }: ZoneUpdatePlanSummary, at: number): boolean =>
   waves.some(({ from, to }) => from <= at && at < to);
@@ -236,7 +233,7 @@ async function replaceWorkerNodes(
   const index = waves.findIndex(({ from }) => from === done);
   // A border that cannot check workloads gets one node at a time.
   const size = baseline && waves[index] ? waves[index].to - done : 1;
-  const isRecorded = baseline !== undefined && patched(RECORDS_WAVES);
+  const isRecorded = baseline !== undefined && isPatched('update-records-waves');
   const joined = moves.slice(done, done + size).flatMap(({ join = [] }) => join);
   if (isRecorded && !wave) await recordUncheckedWave(operation, input, { joined, baseline });
   if (baseline && size > 1)
@@ -247,16 +244,13 @@ async function replaceWorkerNodes(
   // A node that keeps its data volume joins last, and must stay if the check fails.
   if (moves[done]?.join === moves[done]?.remove) operation.commit(`${moves[done]?.join} has joined`);
   const next = { outline, done: done + size };
-  if (baseline && hasScalingPool(input.spec) && patched(WAITS_WITHOUT_LOCK)) {
+  if (baseline && hasScalingPool(input.spec) && isPatched('update-waits-without-lock')) {
     if (!(await areWorkloadsHealthySoon(operation, input, baseline)))
       return { ...next, outline: await waitForWorkloadsWithoutLock(operation, input, next, baseline) };
   } else if (baseline) await waitForWorkloads(operation, input, baseline);
   if (isRecorded) await recordUncheckedWave(operation, input);
   return next;
 }
-
-/** Patch id. Older runs keep the zone lock while they wait for workloads, and while they ask about them. */
-const WAITS_WITHOUT_LOCK = 'update-waits-without-lock';
 
 const waitForWorkloadsWithoutLock = (
   operation: Update,
@@ -271,9 +265,6 @@ const waitForWorkloadsWithoutLock = (
       await recordUncheckedWave(operation, input);
     }),
   );
-
-/** Patch id. Older runs do not write their waves to the zone manifest. */
-const RECORDS_WAVES = 'update-records-waves';
 
 /** Notes which workloads are healthy. Before the first wave, the workloads that stopped an earlier update must have recovered. */
 async function baselineOfWave(operation: Update, input: Input, { outline, done }: Checkpoint) {
@@ -425,7 +416,7 @@ async function runMove(
   const move = await readPlanItem(operation, 'UpdateZone', 'moves', at);
   const { join, remove, inSlot } = move;
   const fallsBack = at === outline.fallbackMove && replacesOnlyDirector(move) && input.onFailure !== 'keep';
-  if (join && remove && fallsBack && patched(FALLS_BACK)) {
+  if (join && remove && fallsBack && isPatched('update-falls-back')) {
     const { relaunches } = await readPlanSection(operation, 'UpdateZone', 'fallback');
     await replaceOnlyDirector(operation, input, {
       join,

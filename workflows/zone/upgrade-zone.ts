@@ -10,7 +10,7 @@
  * 5. Check that it stays healthy for the soak time.
  * 6. Ask the user, then commit point: destroy the old zone (DestroyZone).
  */
-import { ApplicationFailure, patched, sleep } from '@temporalio/workflow';
+import { ApplicationFailure, sleep } from '@temporalio/workflow';
 import { clusterProblems } from '../../domain/cluster.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { FailureType } from '../../domain/errors.ts';
@@ -21,6 +21,7 @@ import { assertVolumesRecreatable } from '../../domain/zone/kubernetes/cluster-r
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
+import { isPatched } from '../patches.ts';
 import { hashPlanAndRunForQuestionId } from '../runtime/approval.ts';
 import { readAwsResourcesCreatedByCluster } from '../runtime/cluster-resources.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -30,7 +31,7 @@ import { createDeclinedFailure } from '../runtime/questions.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
 import { checkCluster, checkObjectReadiness, whyUnhealthy } from './inspect.ts';
-import { InstanceHistory, STRICT_SOAK } from '../shared/instance-history.ts';
+import { InstanceHistory } from '../shared/instance-history.ts';
 import { readServicesInBatches } from '../shared/services.ts';
 import { WHOLE_DEPLOYMENT } from '../../domain/discovery/deployment-pods.ts';
 import type { UpgradeZoneResult } from '../../domain/operations/zone.ts';
@@ -64,12 +65,6 @@ export const upgradeZone = (raw: unknown): Promise<UpgradeZoneResult> =>
     },
   });
 
-/** Patch id. Older runs do not recheck the services before the promotion, or the health before the destruction. */
-const RECHECKS = 'upgrade-looks-again';
-
-/** Patch id. Older runs give the new zone only the schedule and zone watch of its zone file. */
-const CARRIES_OVER = 'upgrade-carries-schedules';
-
 /** Runs the steps up to and including the promotion. */
 async function startNewZone(operation: Operation, input: Input, plan: UpgradePlan): Promise<Checkpoint> {
   const { zone, bucket, spec, facts, soakMs, probeZoneProxy } = input;
@@ -87,8 +82,8 @@ async function startNewZone(operation: Operation, input: Input, plan: UpgradePla
   const applied = await copyServices(operation, plan, bucket);
   if (plan.carryObjects && !plan.objectsFirst) await copyObjects(operation, plan, bucket);
   await checkHealthUntil(operation, { zone: to, facts }, 0);
-  if (patched(RECHECKS)) await copyServices(operation, plan, bucket, applied);
-  if (patched(CARRIES_OVER))
+  if (isPatched('upgrade-looks-again')) await copyServices(operation, plan, bucket, applied);
+  if (isPatched('upgrade-carries-schedules'))
     await operation.mutate['zone.carryOver'](
       { from: zone, to },
       `copying the schedules, retention rules and zone watch of ${zone}`,
@@ -112,13 +107,13 @@ async function soakAndDestroyOldZone(
         (await whyUnhealthy(zone)) ?? `clients may already use ${to}; point them back at ${zone} first`,
     );
   const next = { zone: to, facts: input.facts };
-  const soak = patched(STRICT_SOAK) ? { services: plan.services, soakMs: plan.soakMs } : {};
+  const soak = isPatched('strict-soak') ? { services: plan.services, soakMs: plan.soakMs } : {};
   await checkHealthUntil(operation, { ...next, ...soak }, soakUntil, (until) =>
     continueAsNewIfHistoryIsLong(operation, { plan, soakUntil: until }),
   );
   const destroyed = await confirmDestruction(operation, input, plan);
   // Check again, because the user may have taken days to answer.
-  if (destroyed && patched(RECHECKS)) await checkHealthUntil(operation, next, 0);
+  if (destroyed && isPatched('upgrade-looks-again')) await checkHealthUntil(operation, next, 0);
   if (destroyed)
     await operation.passCommitPoint(`the destruction of ${zone} has begun`, () =>
       runChildOperation(operation, destroy(input, zone)),
@@ -200,9 +195,6 @@ async function copyObjects(operation: Operation, { zone, to }: UpgradePlan, buck
   });
 }
 
-/** Patch id. Older runs ask about destroying the old zone without checking which DNS names still point at it. */
-const CHECKS_NAMES = 'upgrade-looks-at-names';
-
 /**
  * Asks whether to destroy the old zone. If the user approves while DNS names still point at that zone, asks again.
  *
@@ -218,7 +210,7 @@ async function confirmDestruction(
   const lost =
     clusterResources === undefined ? 'unknown, because the zone is not responding' : clusterResources.kept;
   const checkNames = async (): Promise<LiveDnsRecords> =>
-    patched(CHECKS_NAMES)
+    isPatched('upgrade-looks-at-names')
       ? operation.read['names.led']({ bucket, zone, names }, `checking which DNS names point at ${zone}`)
       : { names: [] };
   const next =
@@ -263,9 +255,6 @@ const RECOVERY_MS = 5 * MINUTE;
 const MIN_PAUSE_MS = 20_000;
 /** Longest pause between the checks of a healthy zone. A soak has about ten checks. */
 const MAX_PAUSE_MS = 5 * MINUTE;
-
-/** Patch id. Older runs do not check the zone's initial resources. */
-const WATCHES_RESOURCES = 'soak-watches-resources';
 
 /** A zone whose health is checked, and the inputs that it was created from. */
 interface Watched {
@@ -336,7 +325,7 @@ async function initialObjects(
   operation: Operation,
   { bucket, resources = [] }: ZoneFacts,
 ): Promise<readonly ObjectRef[]> {
-  if (resources.length === 0 || !patched(WATCHES_RESOURCES)) return [];
+  if (resources.length === 0 || !isPatched('soak-watches-resources')) return [];
   const digests = resources.map(({ digest }) => digest);
   return operation.read['resources.lasting']({ bucket, digests }, "reading the zone's initial resources");
 }

@@ -4,7 +4,6 @@ import {
   CancellationScope,
   condition,
   isCancellation,
-  patched,
   sleep,
   TemporalFailure,
 } from '@temporalio/workflow';
@@ -18,6 +17,7 @@ import {
 } from '../../domain/zone/state/health.ts';
 import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/automation/watch.ts';
 import { unhealthyInstanceKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
+import { isPatched } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { ZoneWatchState } from './watch-state.ts';
 
@@ -165,7 +165,8 @@ export class ZoneMonitor {
   #noteSilent({ silent }: ClusterHealth): void {
     const before = this.#silent;
     this.#silent = Object.values(silent).flat();
-    if (this.#silent.some((id) => !before.includes(id)) && patched('silence-asks-ec2')) this.#atEc2?.cancel();
+    if (this.#silent.some((id) => !before.includes(id)) && isPatched('silence-asks-ec2'))
+      this.#atEc2?.cancel();
   }
 
   async #watchCluster(seen: MachineStates): Promise<void> {

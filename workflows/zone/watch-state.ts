@@ -62,7 +62,7 @@ export const buildZoneWatchStatus = (
  * Publishes ZoneWatch's status, writing the memo only if it changed. A new run inherits the memo, not Current Details.
  *
  * The inherited memo may come from an older release. Rewording `because` or `unhealthy` therefore adds a command to the
- * replay of such a run, and needs `patched()`.
+ * replay of such a run, and needs `isPatched()`.
  */
 export function publishZoneWatchStatusIfChanged(watched: ZoneWatchStatus): void {
   if (JSON.stringify(workflowInfo().memo?.['watch']) !== JSON.stringify(watched))

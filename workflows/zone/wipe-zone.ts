@@ -5,16 +5,13 @@
  * 2. Delete the zone's schedules, then those resources. No undo.
  * 3. Verify that none remains.
  */
-import { patched } from '@temporalio/workflow';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
+import { isPatched } from '../patches.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { sweepForLeftoverResources } from '../runtime/undo.ts';
 import type { WipeZoneResult } from '../../domain/operations/zone.ts';
-
-/** Patch id. Older runs leave the zone's schedules in place. */
-const DELETES_SCHEDULES = 'wipe-deletes-schedules';
 
 export const wipeZone = (raw: unknown): Promise<WipeZoneResult> =>
   runOperation(operations.WipeZone, raw, {
@@ -27,7 +24,7 @@ export const wipeZone = (raw: unknown): Promise<WipeZoneResult> =>
     async apply(operation, { zone, environment }, found) {
       const lost = { zone, environment };
       operation.commit(`the remaining resources of ${zone} are being deleted`);
-      if (patched(DELETES_SCHEDULES))
+      if (isPatched('wipe-deletes-schedules'))
         await operation.mutate['schedules.remove']({ zone }, `deleting the schedules of ${zone}`);
       await operation.waitFor['zone.wiped'](lost, {
         what: `all resources tagged for ${zone} to be deleted`,

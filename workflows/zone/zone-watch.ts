@@ -14,8 +14,6 @@ import {
   continueAsNew,
   executeChild,
   ParentClosePolicy,
-  deprecatePatch,
-  patched,
   setWorkflowOptions,
   sleep,
   startChild,
@@ -43,6 +41,7 @@ import {
   type MachineStates,
   RETIRING_STATE,
 } from '../../domain/zone/state/witnesses.ts';
+import { isPatched, retirePatch } from '../patches.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
 import {
   pollMachineStates,
@@ -64,12 +63,12 @@ const MAX_EVENTS = 400;
 export const zoneWatch = async (raw: unknown): Promise<void> => {
   const first = parseZoneWatchState(raw);
   upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [first.zone] });
-  deprecatePatch('two-witnesses');
+  retirePatch('two-witnesses');
   const last = await watch(first);
   if (last !== undefined) await continueAsNew<typeof zoneWatch>(last);
 };
 
-/** ZoneWatch lives as long as its zone, so it auto-upgrades to each release. Changes to its commands need `patched()`. */
+/** ZoneWatch lives as long as its zone, so it auto-upgrades to each release. Changes to its commands need `isPatched()`. */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, zoneWatch);
 
 /** Monitors the zone for one run. Returns the input of the next run, or `undefined` once the zone is destroyed. */
@@ -98,14 +97,12 @@ async function watch(state: ZoneWatchState): Promise<ZoneWatchState | undefined>
     judged = withQuestionAboutFailure(state, judged);
     if (judged.ask !== undefined)
       state = await requestApproval(state, judged.ask, rewordForDisplay(judged.because ?? ''), seen);
-    if (judged.ask !== undefined && patched(KEEPS_ASKING))
+    if (judged.ask !== undefined && isPatched('watch-keeps-asking'))
       judged = { ...judged, againMs: untilNextQuestionMs(state) || 1 };
     state = await checkDriftWhenDue(state);
   }
   return state;
 }
-
-const ASKS_AFTER_FAILURE = 'watch-asks-after-failure';
 
 /** A failed replacement is not repeated by itself, but a user is asked about it for as long as the machine is down. */
 function withQuestionAboutFailure(
@@ -113,14 +110,19 @@ function withQuestionAboutFailure(
   judged: ReplacementDecision,
 ): ReplacementDecision {
   const ask = off.find((one) => isConfirmedDown(one) && one.instanceId in failed);
-  if (ask === undefined || judged.ask || judged.againMs !== undefined || !patched(ASKS_AFTER_FAILURE))
+  if (
+    ask === undefined ||
+    judged.ask ||
+    judged.againMs !== undefined ||
+    !isPatched('watch-asks-after-failure')
+  )
     return judged;
   return { ask, because: 'its last replacement failed' };
 }
 
 /** Replaces one machine while monitoring continues. Other failures are reported meanwhile, and their timers start. */
 async function replaceWhileMonitoring(state: ZoneWatchState, monitor: ZoneMonitor, off: DownMachine) {
-  if (!patched('looks-while-it-replaces')) {
+  if (!isPatched('looks-while-it-replaces')) {
     monitor.close();
     return (await replaceFailedMachine(state, off))(state);
   }
@@ -258,7 +260,7 @@ export async function replaceFailedMachine(
     if (new RegExp(`(was undone|was created) \\(.*${PREEMPTION_REASON}`).test(reasonOf(error)))
       return (then) => then;
     // Delay the first question by an hour: the operation that asks uses the workflow id that a manual repair needs.
-    const asked = patched(ASKS_AFTER_FAILURE) && { asked: off.instanceId, askedAt: Date.now() };
+    const asked = isPatched('watch-asks-after-failure') && { asked: off.instanceId, askedAt: Date.now() };
     // If a user has already started this replacement, it does not count toward the limit on automatic replacements.
     const isStartedByUser = error.name === 'WorkflowExecutionAlreadyStartedError';
     return (then) => ({
@@ -282,15 +284,12 @@ async function requestApproval(
   doubt: string,
   loss: Loss,
 ): Promise<ZoneWatchState> {
-  if (state.asked === off.instanceId && (untilNextQuestionMs(state) > 0 || !patched(KEEPS_ASKING)))
+  if (state.asked === off.instanceId && (untilNextQuestionMs(state) > 0 || !isPatched('watch-keeps-asking')))
     return state;
   const { type, options, remembered } = repairOf(state, off, loss, doubt);
   await startChild(type, options).catch(activityFailureReason);
   return { ...state, ...remembered, asked: off.instanceId, askedAt: Date.now() };
 }
-
-/** Patch id. Older runs ask once about a machine. */
-const KEEPS_ASKING = 'watch-keeps-asking';
 
 /** The question is open for an hour, and its operation needs a moment to end. */
 const untilNextQuestionMs = ({ askedAt = 0 }: ZoneWatchState): number =>

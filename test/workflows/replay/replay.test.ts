@@ -37,7 +37,7 @@ function assertReplayed(
     histories.map(({ release, name }) => `${release}/${name}`).toSorted(),
   );
   const broken = [...errors].filter(([, error]) => error !== undefined);
-  assert.deepEqual(broken, [], 'running operations would break; put the change behind patched()');
+  assert.deepEqual(broken, [], 'running operations would break; put the change behind isPatched()');
 }
 
 test('recorded toy operations replay, for every outcome', async () => {

@@ -1,12 +1,9 @@
 /** Starts the new pods of a release in batches. Each batch waits until the one before it is ready. */
-import { patched } from '@temporalio/workflow';
 import type { TrialSizes } from '../../../activities/application/running-release.ts';
 import type { DeploymentChange, Release } from '../../../domain/applications/release.ts';
 import { batchSizesOf } from '../../../domain/plans/application/batches.ts';
 import type { ReleasePlan } from '../../../domain/plans/application/plan.ts';
-
-/** Patch id. Older runs start all pods at once. */
-const STARTS_IN_BATCHES = 'deployments-start-in-batches';
+import { isPatched } from '../../patches.ts';
 
 export class ReleaseBatches {
   readonly #release: Release;
@@ -21,7 +18,7 @@ export class ReleaseBatches {
       )
       .filter(([, { length }]) => length > 1);
     this.#release = release;
-    this.#sizes = new Map(sizes.length > 0 && patched(STARTS_IN_BATCHES) ? sizes : []);
+    this.#sizes = new Map(sizes.length > 0 && isPatched('deployments-start-in-batches') ? sizes : []);
   }
 
   /** The sizes of the trials after one more batch on the way to `wanted`. */
