@@ -89,10 +89,13 @@ function isRouted({ computer, elasticCidr, nameServerCidr }: SandboxAddresses): 
 
 function readRoutes(): { network: number; mask: number }[] {
   const rows = readFileSync('/proc/net/route', 'utf8').trim().split('\n').slice(1);
-  return rows.map((row) => {
-    const fields = row.split('\t');
-    return { network: fromKernel(fields[1]), mask: fromKernel(fields[7]) };
-  });
+  return (
+    rows
+      .map((row) => row.split('\t'))
+      // An unreachable route has no device. The guard of a sandbox that was deleted must not block its index.
+      .filter(([device]) => device !== '*')
+      .map((fields) => ({ network: fromKernel(fields[1]), mask: fromKernel(fields[7]) }))
+  );
 }
 
 const fromDotted = (address: string): number =>

@@ -16,6 +16,7 @@ import {
   type Network,
   type ObservableNetwork,
 } from './network/model.ts';
+import { guardVpcRanges } from './network/host-guard.ts';
 import { openNetwork } from './network/network.ts';
 import {
   readSandboxProxySettings,
@@ -110,6 +111,7 @@ async function openSandboxNetwork(state: SandboxState): Promise<ObservableNetwor
   const awsEndpoint = { host: endpoint.hostname, port: Number(endpoint.port) };
   const network = await openNetwork({ addresses, awsEndpoint, temporal });
   closers.push(() => network.destroy());
+  await guardVpcRanges(addresses.index, network);
   return network;
 }
 

@@ -1,13 +1,19 @@
 /** Tears down the sandbox, using its state file and a scan of the host, and verifies that nothing is left. */
 import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { isAnySandboxIndexReserved, releaseSandboxIndex, reservedSandboxIndex } from './addresses.ts';
+import {
+  isAnySandboxIndexReserved,
+  releaseSandboxIndex,
+  reservedSandboxIndex,
+  sandboxAddresses,
+} from './addresses.ts';
 import { SandboxError } from './errors.ts';
 import { restoreKernelLimits } from './kernel-limits.ts';
 import { findLeftoverSandboxResources } from './leftovers.ts';
 import { loopDevicesInFolder } from './machines/loop-devices.ts';
 import { destroySandboxResources } from './machines/cleanup.ts';
 import { machinesFolder } from './machines/disk.ts';
+import { unguardHost } from './network/host-guard.ts';
 import { terminateProcesses, findSandboxProcesses } from './processes.ts';
 import { readSandboxState, sandboxHome } from './state.ts';
 import { withLock } from '../toolchain/lock.ts';
@@ -68,6 +74,7 @@ export async function stopSandboxWhileHoldingLock(home: string): Promise<boolean
     if (!KEPT.includes(entry)) rmSync(join(home, entry), { recursive: true, force: true });
   }
   if (!isRoot) return found;
+  if (index !== undefined) await unguardHost(sandboxAddresses(index));
   releaseSandboxIndex(home);
   if (!isAnySandboxIndexReserved()) restoreKernelLimits();
   return found;

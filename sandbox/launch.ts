@@ -16,6 +16,8 @@ const POLL_MS = 100;
  */
 const READY_TIMEOUT_MS = 600_000;
 const LOG_TAIL_CHARACTERS = 1_500;
+/** Otherwise an AWS SDK can ask the host's own metadata service, and Temporal asks its makers for a newer version. */
+const STAY_LOCAL = { AWS_EC2_METADATA_DISABLED: 'true', TEMPORAL_VERSION_CHECK_DISABLED: '1' };
 
 export async function launchService(
   service: SandboxService,
@@ -31,7 +33,7 @@ export async function launchService(
     const child = spawn(command, args, {
       cwd: context.home,
       detached: true,
-      env: { ...process.env, ...env, [PROCESS_MARKER_VARIABLE]: context.home },
+      env: { ...process.env, ...STAY_LOCAL, ...env, [PROCESS_MARKER_VARIABLE]: context.home },
       stdio: ['ignore', output, output],
     });
     await once(child, 'spawn');

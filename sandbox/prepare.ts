@@ -9,6 +9,7 @@ import { SOURCE_IMAGE_OWNER } from './aws/ec2/images.ts';
 import type { SimulatedAwsProfileName } from './aws/proxy/profiles.ts';
 import { LIGHT_SANDBOX_INDEX, sandboxAddresses, choosePorts, reserveSandboxIndex } from './addresses.ts';
 import { raiseKernelLimits } from './kernel-limits.ts';
+import { guardHost } from './network/host-guard.ts';
 import { TEMPORAL_SERVICE_ADDRESS } from './network/model.ts';
 import { SANDBOX_ENVIRONMENT } from './settings.ts';
 import {
@@ -43,6 +44,7 @@ export async function prepareSandbox(
 ): Promise<void> {
   const index = light ? LIGHT_SANDBOX_INDEX : await reserveSandboxIndex(home);
   if (!light) raiseKernelLimits();
+  if (!light) await guardHost(sandboxAddresses(index));
   const addresses = { ...sandboxAddresses(index), ...(light && { computer: LOOPBACK }) };
   const ports = await choosePorts(
     ['aws', 'temporal', 'temporalUi', 'moto', 's3', 'zoneProxy', 'workerMetrics'],

@@ -9,5 +9,8 @@ export function resetAwsEnvironment(env: NodeJS.ProcessEnv = process.env): void 
   env['AWS_EC2_METADATA_DISABLED'] = 'true';
 }
 
+// Every Temporal server would otherwise ask version-info.temporal.io for a newer version when it starts.
+process.env['TEMPORAL_VERSION_CHECK_DISABLED'] = '1';
+
 // Child processes of tests import fixtures too, and must keep the variables that the test gave them.
 if (process.argv[1]?.endsWith('.test.ts')) resetAwsEnvironment();

@@ -23,6 +23,8 @@ export interface ServeSettings {
 const DYNAMIC_CONFIG = [
   'frontend.ListWorkersEnabled=true',
   'frontend.WorkerHeartbeatsEnabled=true',
+  // The version is pinned, so there is no reason to ask Temporal's makers for a newer one.
+  'frontend.enableServerVersionCheck=false',
   'history.workflowIdReuseMinimalInterval="0s"',
 ];
 

@@ -50,7 +50,7 @@ export async function schemaOfProgram(program: string): Promise<Schema | undefin
     {
       name: 'temporal',
       command: [program, 'server', 'start-dev', ...flags, '--sqlite-pragma=journal_mode=wal'],
-      env: process.env,
+      env: { ...process.env, TEMPORAL_VERSION_CHECK_DISABLED: '1' },
       ready: () => acceptsConnections(address),
     },
     () => {},

@@ -127,7 +127,7 @@ export const TEMPORAL_SERVICE_ADDRESS = '198.18.255.2';
 export const ROOT_NAME_SERVER_ADDRESS = '198.18.255.53';
 /** The recursive resolver to which each VPC's DNS addresses (169.254.169.253 and CIDR base + 2) are forwarded. */
 export const RESOLVER_SERVICE_ADDRESS = '198.18.255.54';
-/** The block that holds the simulated internet's service addresses. The host has no route to it. */
+/** The block that holds the simulated internet's service addresses. The host's route to it is `unreachable`. */
 export const SERVICE_CIDR = '198.18.255.0/24';
 
 /**

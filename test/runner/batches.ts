@@ -14,7 +14,7 @@ export interface FileBatch {
 
 /** These bring up sandboxes of their own and mostly wait. They run beside the unit tests, but not beside each other. */
 export const SMALL_SANDBOX_FILES =
-  /^test\/sandbox\/(dns|kernel-limits|kill|machines|metadata|network|network-traffic|supervisor)\.test\.ts$/;
+  /^test\/sandbox\/(dns|kernel-limits|kill|machines|metadata|network|network-traffic|no-way-out|supervisor)\.test\.ts$/;
 
 /** A file belongs to the first entry that matches. Long batches come first, so that the run does not end with one. */
 const BATCHED = [

@@ -94,7 +94,8 @@ const checkXml = (check: HealthCheck): XmlObject => ({
 export async function probeHealthCheck(store: Route53Store, check: HealthCheck): Promise<boolean> {
   const records = store.served().flatMap((zone) => zone.records);
   const [address] = records.find(({ name, type }) => name === check.domain && type === 'A')?.values ?? [];
-  const isUp = address !== undefined && (await acceptsConnection(address, check.port));
+  const isUp =
+    address !== undefined && store.isLocalAddress(address) && (await acceptsConnection(address, check.port));
   check.against = isUp === check.isHealthy ? 0 : check.against + 1;
   if (check.against < check.threshold) return false;
   check.isHealthy = isUp;

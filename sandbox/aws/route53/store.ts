@@ -1,5 +1,7 @@
 /** Hosted zones, their records, delegation sets and changes. */
 import { randomInt } from 'node:crypto';
+import { isIPv4 } from 'node:net';
+import { cidrContains } from '../../network/addresses.ts';
 import type { SandboxAddresses } from '../../network/model.ts';
 import { AwsError } from '../proxy/call.ts';
 
@@ -77,6 +79,13 @@ export class Route53Store {
 
   constructor(addresses: SandboxAddresses) {
     this.#addresses = addresses;
+  }
+
+  /** Whether an address is loopback or on the sandbox's internet. Packets for any other would leave the host. */
+  isLocalAddress(address: string): boolean {
+    const { elasticCidr, nameServerCidr } = this.#addresses;
+    const blocks = [elasticCidr, nameServerCidr, '127.0.0.0/8'];
+    return isIPv4(address) && blocks.some((block) => cidrContains(block, `${address}/32`));
   }
 
   /** Creates a delegation set with four dedicated name servers. */
