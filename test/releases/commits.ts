@@ -5,7 +5,8 @@ export const RELEASE_COMMITS = {
   '0.3.0': '3f1abddae289c55c9d6c7ef72053b64e5ae4cf71',
   '0.4.0': 'f2d30551b737093e711d631bddcd8e818ff81304',
   '0.5.0': '275027642b51f3c89385c76b94976607cc560fb5',
+  '0.6.0': 'd8863e79a88b3a2ec6f7cf5dee0809eefabcca22',
 } as const;
 
 /** The commit from which passes of the gate count for the next release. Name it once the release's features are complete. */
-export const RELEASE_CANDIDATE: string | undefined = 'c93790658b63c61840299d683d3730a099366c89';
+export const RELEASE_CANDIDATE: string | undefined = undefined;

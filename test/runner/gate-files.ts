@@ -221,6 +221,7 @@ export const GATE_FILES = {
     'test/system/upgrade-from-0.3.0.test.ts': 8,
     'test/system/upgrade-from-0.4.0.test.ts': 12.8,
     'test/system/upgrade-from-0.5.0.test.ts': 19.3,
+    'test/system/upgrade-from-0.6.0.test.ts': 27,
     'test/system/stock-host.test.ts': 28.1,
     'test/system/container-demo.test.ts': 1.3,
     'test/faults/hostile.test.ts': 4.8,

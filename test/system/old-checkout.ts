@@ -23,6 +23,7 @@ const RELEASES = {
   '0.3.0': { packages: [], kubernetes: '1.34.3' },
   '0.4.0': { packages: [], kubernetes: '1.34.3' },
   '0.5.0': { packages: [], kubernetes: '1.34.3' },
+  '0.6.0': { packages: [], kubernetes: '1.34.3' },
 } as const;
 
 export type Release = keyof typeof RELEASES;
