@@ -1,13 +1,11 @@
 /** The reasons to keep an underused node. They are checked before its removal is decided, and throughout its drain. */
 import type { V1Node, V1PersistentVolume, V1Pod } from '@kubernetes/client-node';
-import { needsEviction } from '../../domain/zone/kubernetes/pods.ts';
-import { dataStoredOnNode } from '../cloud/kubernetes/persistent-volumes.ts';
+import { isPodFinished, needsEviction } from '../../domain/zone/kubernetes/pods.ts';
+import { dataHeldByNode, isDisposable, SAFE_TO_EVICT, writtenHostPaths } from '../cloud/kubernetes/persistent-volumes.ts';
 import { summarizePod } from '../cloud/kubernetes/pods.ts';
 import { servicePlacementLabelKey } from '../../domain/zone/spec/node-labels.ts';
 
 /** Charts already set these annotations for Kubernetes' Cluster Autoscaler and for Karpenter. */
-const SAFE_TO_EVICT = 'cluster-autoscaler.kubernetes.io/safe-to-evict';
-const SAFE_TO_EVICT_VOLUMES = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
 const DO_NOT_DISRUPT = 'karpenter.sh/do-not-disrupt';
 const SCALE_DOWN_DISABLED = 'cluster-autoscaler.kubernetes.io/scale-down-disabled';
 
@@ -21,7 +19,9 @@ const isPinned = ({ spec }: V1Pod, service: string): boolean =>
 export function whyPodKeepsNode(pod: V1Pod): string | undefined {
   const view = summarizePod(pod);
   const { [SAFE_TO_EVICT]: safeToEvict, [DO_NOT_DISRUPT]: doNotDisrupt } = pod.metadata?.annotations ?? {};
-  if (!needsEviction(view)) return undefined;
+  if (isPodFinished(view)) return undefined;
+  const [data] = dataHeldByNode('', [pod], []);
+  if (!needsEviction(view)) return data && `it holds the ${data.what}`;
   if (view.controller === undefined) return `no controller would recreate ${view.pod}`;
   if (view.service && isPinned(pod, view.service)) return `service ${view.service} is placed on it`;
   if (doNotDisrupt === 'true') return `${view.pod} is annotated with ${DO_NOT_DISRUPT}`;
@@ -31,14 +31,13 @@ export function whyPodKeepsNode(pod: V1Pod): string | undefined {
   return whyVolumesKeepNode(pod, view.pod);
 }
 
+/** A scale-down is never urgent, so it also spares the temporary files of a pod. */
 function whyVolumesKeepNode(pod: V1Pod, name: string): string | undefined {
-  const disposable = pod.metadata?.annotations?.[SAFE_TO_EVICT_VOLUMES]?.split(',').map((one) => one.trim());
-  const volumes = (pod.spec?.volumes ?? []).filter((one) => !disposable?.includes(one.name));
+  const volumes = (pod.spec?.volumes ?? []).filter((one) => !isDisposable(pod, one.name));
   if (volumes.some(({ emptyDir }) => emptyDir && emptyDir.medium !== 'Memory'))
     return `it holds an emptyDir volume of ${name}`;
-  const withoutDisposable = Object.assign({}, pod, { spec: Object.assign({}, pod.spec, { volumes }) });
-  const [path] = dataStoredOnNode('', [withoutDisposable], []);
-  return path && `it holds the ${path}`;
+  const path = writtenHostPaths(pod).find(({ volume }) => !isDisposable(pod, volume));
+  return path && `it holds the ${path.what}`;
 }
 
 export function whyNodeItselfStays(
@@ -47,6 +46,6 @@ export function whyNodeItselfStays(
 ): string | undefined {
   if ([SCALE_DOWN_DISABLED, DO_NOT_DISRUPT].some((key) => metadata?.annotations?.[key] === 'true'))
     return 'its scale-down is disabled by an annotation';
-  const [volume] = dataStoredOnNode(metadata?.name ?? '', [], volumes);
-  return volume && `it holds ${volume}`;
+  const [data] = dataHeldByNode(metadata?.name ?? '', [], volumes);
+  return data && `it holds ${data.what}`;
 }

@@ -13,6 +13,7 @@ import {
   LOCK_MANAGER_WORKFLOW_TYPE,
   type LockReply,
   type LockReleaseRequest,
+  type PassingRepair,
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
 import { FRONT_LENGTH, queueCheckSlowdown } from '../../domain/lock/waiting-list.ts';
@@ -23,12 +24,15 @@ import { terminateIfFromFirstRelease } from '../compat/old-lock-manager.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { staleOperationDetector } from './temporal-namespace.ts';
-import { preemptHolders } from './preemption.ts';
+import { getOperationLiveness } from './operation-liveness.ts';
+import { passOrPreemptHolders } from './preemption.ts';
 import { scaleUpMutations } from './scale-up-mutations.ts';
 import type { UrgentWaits } from '../../domain/lock/urgency.ts';
 
 /** How often the first operations in the queue recheck their requests, in poll intervals: 20 s by default. */
 const QUEUE_CHECK_POLLS = 10;
+/** A holder lets a repair pass within seconds, so a repair's first checks come sooner. */
+const QUICK_REPAIR_ATTEMPTS = 3;
 
 /** Activities that an operation uses to talk to its zone's lock manager. */
 export const lockRequestMutations = (
@@ -50,17 +54,19 @@ export const lockRequestMutations = (
         await notifyHolderChange(temporal, request, requestStatus);
     } else {
       const holding = await rejectStaleOperation({ s3 }, temporal, bucket, request);
-      const revokes = await preemptHolders(temporal, holding, request, urgentWaits);
+      const { revokes, passes } = await passOrPreemptHolders(temporal, holding, request, urgentWaits);
       // The lock manager does not notice by itself that a holder has begun to allow scale-ups.
       const mayShareLease = request.isScaleUp && holderAllowingScaleUps(holding.holders);
-      if (revokes.length > 0)
-        await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, { ...request, revokes });
+      const news = { ...(revokes.length > 0 && { revokes }), ...(passes.length > 0 && { passes }) };
+      if (Object.keys(news).length > 0)
+        await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, { ...request, ...news });
       else if (requestStatus?.inLine === true && !mayShareLease)
         await notifyHolderChange(temporal, request, requestStatus);
       else await signalLockManager(temporal, request.zone, LOCK_MANAGER_MESSAGES.ask, request);
     }
     const position = request.interrupts ? 0 : (requestStatus?.position ?? 0);
-    const delayMs = Math.round(QUEUE_CHECK_POLLS * pollMs * queueCheckSlowdown(position));
+    const polls = request.repairs && attempt <= QUICK_REPAIR_ATTEMPTS ? 1 : QUEUE_CHECK_POLLS;
+    const delayMs = Math.round(polls * pollMs * queueCheckSlowdown(position));
     throw new NotYet(`waiting for the lock on zone "${request.zone}"`, delayMs);
   }),
 
@@ -75,6 +81,15 @@ export const lockRequestMutations = (
       revokes: [operation],
     });
     throw new NotYet(`waiting for the lock on zone "${zone}" to be released`, pollMs);
+  }),
+
+  /** Waits until a repair that passes the lock holder has ended. Returns true if the repair has succeeded. */
+  'keeper.waitForRepair': asActivity('wait for a repair', async (repair: PassingRepair): Promise<boolean> => {
+    const { operation, workflowId, firstRunId, machine } = repair;
+    const life = (await getOperationLiveness(temporal, [{ ...repair, type: 'NodeReplace' }])).get(operation);
+    if (life === 'at work') throw new NotYet(`"${workflowId}" is repairing ${machine}`, pollMs);
+    if (life === 'lost') return false;
+    return (await temporal.workflow.getHandle(workflowId, firstRunId).describe()).status.name === 'COMPLETED';
   }),
 
   /** Tells the lock manager that the operation is about to end and no longer needs its lease. */

@@ -1,7 +1,8 @@
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import type { Explanation } from '../../domain/explain.ts';
-import { holdsLock, type LockRequest, type LockState } from '../../domain/lock/leases.ts';
-import { LOCK_MANAGER_MESSAGES, type LockReply } from '../../domain/lock/messages.ts';
+import { holdsLock, type LockHolder, type LockRequest, type LockState } from '../../domain/lock/leases.ts';
+import { LOCK_MANAGER_MESSAGES, passingRepairText, type LockReply, type PassingRepair } from '../../domain/lock/messages.ts';
+import { mayPass, mustAgreeToPass } from '../../domain/lock/precedence.ts';
 import { scopesConflict } from '../../domain/lock/scope.ts';
 import { losesLease, shouldPreempt, URGENT_WAITS, type UrgentWaits } from '../../domain/lock/urgency.ts';
 import { temporalNow } from '../runtime/clock.ts';
@@ -13,40 +14,59 @@ interface HolderState {
   readonly toldAt?: number;
   /** The holder's open question or pause at the last preemption signal. Signalling on every attempt would fill its history. */
   readonly toldDuring?: string;
+  /** Set once the holder has been asked to let a repair pass. */
+  readonly wasAskedToLetPass?: true;
 }
 
-/** Signals the lock holders that an urgent request preempts. Returns the operations whose lease must be revoked. */
-export async function preemptHolders(
+/** What an urgent request tells the lock manager about the holders. */
+export type HolderFindings = Required<Pick<LockRequest, 'revokes' | 'passes'>>;
+
+/** Asks the lock holders to let a repair pass, and signals the holders that an urgent request preempts. */
+export async function passOrPreemptHolders(
   temporal: Client,
   holding: LockState,
   request: LockRequest,
   waits: UrgentWaits = URGENT_WAITS,
-): Promise<string[]> {
-  if (request.interrupts === undefined || !request.wait || holdsLock(holding, request)) return [];
+): Promise<HolderFindings> {
+  const found: HolderFindings = { revokes: [], passes: [] };
+  if (request.interrupts === undefined || !request.wait || holdsLock(holding, request)) return found;
   const holders = holding.holders.filter((one) => holdsLock(holding, one) && scopesConflict(one, request));
-  if (holders.some(({ workflowId }) => workflowId === request.under)) return [];
+  if (holders.some(({ workflowId }) => workflowId === request.under)) return found;
   const details = lastHeartbeatDetails() as { readonly holders?: Record<string, HolderState> } | undefined;
   const [seen, nowMs]: [Record<string, HolderState>, number] = [{}, temporalNow()];
-  const revokes: string[] = [];
-  for (const { operation, workflowId, interrupts } of holders) {
+  for (const holder of holders) {
+    const { operation, workflowId, interrupts } = holder;
     const before = (seen[operation] = details?.holders?.[operation] ?? { since: nowMs });
     const handle = temporal.workflow.getHandle(workflowId);
+    const send = (message: LockReply): Promise<void> => handle.signal(LOCK_MANAGER_MESSAGES.answer, message);
     try {
       const status = (await handle.describe()).memo?.['explain'] as Explanation | undefined;
-      if (
-        !status ||
-        !shouldPreempt({ ...status, interrupts }, request, { waitedMs: nowMs - before.since, nowMs }, waits)
-      )
+      const repair = repairThatPasses(request, holder);
+      if (repair && status?.waits.some(({ what }) => what === passingRepairText(repair))) {
+        found.passes.push(operation);
         continue;
+      }
+      if (repair && !before.wasAskedToLetPass) {
+        await send({ operation, kind: 'let pass', repair });
+        seen[operation] = { ...before, wasAskedToLetPass: true };
+      }
+      const times = { waitedMs: nowMs - before.since, nowMs };
+      if (!status || !shouldPreempt({ ...status, interrupts }, request, times, waits)) continue;
       const toldDuring = status.question?.id ?? status.paused?.since ?? '';
-      const message: LockReply = { operation, kind: 'make way', to: request.workflowId };
-      if (toldDuring !== before.toldDuring) await handle.signal(LOCK_MANAGER_MESSAGES.answer, message);
-      seen[operation] = { toldAt: nowMs, ...before, toldDuring };
-      if (losesLease(status, request, nowMs - (before.toldAt ?? nowMs), waits)) revokes.push(operation);
+      if (toldDuring !== before.toldDuring) await send({ operation, kind: 'make way', to: request.workflowId });
+      seen[operation] = { toldAt: nowMs, ...seen[operation], toldDuring };
+      if (losesLease(status, request, nowMs - (before.toldAt ?? nowMs), waits)) found.revokes.push(operation);
     } catch (error) {
       if (!(error instanceof WorkflowNotFoundError)) throw error;
     }
   }
   sendHeartbeat({ ...details, holders: seen });
-  return revokes;
+  return found;
+}
+
+/** Returns `undefined` if the holder need not wait: a release goes on beside the restart of a machine that it can do without. */
+function repairThatPasses(request: LockRequest, holder: LockHolder): PassingRepair | undefined {
+  const { repairs, operation, workflowId, firstRunId } = request;
+  if (!repairs || !mayPass(request, holder) || !(repairs.isNeeded ?? mustAgreeToPass(holder))) return undefined;
+  return { ...repairs, operation, workflowId, firstRunId };
 }

@@ -28,7 +28,7 @@ import {
 import type { NoInput } from '../iam/account-queries.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { temporalNow } from '../runtime/clock.ts';
-import { dataStoredOnNode, volumesByClaim } from '../cloud/kubernetes/persistent-volumes.ts';
+import { dataHeldByNode, dataStoredOnNode, volumesByClaim } from '../cloud/kubernetes/persistent-volumes.ts';
 import {
   budgetsMatchingPod,
   type DisruptionBudgetView,
@@ -81,7 +81,7 @@ export const nodeQueries = (access: KubernetesAccess) => {
           ),
           ...(restarts.length > 0 && { restarts }),
           ...(summary.services.length > 0 && { standIns: await expectedSurgePods(cluster(), pods, budgets) }),
-          ...(stored.length > 0 && { stored }),
+          ...(stored.length > 0 && { stored, data: dataHeldByNode(plan.node, pods, volumes.items) }),
         };
       },
     ),

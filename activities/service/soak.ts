@@ -29,6 +29,9 @@ const MIN_FAILED_PROBES = 3;
 /** Longer than a router needs to check an instance again and report it, as after a short fault of the network. */
 const LOST_BY_ROUTER_MS = 5_000;
 
+/** A longer break between two checks does not count as a time of health: the border or the API server may have been down. */
+const UNWATCHED_MS = 45_000;
+
 /** The range holds the instances that have been healthy. It can be empty. */
 export interface ReleaseWatch extends ServiceInstanceRange {
   readonly zone: string;
@@ -119,6 +122,8 @@ class Soak {
     const isWatched = ({ number }: InstancePod): boolean =>
       watch.templateHash !== undefined || (number >= first && number < first + count);
     const pods = all.filter((pod) => isWatched(pod) && !isEvicted(pod));
+    if (progress.probedAt > 0 && temporalNow() - progress.probedAt > UNWATCHED_MS)
+      this.#startAgain('no border could watch it for a while');
     const isFirstCheck = Object.keys(progress.seen).length === 0;
     for (const pod of pods) await this.#judge(pod, isFirstCheck);
     const routing = await readServiceRouting(this.#access.discovery, service);

@@ -10,7 +10,9 @@ import {
   withRotationProgress,
   withStepDependencies,
   withoutManifestEntries,
+  withWriter,
   withZoneState,
+  type ManifestClaim,
   type ManifestEntry,
   type MigrationResult,
   type RotationProgress,
@@ -107,22 +109,15 @@ export const manifestMutations = (
       },
     ),
 
-    /** Makes the operation the manifest's only writer besides `sharedWith`, and sets the zone's state. */
+    /** Makes the operation the manifest's only writer, apart from those whose lease it shares, and sets the zone's state. */
     'manifest.hold': asActivity(
       'take ownership of the zone manifest',
-      async ({
-        state,
-        operation,
-        at,
-        sharedWith,
-        ...name
-      }: ManifestChange & Pick<ZoneManifest, 'state' | 'sharedWith'>) => {
-        const { manifest, etag } = await readManifestOrThrow(s3, name, signalOf());
+      async ({ bucket, key, ...claim }: ManifestChange & ManifestClaim) => {
+        const { manifest, etag } = await readManifestOrThrow(s3, { bucket, key }, signalOf());
         // Other operations cannot run on a zone that is being created or destroyed.
-        if (state === 'active') assertZoneActive(manifest);
-        if (state === 'destroying') await requireNoDnsTraffic(name.bucket, manifest);
-        const held = { ...withZoneState(manifest, state, at), operation, sharedWith };
-        await replace(name, held, etag);
+        if (claim.state === 'active') assertZoneActive(manifest);
+        if (claim.state === 'destroying') await requireNoDnsTraffic(bucket, manifest);
+        await replace({ bucket, key }, withWriter(manifest, claim), etag);
       },
     ),
 

@@ -11,6 +11,8 @@ export const serviceLockSchema = z.object({
   operation: z.string().min(1),
   /** Set for a join of worker nodes. */
   joins: z.literal(true).optional(),
+  /** Set for a repair that passes the other holders. It writes the zone manifest, and where services run. */
+  repairs: z.literal(true).optional(),
 });
 export type ServiceLock = z.output<typeof serviceLockSchema>;
 
@@ -56,7 +58,7 @@ const isServiceStateKey = (key: string): boolean =>
 
 /** Whether a lock allows writing an object of its zone. A join and a service operation never write the same object. */
 export const lockCoversKey = ({ turn }: Fence, key: string): boolean =>
-  turn === undefined || (turn.joins ? !isServiceStateKey(key) : isServiceStateKey(key));
+  turn === undefined || turn.repairs === true || (turn.joins ? !isServiceStateKey(key) : isServiceStateKey(key));
 
 /**
  * Whether two fencing tokens are equal. Compares more than the number, which could repeat after a zone store restore.

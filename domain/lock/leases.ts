@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { isAdoptZoneRequest } from './epoch.ts';
 import { isSameFence, leaseSchema, serviceLockSchema, type Fence, type ServiceLock } from './fence.ts';
+import { mayPass, mustAgreeToPass } from './precedence.ts';
 import { scopesConflict, lockedPartOf, lockScopeSchema, type LockScope } from './scope.ts';
 import { withHolders } from '../compat/stored-documents.ts';
 import { declareStoredFormat } from '../store/formats.ts';
@@ -32,6 +33,8 @@ const holderSchema = participantSchema.extend({
   over: z.string().optional(),
   /** Whether scale-ups may share the holder's lease, and when the holder said so, ISO 8601. */
   scaleUps: z.object({ allowed: z.boolean(), at: z.string() }).optional(),
+  /** Set for a repair that passes the other holders. */
+  isPassing: z.literal(true).optional(),
 });
 export type LockHolder = z.output<typeof holderSchema>;
 
@@ -49,6 +52,12 @@ export const lockRequestSchema = participantSchema.extend({
   urgent: z.literal(true).optional(),
   /** The preempted operations that have not released the lock in time, and so lose their lease. */
   revokes: z.array(z.string()).optional(),
+  /** Set for the repair of a machine. It is needed if no other machine of its role can do its work. */
+  repairs: z
+    .object({ machine: z.string(), isRestart: z.literal(true).optional(), isNeeded: z.literal(true).optional() })
+    .optional(),
+  /** The lock holders that have agreed to wait while this repair runs. */
+  passes: z.array(z.string()).optional(),
 });
 export type LockRequest = z.output<typeof lockRequestSchema>;
 
@@ -133,6 +142,7 @@ export function nextLockState(
     if (!holding.holders.some(isRunning)) return { ...holding, number, operation: '', since: at };
     return (
       endTurns(holding, findings) ??
+      admitPassingRepair(holding, queued, findings) ??
       admitScaleUp(holding, queued, findings) ??
       admitRequests(holding, queued, at)
     );
@@ -195,10 +205,36 @@ function admitScaleUp(
   const running = holding.holders.filter(({ operation }) => lives.get(operation) === 'at work');
   const waiting = requests.filter((request) => !holdsLock(holding, request));
   const [owner, request] = [holderAllowingScaleUps(running), waiting.find((one) => one.isScaleUp)];
-  if (!owner || !request || running.some((one) => one.isScaleUp)) return undefined;
+  if (!owner || !request || running.some((one) => one.isScaleUp ?? one.isPassing)) return undefined;
   if (waiting.some((one) => one.interrupts === 'any' && scopesConflict(one, owner))) return undefined;
   const holder = { ...asHolder(request), ...shareOf(owner, at), isScaleUp: true as const };
   return { ...holding, holders: [...holding.holders, holder] };
+}
+
+/** Lets a repair run under the lease of the holders that it passes. Beside service locks, it gets a turn of its own. */
+function admitPassingRepair(
+  holding: LockState,
+  requests: readonly LockRequest[],
+  { lives, at }: LockObservations,
+): LockState | undefined {
+  const hasEnded = ({ operation }: LockHolder): boolean => lives.get(operation) === 'ended';
+  const letsPass = (holder: LockHolder, request: LockRequest): boolean =>
+    lives.get(holder.operation) === 'at work' &&
+    mayPass(request, holder) &&
+    (!mustAgreeToPass(holder) || request.passes?.includes(holder.operation) === true);
+  const request = requests.find(
+    (one) =>
+      one.repairs &&
+      !holdsLock(holding, one) &&
+      holding.holders.every((holder) => hasEnded(holder) || letsPass(holder, one)),
+  );
+  if (request === undefined) return undefined;
+  const hasTurns = holding.holders.some(({ turn }) => turn !== undefined);
+  const turns = holding.turns + Number(hasTurns);
+  const own = hasTurns && { turn: { number: turns, operation: request.operation, repairs: true as const }, since: at };
+  // A repair is tried without end, and its earlier attempts must not fill the list.
+  const others = holding.holders.filter((holder) => !(holder.isPassing && hasEnded(holder)));
+  return { ...holding, turns, holders: [...others, { ...asHolder(request), ...own, isPassing: true }] };
 }
 
 const asHolder = ({ operation, workflowId, firstRunId, type, interrupts }: LockRequest): LockHolder => ({

@@ -49,7 +49,15 @@ export type LockReply =
   | { readonly operation: string; readonly kind: 'refused'; readonly by: LockBlocker }
   | { readonly operation: string; readonly kind: 'in line'; readonly by: LockBlocker }
   /** Preempts a holder. `to` is the workflow id of the urgent operation. */
-  | { readonly operation: string; readonly kind: 'make way'; readonly to: string };
+  | { readonly operation: string; readonly kind: 'make way'; readonly to: string }
+  /** Asks a holder to wait while a repair runs. */
+  | { readonly operation: string; readonly kind: 'let pass'; readonly repair: PassingRepair };
+
+export type PassingRepair = Pick<LockRequest, 'operation' | 'workflowId' | 'firstRunId'> & NonNullable<LockRequest['repairs']>;
+
+/** What a holder shows as its wait. The repair reads this text to learn that the holder lets it pass. */
+export const passingRepairText = ({ machine, operation }: PassingRepair): string =>
+  `the repair of ${machine} (${operation})`;
 
 /** The result of the `standing` query: an operation's position in the queue. */
 export interface QueuePosition {

@@ -1,19 +1,17 @@
 /**
  * How an urgent operation preempts the lock holder. The holder gets a signal, and then ends as after an abort, or takes its
  * question's default. If it still has the lock some minutes later, a restore or a repair revokes its lease.
+ * `precedence.ts` says which request preempts which holder.
  */
 import { MINUTE } from '../durations.ts';
 import type { Explanation } from '../explain.ts';
+import type { AutomaticRepair } from '../operations/repair.ts';
 import type { LockRequest, OperationLiveness } from './leases.ts';
+import { lockRule, requestKindOf, type ClassifiedRequest } from './precedence.ts';
 
 export const PREEMPTION_REASON = 'urgent work needs the zone lock';
 
 const RESTORE_TYPES: readonly string[] = ['EtcdRestore', 'RestoreObjects'];
-
-const SERVICE_TYPES: readonly string[] = ['RollingServiceUpdate', 'ApplyServices'];
-
-/** There is no working zone to recover while one of these runs. */
-const UNINTERRUPTED_TYPES: readonly string[] = ['CreateZone', 'DestroyZone', 'WipeZone', 'AdoptZone'];
 
 export const URGENT_WAITS = {
   /** A restore discards what the holder does to the cluster, so it waits only for a holder that is about to finish. */
@@ -24,16 +22,35 @@ export const URGENT_WAITS = {
 };
 export type UrgentWaits = typeof URGENT_WAITS;
 
+/** How long a holder gets to let a repair pass. An operation that an earlier release has started never does. */
+const LET_PASS_MS = MINUTE;
+
 /** True for the input of an operation that SpotInterruption starts. */
 export const isForSpotInterruption = (input: object): boolean =>
   'interrupted' in input || 'terminatesAt' in input;
 
+interface RepairInput {
+  readonly repair?: AutomaticRepair;
+  readonly machine?: string;
+  readonly restart?: true;
+}
+
 /** Decides from an operation's input. The client sets `urgent` for a rollback, and to replace a machine that is down. */
-export function urgencyOf(type: string, input: object): Pick<LockRequest, 'urgent' | 'interrupts'> {
+export function urgencyOf(type: string, input: object): Pick<LockRequest, 'urgent' | 'interrupts' | 'repairs'> {
+  const { repair, machine = '', restart } = input as RepairInput;
+  // A retirement is planned work, and must hold up no repair.
+  if (repair?.isRetirement) return {};
+  if (repair) {
+    const repairs = { machine, ...(restart && { isRestart: restart }), ...(repair.isNeeded && { isNeeded: repair.isNeeded }) };
+    return { urgent: true, interrupts: 'idle', repairs };
+  }
   // The machine that a zone watch sees down may have been stopped by the holder.
   if ('onlyOff' in input && input.onlyOff === true) return { urgent: true, interrupts: 'idle' };
   if (isForSpotInterruption(input)) return { urgent: true, interrupts: 'idle' };
-  if ('urgent' in input && input.urgent === true) return { urgent: true, interrupts: 'any' };
+  if ('urgent' in input && input.urgent === true) {
+    const isRepair = type === 'NodeReplace' && /^(border|director)-/.test(machine);
+    return { urgent: true, interrupts: 'any', ...(isRepair && { repairs: { machine, isNeeded: true } }) };
+  }
   if (type === 'NodeReplace') return { urgent: true };
   return RESTORE_TYPES.includes(type) ? { urgent: true, interrupts: 'any' } : {};
 }
@@ -47,22 +64,21 @@ export function shouldPreempt(
     paused,
     interrupts,
   }: Pick<Explanation, 'type' | 'state' | 'question' | 'paused'> & Pick<LockRequest, 'interrupts'>,
-  request: Pick<LockRequest, 'type' | 'interrupts'>,
+  request: ClassifiedRequest,
   { waitedMs, nowMs }: { readonly waitedMs: number; readonly nowMs: number },
   waits: UrgentWaits = URGENT_WAITS,
 ): boolean {
-  if (request.interrupts === undefined || UNINTERRUPTED_TYPES.includes(type)) return false;
-  if (request.type === 'EtcdRestore' && waitedMs >= waits.restoreMs) return true;
+  const { beside, preempts } = lockRule(requestKindOf(request), type);
+  if (preempts === 'never' || (beside === 'passes' && waitedMs < LET_PASS_MS)) return false;
+  if (preempts === 'after one minute' && waitedMs >= waits.restoreMs) return true;
   if (paused || state === 'undoing') return true;
   // A canary's question is a normal part of a roll. An automatic replacement can wait for it, because a drain needs no lock.
   if (question?.id.startsWith('canary-') && request.interrupts === 'idle') return false;
   if (question) return Date.parse(question.deadline) - nowMs > MINUTE;
-  // The roll may be waiting for a node that is joining. The removal of a reclaimed spot node gives it nothing.
-  if (request.type === 'NodeRemove' && request.interrupts === 'idle' && SERVICE_TYPES.includes(type))
-    return false;
+  if (preempts === 'if stopped') return false;
   // The holder is urgent too.
   if (interrupts) return state === 'blocked' && waitedMs >= waits.othersMs;
-  return state === 'blocked' || (request.interrupts === 'any' && waitedMs >= waits.othersMs);
+  return state === 'blocked' || (preempts !== 'if blocked' && waitedMs >= waits.othersMs);
 }
 
 /**
@@ -72,13 +88,14 @@ export function shouldPreempt(
  */
 export function losesLease(
   holder: Pick<Explanation, 'type' | 'state'>,
-  { type }: Pick<LockRequest, 'type'>,
+  { type, repairs }: Pick<LockRequest, 'type' | 'repairs'>,
   toldMs: number,
   waits: UrgentWaits = URGENT_WAITS,
 ): boolean {
   if (holder.type === 'EtcdRestore') return false;
   if (type === 'EtcdRestore') return toldMs >= waits.rollbackMs;
-  return type === 'NodeReplace' && holder.state === 'undoing' && toldMs >= waits.othersMs;
+  const limitMs = repairs?.isNeeded ? waits.rollbackMs : waits.othersMs;
+  return type === 'NodeReplace' && holder.state === 'undoing' && toldMs >= limitMs;
 }
 
 /** A holder whose lease a running operation revokes is treated like a terminated holder: its requests may be in flight. */

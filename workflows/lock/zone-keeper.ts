@@ -244,7 +244,7 @@ function holderText(settled: ReconcileLockResult | undefined): string {
     return turns
       .map(
         ({ services, part, workflowId, since }) =>
-          `- ${services?.join(', ') ?? `all ${part}`}: held by ${escapeMarkdown(workflowId)} since ${since}`,
+          `- ${services?.join(', ') ?? (part ? `all ${part}` : 'a repair')}: held by ${escapeMarkdown(workflowId)} since ${since}`,
       )
       .join('\n\n');
   return `- zone lock held by ${escapeMarkdown(heldBy.workflowId)}${children} since ${heldBy.since}, fencing token ${fence.number}`;

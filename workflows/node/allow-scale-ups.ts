@@ -5,14 +5,12 @@
 import { condition, TemporalFailure, workflowInfo } from '@temporalio/workflow';
 import { DAY, MINUTE } from '../../domain/durations.ts';
 import { holderOf } from '../../domain/lock/fence.ts';
+import { lockRule } from '../../domain/lock/precedence.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { isPatched } from '../patches.ts';
 import { scheduleActivityWithoutLockLease } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { pollingOptions, SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
-
-/** Other operations, such as a restore or a key rotation, must know every machine. So must the parent of one of these. */
-const TYPES: readonly string[] = ['NodeJoin', 'NodeRemove', 'NodeReplace', 'UpdateZone'];
 
 /** These removals finish or give up soon, and a scale-up would undo or repeat their work. */
 const AUTOMATIC_INPUTS: readonly string[] = ['scaleDown', 'terminatesAt'];
@@ -72,7 +70,7 @@ export async function allowingScaleUpsWhileAsking<T>(
 }
 
 const mayAllowScaleUps = ({ id, fence, input }: Operation): boolean =>
-  TYPES.includes(workflowInfo().workflowType) &&
+  lockRule('scale-up', workflowInfo().workflowType).beside === 'shares' &&
   fence !== undefined &&
   holderOf(fence) === id &&
   !Object.entries(input).some(([field, value]) => value && AUTOMATIC_INPUTS.includes(field));

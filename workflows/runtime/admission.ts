@@ -14,13 +14,15 @@ import {
 import type { Fence } from '../../domain/lock/fence.ts';
 import type { LockRequest } from '../../domain/lock/leases.ts';
 import { isScaleUp, lockScopeOf, WORKER_JOIN_SCOPE } from '../../domain/lock/scope.ts';
-import type { LockReply, LockBlocker } from '../../domain/lock/messages.ts';
+import type { LockReply, LockBlocker, PassingRepair } from '../../domain/lock/messages.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { lockReplySignal } from './messages.ts';
+import { lockReplySignal, withdrawSignal } from './messages.ts';
 import type { Operation } from './operation.ts';
 import { pollingOptions, STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
 import { scheduleActivityWithoutLockLease } from './activities.ts';
 import { PREEMPTION_REASON, urgencyOf } from '../../domain/lock/urgency.ts';
+import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
+import { WITHDRAWAL_REASON } from '../../domain/operations/repair.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 
@@ -59,10 +61,15 @@ export function createZoneLockClient(operation: Operation, abort: () => void): Z
     // Meant for an earlier operation with this workflow id, or sent by a user: the Temporal UI offers this signal too.
     if (answer?.operation !== operation.id) return;
     if (answer.kind === 'in line') by = answer.by;
-    else if (answer.kind !== 'make way') end ??= answer;
-    else if (fence !== undefined && !isReleased)
-      handlePreemption(operation, truncate(String(answer.to), 200), abort);
+    else if (answer.kind !== 'make way' && answer.kind !== 'let pass') end ??= answer;
+    else if (fence === undefined || isReleased) return;
+    else if (answer.kind === 'let pass') letRepairPass(operation, answer.repair);
+    else handlePreemption(operation, truncate(String(answer.to), 200), abort);
   });
+  if (isStartedByZoneWatch(operation.input.actor))
+    setHandler(withdrawSignal, () => {
+      if (fence === undefined && !operation.input.earlier) handleWithdrawal(operation, abort);
+    });
   const answered = () => end !== undefined;
   const ask = (request: LockRequest) =>
     scheduleActivityWithoutLockLease['keeper.ask'](request, {
@@ -188,6 +195,25 @@ function requestOf(operation: Operation): LockRequest | undefined {
     ...urgencyOf(type, operation.input),
     ...(parent === undefined ? {} : { under: parent.workflowId }),
   };
+}
+
+function letRepairPass(operation: Operation, repair: PassingRepair | undefined): void {
+  const { input, repairs, stops, keepsLock, status } = operation;
+  if (typeof repair?.machine !== 'string' || hasEnded(status.phase)) return;
+  const { machine: own, together = [] } = input as { machine?: string; together?: { machine: string }[] };
+  if ([own, repairs.machineInHand, ...together.map(({ machine }) => machine)].includes(repair.machine)) return;
+  // These repairs would wait for the API server or etcd, which this operation is about to bring back.
+  if (keepsLock && !repair.machine.startsWith('border-')) return;
+  if (stops.isMidReplacement && repair.machine.startsWith('worker-')) return;
+  if (!repair.isRestart) operation.mayHaveNewNodes = true;
+  void repairs.letPass(repair);
+}
+
+/** Ends an operation that its watch no longer wants, unless a user has approved it meanwhile. */
+function handleWithdrawal({ status, input }: Operation, abort: () => void): void {
+  if (status.phase !== 'running' || status.decisions.length > 0) return;
+  status.decided({ question: 'abort', choice: 'abort', actor: input.actor, reason: WITHDRAWAL_REASON });
+  abort();
 }
 
 /** Ends the operation as soon as that is safe, so that an urgent operation gets the lock. */

@@ -151,6 +151,8 @@ export class Authorization {
       return this.#requireParent('only the spot watch may set "interrupted" or "terminatesAt"');
     if (isForAutoscaling(this.#input))
       return this.#requireParent('only the pool watch may set "scaleUp" or "scaleDown"');
+    if ('repair' in this.#input && (parent === undefined || !isStartedByZoneWatch(actor)))
+      throw refuseStart('only the zone watch may set "repair"');
     if (parent !== undefined) return isStartedByZoneWatch(actor) ? this.#verifyZoneWatch() : undefined;
     // Temporal would start such a workflow again with its input, which after continue-as-new counts as approved.
     if (cronSchedule || retryPolicy)

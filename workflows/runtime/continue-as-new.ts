@@ -79,7 +79,7 @@ export async function continueAsNewIfHistoryIsLong<Checkpoint extends object>(
     // A control whose proof is still being verified would be lost.
     if (!allHandlersFinished()) await condition(allHandlersFinished);
     await operation.waitIfPaused();
-  } while (status.paused || !allHandlersFinished());
+  } while (status.paused || operation.repairs.isPassing || !allHandlersFinished());
   if (CancellationScope.current().consideredCancelled) throw new CancelledFailure('Aborted');
   const { startedAt } = status.progress();
   await continueAsNew({ ...input, earlier: { runs, pages, sha256: sha256Hex(text), startedAt } });

@@ -38,6 +38,10 @@ export function failureType(error: unknown): string {
   return error instanceof TimeoutFailure ? 'CloudUnavailable' : 'GateFailed';
 }
 
+/** True if a step has run out of time, rather than found something wrong. */
+export const isTimeout = (error: unknown): boolean =>
+  error instanceof TemporalFailure && ['GaveUp', 'CloudUnavailable'].includes(failureType(error));
+
 /** Converts an activity's schedule-to-close timeout into a `GaveUp` failure. Returns any other error unchanged. */
 export function convertScheduleToCloseTimeout(ms: number, what: string, error: unknown): unknown {
   if (!(error instanceof ActivityFailure)) return error;

@@ -39,7 +39,7 @@ export interface OperationWaitOptions {
   readonly what: string;
   /** DNS records that the user has to add. */
   readonly toAdd?: OperationWait['toAdd'];
-  /** Deadline of the wait (default: 30 minutes, enough for a machine's health check). */
+  /** Deadline of the wait (default: `operation.machineGiveUpMs`). */
   readonly giveUpMs?: number;
   /** Text that tells the user what happens at the deadline (default: that they are asked what to do). */
   readonly then?: string;
@@ -98,7 +98,9 @@ export class Operation<Checkpoint = unknown> extends RunControl {
   leftInPlace: string | undefined;
   /** How long each step and each undo may take before the user is asked (default: see `retries.ts`). */
   stepGiveUpMs: number | undefined;
-  /** Set once a scale-up has shared the lease. Its nodes may have names that the rest of the plan wants. */
+  /** How long to wait for a machine to join, and for each of its health checks. */
+  machineGiveUpMs = 30 * MINUTE;
+  /** Set once a scale-up or a repair has shared the lease. The rest of the plan may no longer fit the zone's machines. */
   mayHaveNewNodes = false;
 
   /** Runs a read-only activity, after waiting while the operation is paused. A failure triggers the failure policy. */
@@ -214,11 +216,13 @@ export class Operation<Checkpoint = unknown> extends RunControl {
   async #waitOrThrow(
     name: string,
     input: unknown,
-    { what, then, toAdd, attemptMs, zone, ...options }: OperationWaitOptions,
+    options: OperationWaitOptions,
   ): Promise<unknown> {
     await this.#beforeWait(name);
+    const { what, then, toAdd, attemptMs, zone } = options;
+    const isCuredByRepair = this.repairs.noteStart();
     const { summary = `waiting for ${what}` } = options;
-    const giveUpMs = Math.min(options.giveUpMs ?? 30 * MINUTE, MAX_DURATION_MS);
+    const giveUpMs = Math.min(options.giveUpMs ?? this.machineGiveUpMs, MAX_DURATION_MS);
     const { progressMs = giveUpMs > 5 * MINUTE ? 5 * MINUTE : undefined } = options;
     const until = new Date(Date.now() + giveUpMs).toISOString();
     const note = {
@@ -240,7 +244,10 @@ export class Operation<Checkpoint = unknown> extends RunControl {
           : scheduleActivityByName(name, input, activityOptions, zone),
       );
     } catch (error) {
-      throw convertScheduleToCloseTimeout(giveUpMs, what, error);
+      const failure = convertScheduleToCloseTimeout(giveUpMs, what, error);
+      const isCured = isCuredByRepair(failure);
+      if (isCured && (await isCured)) return this.#waitOrThrow(name, input, options);
+      throw failure;
     }
   }
 

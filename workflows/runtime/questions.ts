@@ -13,7 +13,8 @@ import { markdownSummary } from '../../domain/text/markdown.ts';
 import { isPatched } from '../patches.ts';
 import type { OperationStatus } from './status.ts';
 import type { StopPoints } from './stop-points.ts';
-import { failureType, markFailureAsNoRollback } from './failure-types.ts';
+import type { PassingRepairs } from './passing-repairs.ts';
+import { failureType, isTimeout, markFailureAsNoRollback } from './failure-types.ts';
 import { isForAutoscaling } from '../../domain/autoscaling/watch.ts';
 
 /** The parts of an operation that asking a question needs. */
@@ -22,6 +23,7 @@ export interface QuestionContext {
   readonly input: OperationInput;
   readonly row: OperationDefinition;
   readonly stops: StopPoints;
+  readonly repairs: PassingRepairs;
   /** The failure policy: ask, roll back, or keep. */
   readonly onFailure: OperationInput['onFailure'];
   /** The failure that is ending the operation, if any. No question is asked after it is set. */
@@ -203,6 +205,7 @@ async function askAboutFailure(
     choices: ['retry', ...(canRollBack ? ['roll-back'] : []), 'keep', ...(skipping ? ['skip'] : [])],
     default: mustRetry ? 'retry' : canRollBack ? operation.row.onFailure : 'keep',
   };
+  if (isTimeout(error)) operation.repairs.timeoutQuestion = question.id;
   return askUser(
     operation,
     question,

@@ -8,6 +8,7 @@ import type { OperationStatus } from './status.ts';
 import { Authorization } from './authorization.ts';
 import { failureType, foreignResourceIds } from './failure-types.ts';
 import { askUser, handleStepFailure, isSkip, type QuestionSpec, type QuestionContext } from './questions.ts';
+import { PassingRepairs } from './passing-repairs.ts';
 import { RestoreConfirmation } from './restored-database.ts';
 import { UndoStack } from './undo.ts';
 import { StopPoints } from './stop-points.ts';
@@ -27,6 +28,7 @@ export class RunControl implements QuestionContext {
   /** Where the operation may stop. */
   readonly stops: StopPoints = new StopPoints(this);
   readonly afterRestore: RestoreConfirmation;
+  readonly repairs: PassingRepairs;
   /** While `skippable` runs: the safety step's name, for the question that offers to skip it. */
   skipping: string | undefined;
   /** Set while the zone is of no use to any other operation, however urgent. */
@@ -49,6 +51,7 @@ export class RunControl implements QuestionContext {
     this.status = status;
     this.authorization = new Authorization(row, input, status);
     this.#onFailure = input.onFailure;
+    this.repairs = new PassingRepairs(status);
     this.afterRestore = new RestoreConfirmation(this);
   }
 
@@ -122,11 +125,12 @@ export class RunControl implements QuestionContext {
     }
   }
 
-  /** Waits while the operation is paused, if it may stop here. Throws if it was aborted, or another step's failure is ending it. */
+  /** Waits while a repair passes the operation, and while it is paused and may stop here. Throws if it was aborted, or another step's failure is ending it. */
   async waitIfPaused(): Promise<void> {
     const { status } = this;
     if (this.stops.mustPause()) await condition(() => !status.paused || this.#ending !== undefined);
     if (this.afterRestore.isDue) await this.afterRestore.askMidway();
+    while (this.repairs.isPassing && !this.#ending) await this.repairs.untilEnded();
     if (this.#ending) throw this.#ending;
   }
 
@@ -158,12 +162,15 @@ export class RunControl implements QuestionContext {
     ...rethrown: readonly FailureType[]
   ): Promise<T> {
     for (let retries = 0; ; retries++) {
+      const isCuredByRepair = this.repairs.noteStart();
       try {
         const result = await body(retries);
         if (retries > 0) this.status.step(step, { state: 'done' });
         return result;
       } catch (error) {
         if (!(error instanceof TemporalFailure) || isCancellation(error) || isSkip(error)) throw error;
+        const isCured = isCuredByRepair(error);
+        if (isCured && (await isCured)) continue;
         if (rethrown.some((type) => type === failureType(error))) throw error;
         this.requireZoneLock();
         this.status.step(step, { state: 'failed', error: reasonOf(error) });

@@ -102,11 +102,14 @@ function timesOf({ state }: Pick<StepView, 'state'>, { startedAt }: Partial<Step
 export interface WaitDescription extends Omit<OperationWait, 'since'> {
   /** After this long the operation's state becomes `blocked`, which notifies users. */
   readonly progressMs?: number | undefined;
+  /** Set if the other waits cannot end before this one, and so are not shown. */
+  readonly hidesOthers?: true;
 }
 
 /** An operation's current waits, and whether any of them is overdue. */
 export class OperationWaits {
-  readonly #open = new Set<OperationWait>();
+  readonly #shown = new Set<OperationWait>();
+  readonly #hiding = new Set<OperationWait>();
   readonly #changed: () => void;
   #late = 0;
 
@@ -115,7 +118,7 @@ export class OperationWaits {
   }
 
   get open(): readonly OperationWait[] {
-    return [...this.#open];
+    return [...(this.#hiding.size > 0 ? this.#hiding : this.#shown)];
   }
   get areLate(): boolean {
     return this.#late > 0;
@@ -123,14 +126,15 @@ export class OperationWaits {
 
   /** Shows the wait in the operation's status while `body` runs. `body` gets a callback that updates the wait's text. */
   async during<T>(
-    { progressMs, ...wait }: WaitDescription,
+    { progressMs, hidesOthers, ...wait }: WaitDescription,
     body: (change: (what: string) => void) => Promise<T>,
   ): Promise<T> {
+    const open = hidesOthers ? this.#hiding : this.#shown;
     let noted = { since: new Date().toISOString(), ...wait };
     const note = (what: string) => {
-      this.#open.delete(noted);
+      open.delete(noted);
       noted = { ...noted, what };
-      this.#open.add(noted);
+      open.add(noted);
       this.#changed();
     };
     note(wait.what);
@@ -139,7 +143,7 @@ export class OperationWaits {
         ? body(note)
         : this.expecting(progressMs, wait.what, () => body(note)));
     } finally {
-      this.#open.delete(noted);
+      open.delete(noted);
       this.#changed();
     }
   }

@@ -190,16 +190,13 @@ async function applyStep(
 /** Failure types after which the broken resource is deleted, so that a retry of the step creates a new one. */
 const UNRECOVERABLE: readonly string[] = ['MachineFailed', 'Broken'] satisfies FailureType[];
 
-/** How long a step waits for a machine to join the cluster before it fails. */
-const JOIN_GIVE_UP_MS = 30 * 60_000;
-
 /** Creates a resource and waits until it is ready, in two activities so that an abort can take effect between them. */
 async function createAndWait(
   operation: Operation,
   undo: UndoEntry,
   { summary, tags }: PlannedStep,
 ): Promise<Ref> {
-  const { status } = operation;
+  const { status, machineGiveUpMs } = operation;
   const { kind, input } = undo;
   const { noun, waitsFor } = resources[kind];
   const taskQueue = taskQueueForKind(kind, operation.input.zone);
@@ -210,7 +207,7 @@ async function createAndWait(
       withTaskQueue(taskQueue, {
         ...RESOURCE_HANDLER_ACTIVITY_OPTIONS,
         ...(operation.stepGiveUpMs && { scheduleToCloseTimeout: operation.stepGiveUpMs }),
-        ...(waitsFor === undefined ? {} : { scheduleToCloseTimeout: JOIN_GIVE_UP_MS }),
+        ...(waitsFor === undefined ? {} : { scheduleToCloseTimeout: machineGiveUpMs }),
         summary,
       }),
       operation.input.zone,
@@ -220,7 +217,7 @@ async function createAndWait(
     waitsFor === undefined
       ? await create()
       : await status.whileWaiting(
-          describeWaitWithDeadline(`${noun} (${input.owner.step}): ${waitsFor}`, JOIN_GIVE_UP_MS),
+          describeWaitWithDeadline(`${noun} (${input.owner.step}): ${waitsFor}`, machineGiveUpMs),
           create,
         );
   undo.unanswered = false;

@@ -12,6 +12,7 @@ const DEFAULT_RETRIES = 2;
 interface StoppableOperation {
   readonly status: OperationStatus;
   readonly undos: { readonly entries: readonly unknown[]; commit(what: string): void };
+  readonly repairs: { machineInHand: string | undefined };
   waitIfPaused(): Promise<void>;
   end(reason: TemporalFailure): TemporalFailure;
 }
@@ -21,6 +22,8 @@ export class StopPoints {
   #isAtCommitPoint = false;
   #isReplacing = false;
   #isAbortDeferred = false;
+  /** Set if a watch starts the operation again after a failure. A retry would then only keep the zone lock for longer. */
+  isRetriedByWatch = false;
 
   constructor(operation: StoppableOperation) {
     this.#operation = operation;
@@ -50,7 +53,7 @@ export class StopPoints {
   /** True if the default answer to a failure is `retry`, after the step has been retried `retries` times. */
   retriesByDefault(retries: number): boolean {
     // The user who aborted, or urgent work, may be waiting to repair what makes the step fail.
-    return this.isMidReplacement && retries < (this.#isAbortDeferred ? 1 : DEFAULT_RETRIES);
+    return this.isMidReplacement && !this.isRetriedByWatch && retries < (this.#isAbortDeferred ? 1 : DEFAULT_RETRIES);
   }
 
   /** Applies an abort, a cancellation or a preemption: at once, or when the next safe state is reached. */
@@ -106,6 +109,7 @@ export class StopPoints {
       return result;
     } finally {
       this.#isReplacing = false;
+      this.#operation.repairs.machineInHand = undefined;
     }
   }
 

@@ -1,11 +1,13 @@
 /** Keeps the zone manifest up to date while an operation creates, changes or deletes resources. */
 import { holderOf } from '../../domain/lock/fence.ts';
 import { isScaleUp } from '../../domain/lock/scope.ts';
+import { urgencyOf } from '../../domain/lock/urgency.ts';
 import type { InputOf } from '../../domain/operations.ts';
 import { dependenciesOf, type PlannedStep } from '../../domain/plan.ts';
 import type { ResourceUpdate } from '../../domain/zone/state/amend.ts';
 import {
   manifestKey,
+  type ManifestClaim,
   type ManifestEntry,
   type MigrationResult,
   type ZoneState,
@@ -27,7 +29,7 @@ export interface ManifestWriter extends StepRecorder {
 /** Updates the manifest of an existing zone. */
 export interface ManifestEditor extends StepRecorder {
   /** Makes this operation the manifest's writer. Fails unless the zone is active. */
-  hold(): Promise<void>;
+  hold(claim?: Pick<ManifestClaim, 'vacantDirector'>): Promise<void>;
   /** Records the zone's new spec and image. */
   specify(spec: ZoneSpec, imageId: string): Promise<void>;
   /** Records the zone's new Kubernetes version, despite a pause or an abort: a director already runs it. */
@@ -103,10 +105,11 @@ export function createManifestEditor(
   };
   return {
     ...ledger,
-    hold: async () => {
+    hold: async (claim) => {
       const { fence, id, input } = operation;
       const shared = isScaleUp(input) && fence && holderOf(fence) !== id && { sharedWith: holderOf(fence) };
-      const held = { ...change(), state: 'active', ...shared } as const;
+      const repair = fence && urgencyOf('NodeReplace', input).repairs && { repairsUnder: fence.operation };
+      const held = { ...change(), state: 'active', ...shared, ...repair, ...claim } as const;
       await operation.mutate['manifest.hold'](held, 'claiming the manifest');
       operation.afterFailure(recordFailure);
     },

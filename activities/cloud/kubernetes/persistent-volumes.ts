@@ -1,5 +1,6 @@
 import type { CoreV1Api, V1ObjectMeta, V1PersistentVolume, V1Pod } from '@kubernetes/client-node';
 import { RECREATABLE_ANNOTATION, shortenNames } from '../../../domain/zone/kubernetes/cluster-resources.ts';
+import { isDataPath, nodeDataAt, type NodeData } from '../../../domain/zone/state/node-data.ts';
 
 const isDeclared = (metadata?: V1ObjectMeta): boolean =>
   metadata?.annotations?.[RECREATABLE_ANNOTATION] === 'true';
@@ -37,27 +38,71 @@ const nodesOf = ({ spec }: V1PersistentVolume): string[] =>
 export const isLocalVolume = (volume: V1PersistentVolume): boolean =>
   (volume.spec?.local ?? volume.spec?.hostPath) !== undefined || nodesOf(volume).length > 0;
 
+const localVolumesOf = (node: string, volumes: readonly V1PersistentVolume[]): NodeData[] =>
+  volumes
+    // A host path without a node affinity has data on every node that has ever mounted it.
+    .filter((one) => isLocalVolume(one) && (nodesOf(one).length === 0 || nodesOf(one).includes(node)))
+    .map((one) =>
+      nodeDataAt(
+        `PersistentVolume ${[one.metadata?.name, boundPvcName(one) ?? []].flat().join(' of ')}`,
+        (one.spec?.local ?? one.spec?.hostPath)?.path,
+      ),
+    );
+
+export interface WrittenHostPath extends NodeData {
+  readonly volume: string;
+  readonly path: string;
+}
+
+export function writtenHostPaths({ metadata, spec }: V1Pod): WrittenHostPath[] {
+  const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
+  const mounts = containers.flatMap(({ volumeMounts = [] }) => volumeMounts);
+  return (spec?.volumes ?? [])
+    .filter(({ name }) => mounts.some((mount) => mount.name === name && !mount.readOnly))
+    .flatMap(({ name, hostPath }) => (hostPath ? [{ volume: name, path: hostPath.path }] : []))
+    .filter(({ path }) => !/^\/(usr|lib\w*|run|var\/run|proc|sys|dev)(\/|$)/.test(path))
+    .map((one) => ({
+      ...one,
+      ...nodeDataAt(`host path ${one.path} of ${metadata?.namespace}/${metadata?.name}`, one.path),
+    }));
+}
+
 /** Describes the PersistentVolumes and writable host paths whose data is on a node. */
-export function dataStoredOnNode(
+export const dataStoredOnNode = (
   node: string,
   pods: readonly V1Pod[],
   volumes: readonly V1PersistentVolume[],
-): string[] {
-  const persistent = volumes
-    // A host path without a node affinity has data on every node that has ever mounted it.
-    .filter((one) => isLocalVolume(one) && (nodesOf(one).length === 0 || nodesOf(one).includes(node)))
-    .map((one) => `PersistentVolume ${[one.metadata?.name, boundPvcName(one) ?? []].flat().join(' of ')}`);
-  const paths = pods.flatMap(({ metadata, spec }) => {
-    const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
-    const mounts = containers.flatMap(({ volumeMounts = [] }) => volumeMounts);
-    return (spec?.volumes ?? [])
-      .filter(({ name }) => mounts.some((mount) => mount.name === name && !mount.readOnly))
-      .flatMap(({ hostPath }) => hostPath?.path ?? [])
-      .filter((path) => !/^\/(usr|lib\w*|run|var\/run|proc|sys|dev)(\/|$)/.test(path))
-      .map((path) => `host path ${path} of ${metadata?.namespace}/${metadata?.name}`);
-  });
-  return shortenNames([...persistent, ...paths]);
+): string[] =>
+  shortenNames([...localVolumesOf(node, volumes), ...pods.flatMap(writtenHostPaths)].map(({ what }) => what));
+
+/** Charts already set these annotations for Kubernetes' Cluster Autoscaler. */
+export const SAFE_TO_EVICT = 'cluster-autoscaler.kubernetes.io/safe-to-evict';
+const SAFE_TO_EVICT_VOLUMES = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
+
+/** True if the pod's annotations say that the content of this volume may be lost. */
+export function isDisposable({ metadata }: V1Pod, volume: string): boolean {
+  const { [SAFE_TO_EVICT]: all, [SAFE_TO_EVICT_VOLUMES]: some = '' } = metadata?.annotations ?? {};
+  return all === 'true' || some.split(',').some((one) => one.trim() === volume);
 }
+
+/** The data that keeps every watch from deleting a node. What a data volume would not hold comes first. */
+export function dataHeldByNode(
+  node: string,
+  pods: readonly V1Pod[],
+  volumes: readonly V1PersistentVolume[],
+): NodeData[] {
+  const paths = pods.flatMap((pod) => {
+    const isDaemon = pod.metadata?.ownerReferences?.some(({ kind }) => kind === 'DaemonSet' || kind === 'Node');
+    return writtenHostPaths(pod)
+      .filter(({ volume, path }) => !isDisposable(pod, volume) && isDataPath(path, isDaemon === true))
+      .map(({ what, path }) => nodeDataAt(what, path));
+  });
+  return [...localVolumesOf(node, volumes), ...paths]
+    .toSorted((a, b) => Number(a.isOnDataVolume ?? false) - Number(b.isOnDataVolume ?? false))
+    .slice(0, MAX_LISTED_DATA);
+}
+
+const MAX_LISTED_DATA = 20;
 
 /** The bound PersistentVolumes, by the namespace and name of their claims. */
 export type VolumesByClaim = ReadonlyMap<string | undefined, V1PersistentVolume>;

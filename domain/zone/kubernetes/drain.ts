@@ -5,6 +5,7 @@ import {
   evictionRefusal,
   type DisruptionBudgetView,
 } from './disruption-budgets.ts';
+import type { NodeData } from '../state/node-data.ts';
 import { isPodFinished, needsEviction, isPodServing, type PodView } from './pods.ts';
 
 /** A pod that currently blocks a drain. */
@@ -31,6 +32,8 @@ export interface NodeDrainSummary {
   readonly emptied: readonly string[];
   /** Local PersistentVolumes and writable host paths. Absent if there are none, or the border is older than 0.4.0. */
   readonly stored?: readonly string[];
+  /** The part of `stored` that keeps a watch from deleting the node. Absent without `stored`, or if the border is older than 0.7.0. */
+  readonly data?: readonly NodeData[];
   /** Services that have instances among the evicted pods. */
   readonly services: readonly string[];
   /** Service instances that get a surge pod before their eviction. Absent without services, or if the border is older than 0.4.0. */

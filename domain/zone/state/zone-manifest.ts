@@ -31,6 +31,8 @@ const entrySchema = z.object({
   former: z.array(z.unknown()).optional(),
   /** The resource's id and other outputs. Absent until the resource is known to exist. */
   ref: z.looseObject({ id: z.string() }).optional(),
+  /** For an instance whose repair has joined another machine but not yet removed this one: the id of the new instance. */
+  replacedBy: z.string().optional(),
 });
 export type ManifestEntry = z.output<typeof entrySchema>;
 
@@ -97,6 +99,10 @@ export const zoneManifestSchema = z.object({
   run: z.string().optional(),
   /** If `operation` is a scale-up under another operation's lease: that other operation, which goes on writing too. */
   sharedWith: z.string().optional(),
+  /** If `operation` is a repair: the writers before it. It may have passed them, and they then go on writing too. */
+  passed: z.array(z.string()).optional(),
+  /** A director that a repair has removed to make room for its replacement. It is to be joined again. */
+  vacantDirector: z.string().optional(),
   createdAt: z.iso.datetime(),
   updatedAt: z.iso.datetime(),
   /** The zone's resources, including unfinished ones, in the order in which their creation started. */
@@ -111,7 +117,34 @@ export type ZoneManifest = z.output<typeof zoneManifestSchema>;
 
 export const isWriterOf = (manifest: ZoneManifest, operation: string): boolean =>
   operation === manifest.operation ||
-  (manifest.sharedWith !== undefined && operation === manifest.sharedWith);
+  [manifest.sharedWith, ...(manifest.passed ?? [])].includes(operation);
+
+/** An operation's claim to write the zone manifest. */
+export interface ManifestClaim extends Pick<ZoneManifest, 'state' | 'sharedWith' | 'vacantDirector'> {
+  readonly operation: string;
+  readonly at: string;
+  /** Set by the repair of a machine: the operation that has the lease. */
+  readonly repairsUnder?: string;
+}
+
+export function withWriter(manifest: ZoneManifest, claim: ManifestClaim): ZoneManifest {
+  const { state, at, operation, sharedWith, repairsUnder } = claim;
+  const isPassing = repairsUnder !== undefined && repairsUnder !== operation;
+  // A repair can pass a repair that is passing, and each may be one of many attempts.
+  const writers = [repairsUnder, manifest.operation, manifest.sharedWith, ...(manifest.passed ?? [])];
+  const passed = [...new Set(writers.flatMap((one) => one ?? []))].slice(0, MAX_PASSED_WRITERS);
+  const directors = machineNames(manifest).filter((name) => name.startsWith('director-'));
+  const isVacant = repairsUnder !== undefined || directors.length < manifest.spec.director.count;
+  return {
+    ...withZoneState(manifest, state, at),
+    operation,
+    sharedWith,
+    passed: isPassing ? passed : undefined,
+    vacantDirector: claim.vacantDirector ?? (isVacant ? manifest.vacantDirector : undefined),
+  };
+}
+
+const MAX_PASSED_WRITERS = 8;
 
 export const manifestKey = (zone: string, storePrefix = ''): string =>
   `${storePrefix}zones/${zone}/manifest.json`;

@@ -15,6 +15,8 @@ import {
   withStepDependencies,
   withoutManifestEntries,
   withZoneState,
+  withWriter,
+  isWriterOf,
   type ZoneManifest,
   assertZoneIsNew,
 } from '../../../domain/zone/state/zone-manifest.ts';
@@ -41,7 +43,7 @@ export const uploadedServices = (world: World | undefined, digest: string | unde
 
 const change = (world: World, operation: string, next: (manifest: ZoneManifest) => ZoneManifest): void => {
   const manifest = manifestOf(world);
-  if (manifest.operation !== operation)
+  if (!isWriterOf(manifest, operation))
     throw new ZonewrightError('Conflict', `Cannot write the manifest: "${manifest.operation}" holds it`);
   world.manifest = next(manifest);
 };
@@ -66,9 +68,9 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
     const first = newManifest(JSON.parse(world.plan) as ZonePlan, spec, at, facts);
     world.manifest = { ...first, operation };
   },
-  'manifest.hold': ({ state, operation, at }, world) => {
-    if (state === 'active') assertZoneActive(manifestOf(world));
-    world.manifest = { ...withZoneState(manifestOf(world), state, at), operation };
+  'manifest.hold': (claim, world) => {
+    if (claim.state === 'active') assertZoneActive(manifestOf(world));
+    world.manifest = withWriter(manifestOf(world), claim);
   },
   'manifest.specify': ({ spec, imageId, operation }, world) =>
     change(world, operation, (manifest) => ({
