@@ -307,6 +307,14 @@ export const PATCHES = {
     release: '0.6.0',
     before: 'Older runs keep the zone lock while they wait for workloads, and while they ask about them.',
   },
+  'records-proven-machines': {
+    release: '0.7.0',
+    before: 'Older runs do not record in the zone manifest that a new director or border works.',
+  },
+  'records-restores': {
+    release: '0.7.0',
+    before: 'Older runs do not record a restore of etcd in the zone manifest.',
+  },
 } as const satisfies Record<string, Patch>;
 
 export type PatchId = keyof typeof PATCHES;

@@ -5,11 +5,9 @@ import {
   assertZoneActive,
   isWriterOf,
   newManifest,
-  withManifestEntry,
   withMigrationResult,
   withRotationProgress,
   withStepDependencies,
-  withoutManifestEntries,
   withWriter,
   withZoneState,
   type ManifestClaim,
@@ -26,6 +24,11 @@ import {
 import type { UncheckedWave } from '../../domain/zone/state/unchecked-wave.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import { withSettings } from '../../domain/zone/layout/former-settings.ts';
+import {
+  withForgottenEntries,
+  withNotedEntry,
+  withProvenMachine,
+} from '../../domain/zone/layout/proven-settings.ts';
 import {
   withSettingsFinished,
   withSettingsRecord,
@@ -170,6 +173,24 @@ export const manifestMutations = (
         change(input, (manifest) => ({ ...manifest, uncheckedWave: input.wave, updatedAt: input.at })),
     ),
 
+    /** Records that a new director or border has passed its health check. */
+    'manifest.proven': asActivity(
+      'write the manifest',
+      (input: ManifestChange & { readonly machine: string }) =>
+        change(input, (manifest) => ({ ...withProvenMachine(manifest, input.machine), updatedAt: input.at })),
+    ),
+
+    /** Records that etcd has been restored on the director `machine`, which works. */
+    'manifest.restored': asActivity(
+      'write the manifest',
+      (input: ManifestChange & { readonly machine: string }) =>
+        change(input, (manifest) => ({
+          ...withProvenMachine(manifest, input.machine),
+          restoredAt: input.at,
+          updatedAt: input.at,
+        })),
+    ),
+
     /** Records the progress of a key rotation. */
     'manifest.rotation': asActivity('write the manifest', (input: ManifestChange & RotationProgress) =>
       change(input, (manifest) => withRotationProgress(manifest, input)),
@@ -179,7 +200,7 @@ export const manifestMutations = (
     'manifest.note': asActivity('write the manifest', (input: ManifestEntriesUpdate) =>
       change(input, (manifest) => {
         const grown = withStepDependencies(manifest, input.needs ?? {});
-        const updated = input.made.reduce((all, entry) => withManifestEntry(all, entry, input.at), grown);
+        const updated = input.made.reduce((all, entry) => withNotedEntry(all, entry, input.at), grown);
         return input.state === undefined ? updated : withZoneState(updated, input.state, input.at);
       }),
     ),
@@ -189,7 +210,7 @@ export const manifestMutations = (
       'write the manifest',
       (input: ManifestChange & { readonly steps: readonly string[]; readonly state?: ZoneState }) =>
         change(input, (manifest) => {
-          const updated = withoutManifestEntries(manifest, input.steps, input.at);
+          const updated = withForgottenEntries(manifest, input.steps, input.at);
           return input.state === undefined ? updated : withZoneState(updated, input.state, input.at);
         }),
     ),

@@ -28,6 +28,9 @@ const removalInput = zoneOperationInput.extend({
 /** The index of the worker node's pool in the zone file. */
 const pool = z.number().int().min(0).optional();
 
+/** Launches an image and settings that such a machine has worked with, even if the zone manifest has newer ones. */
+const provenSettings = z.literal(true).optional();
+
 const poolName = short.text('The name of the worker node pool, instead of `pool`.').optional();
 
 /** The most nodes that one NodeJoin adds to a pool. */
@@ -62,6 +65,7 @@ export const nodeOperations = {
       /** The name, such as `worker-2`. The caller chooses it, so a repeated request means the same machine. */
       machine: z.string().min(1),
       pool,
+      provenSettings,
       /** Set for a host that is not an EC2 instance. */
       host: externalHostSchema.optional(),
       /** Joins a replacement for each of these spot nodes, instead of `machine`. */
@@ -124,6 +128,7 @@ export const nodeOperations = {
       /** The name of the replacement machine. Default: an unused machine name of the same role. */
       joining: z.string().min(1).optional(),
       pool,
+      provenSettings,
       /** Other failed directors to replace too, because etcd has no quorum without them. */
       together: z
         .array(

@@ -21,6 +21,8 @@ export const instance = defineResourceKind({
     reclaimedType: z.string().optional(),
     /** In a zone with a pool that scales: the index of a worker node's pool, or -1 once that is removed. EC2 does not get this field. */
     pool: z.number().int().optional(),
+    /** The instance whose settings this one copies, instead of the zone's. EC2 does not get this field. */
+    settingsOf: z.string().optional(),
     subnetId: z.string(),
     /** The instance's private IP address. Default: EC2 chooses one. */
     privateIp: z.ipv4().optional(),

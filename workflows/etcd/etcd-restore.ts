@@ -27,6 +27,7 @@ import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../node/join/join.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
 import { registerDeferredBorders } from '../node/border.ts';
 import { joinMachine } from '../node/node-join.ts';
+import { recordRestoredDirector } from '../node/proven-machine.ts';
 import { describeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 import { continueAsNewIfHistoryIsLong, isHistoryLong } from '../runtime/continue-as-new.ts';
@@ -177,6 +178,7 @@ async function restoreOnNewDirector(
   exemptBackupFromRollback(operation);
   if (isEtcdUp) await pinSafetyBackup(operation, input);
   await deleteSnapshotCopy(operation);
+  await recordRestoredDirector(operation, { ...input, machine: machine.name });
   if (plan.encryptsSecrets) await manifest.recordSecretsEncryption('started');
   const source = sourceOf(input, plan);
   const isDeferred = isHistoryLong() && isPatched('restore-updates-services');

@@ -13,6 +13,7 @@ import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { checkDirectorHealth } from './director.ts';
+import { recordMachineWorks } from './proven-machine.ts';
 import { describeMachine, type StateOfMachineToRemove } from './remove-machine.ts';
 import { replaceWithoutHealthCheck } from './replace-in-slot.ts';
 
@@ -36,8 +37,10 @@ export async function regainQuorum(operation: Operation, input: Input, plan: Nod
     replaceWithoutHealthCheck(operation, input, director, await describeFailed(operation, input, director));
   const result = await replace(plan);
   for (const director of others) await replace(director);
-  for (const { join, inSlot } of [plan, ...others])
+  for (const { join, inSlot } of [plan, ...others]) {
     await checkDirectorHealth(operation, join, inSlot?.directors);
+    await recordMachineWorks(operation, { ...input, machine: join.machine.name });
+  }
   return result;
 }
 

@@ -16,6 +16,7 @@ import {
 } from './border.ts';
 import { checkDirectorHealth, checkQuorumDuringOutage } from './director.ts';
 import { joinMachine } from './node-join.ts';
+import { recordMachineWorks } from './proven-machine.ts';
 import type { StateOfMachineToRemove, RemoveMachineInput } from './remove-machine.ts';
 import { deleteMachineResources } from './delete-machine.ts';
 import { removeMachine } from './node-remove.ts';
@@ -53,7 +54,9 @@ export async function replaceMachineInPlace(
   const { join, remove, inSlot } = plan;
   const result = await replaceWithoutHealthCheck(operation, input, plan, found);
   // This check depends on the other directors too, so it must not delay an abort or their repair.
-  if (remove.role === 'director') await checkDirectorHealth(operation, join, inSlot?.directors);
+  if (remove.role !== 'director') return result;
+  await checkDirectorHealth(operation, join, inSlot?.directors);
+  await recordMachineWorks(operation, { ...input, machine: remove.machine });
   return result;
 }
 
@@ -138,6 +141,7 @@ async function deleteAndRecreate(
         await create(join.steps, made);
         operation.commit(commitReason);
         await checkRouterHealth(operation, place, joined.instanceId);
+        await recordMachineWorks(operation, place);
       }
       await addBorderToTraffic(operation, manifest, place);
     });

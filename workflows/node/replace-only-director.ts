@@ -15,6 +15,7 @@ import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import type { DirectorRelaunch } from '../../domain/plans/zone/director-fallback.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { certificatesStep, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
+import { recordMachineWorks } from './proven-machine.ts';
 import { describeMachine } from './remove-machine.ts';
 import { emptySlot, hasNewMachine } from './replace-in-slot.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
@@ -110,6 +111,7 @@ class Slot {
       });
       this.hasMachine = true;
       await this.#waitUntilUp(join, made);
+      await recordMachineWorks(this.#operation, { ...this.#input, machine: join.machine.name });
     });
   }
 

@@ -18,6 +18,7 @@ import {
   type ZoneLayout,
 } from '../../zone/layout/layout.ts';
 import { machineStepIdPrefix, parseMachineName } from '../../zone/layout/machine-names.ts';
+import { provenSettingsFor } from '../../zone/layout/proven-settings.ts';
 import { certificatesStep, machineSteps, type RenderUserData } from '../../zone/steps/machine-steps.ts';
 import {
   zoneOverview,
@@ -47,6 +48,10 @@ export interface JoinRequest {
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** Machines that will join earlier, whose names are therefore taken. */
   readonly joiningFirst?: readonly string[];
+  /** Avoids an image and settings that no such machine has worked with: see `proven-settings.ts`. */
+  readonly provenSettings?: true | undefined;
+  /** The instance whose settings the given zone manifest has, if these are not the recorded ones. */
+  readonly settingsOf?: string | undefined;
 }
 
 /** The resources to create for one joining machine. Plain JSON. */
@@ -109,7 +114,9 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
   const prefix = machineStepIdPrefix(machine.name);
   const own = machineSteps(layout, (config) =>
     userDataOf(role === 'director' ? joiningDirectorConfig(config) : config),
-  ).filter(({ step }) => step.startsWith(prefix));
+  )
+    .filter(({ step }) => step.startsWith(prefix))
+    .map((step) => withSettingsOf(step, request.settingsOf));
   const steps = { worker: withKubernetesNodeStep, director: withEtcdMemberSteps, border: withAddress }[role](
     layout,
     machine,
@@ -119,6 +126,10 @@ export function joinSteps(about: ZoneOverview, request: JoinRequest, userDataOf:
   const needs = [...new Set(steps.flatMap(dependenciesOf))].filter((step) => !made.has(step)).toSorted();
   return { layout, machine, steps: withZoneTags(layout, steps), needs };
 }
+
+/** Makes the zone manifest record that the new instance has the settings of another. */
+export const withSettingsOf = (step: PlannedStep, settingsOf: string | undefined): PlannedStep =>
+  step.kind === 'instance' && settingsOf ? { ...step, plan: { ...step.plan, settingsOf } } : step;
 
 /**
  * Builds the final join plan by adding references to the existing resources that its steps use.
@@ -170,9 +181,11 @@ export function planJoin(
   client?: ClientRelease,
 ): JoinPlan {
   if (request.host) mustAcceptHost(manifest, request.role, request.host);
-  const about = zoneOverview(manifest);
+  const proven = request.provenSettings && !request.host ? provenSettingsFor(manifest, request) : undefined;
+  const about = zoneOverview(proven?.manifest ?? manifest);
   const machines = [...about.machines, ...(request.joiningFirst ?? [])];
-  return buildFinalJoinPlan(joinSteps({ ...about, machines }, request, userDataOf), manifest.made, client);
+  const wanted = proven ? { ...request, settingsOf: proven.settingsOf } : request;
+  return buildFinalJoinPlan(joinSteps({ ...about, machines }, wanted, userDataOf), manifest.made, client);
 }
 
 const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly PlannedStep[]) => [

@@ -61,7 +61,12 @@ export function planNodeReplace(
   }
   if (together.length === 0) return first;
   const others = together.map((one) =>
-    planMachineReplacement(manifest, { ...one, force: false }, userDataOf, client),
+    planMachineReplacement(
+      manifest,
+      { ...one, force: false, provenSettings: request.provenSettings },
+      userDataOf,
+      client,
+    ),
   );
   const all = [first, ...others];
   const names = all.flatMap(({ remove, inSlot }) =>

@@ -48,7 +48,7 @@ export function planSameAddressReplacement(
   request: Omit<RemoveRequest, 'last'>,
   userDataOf: RenderUserData,
   client: ClientRelease,
-  like: Pick<JoinRequest, 'pool' | 'labels'> = {},
+  like: Pick<JoinRequest, 'pool' | 'labels' | 'settingsOf'> = {},
 ): SameAddressReplacementPlan {
   const about = zoneOverview(manifest);
   const { machine } = request;

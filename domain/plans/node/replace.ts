@@ -23,6 +23,7 @@ import {
   type SameAddressReplacementPlan,
 } from './replace-in-slot.ts';
 import { choosesAvailabilityZones } from '../../zone/layout/pool-slots.ts';
+import { provenSettingsFor } from '../../zone/layout/proven-settings.ts';
 import type { ClientRelease } from '../../compat/older-clients.ts';
 import {
   closestPools,
@@ -39,6 +40,11 @@ export interface ReplaceRequest extends Omit<RemoveRequest, 'last'> {
   readonly joining?: string | undefined;
   /** Index of the new machine's node pool in `spec.workers`. Default: the old machine's pool. */
   readonly pool?: number | undefined;
+  /**
+   * Gives the new machine the image and settings that the old one has worked with, unless a machine of its role or pool has
+   * worked with the recorded ones. It then counts as outdated.
+   */
+  readonly provenSettings?: true | undefined;
 }
 
 /** A machine replacement: a join followed by a removal, or the reverse if the IP address is reused. Plain JSON. */
@@ -62,8 +68,8 @@ export interface ReplacePlan {
  * @throws {ZonewrightError} `Conflict` if the join or the removal is refused; `InvalidInput` if the pool is ambiguous
  */
 export function planMachineReplacement(
-  manifest: ZoneManifest,
-  { joining, pool, machine, ...request }: ReplaceRequest,
+  recorded: ZoneManifest,
+  { joining, pool, machine, provenSettings, ...request }: ReplaceRequest,
   userDataOf: RenderUserData,
   client?: ClientRelease,
 ): ReplacePlan {
@@ -72,13 +78,12 @@ export function planMachineReplacement(
     const why = role
       ? 'it is a non-EC2 host; join a new host with "zonewright node join-script", then remove the old one'
       : 'it has no such machine';
-    throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${manifest.zone}": ${why}`);
+    throw new ZonewrightError('Conflict', `Cannot replace ${machine} of zone "${recorded.zone}": ${why}`);
   }
-  const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
-  const like = {
-    pool: pool ?? poolOf(manifest, machine),
-    labels: nodeLabelsInManifest(machine, parts),
-  };
+  const parts = selectManifestEntries(recorded, selectorForMachineResources(machine));
+  const own = { pool: pool ?? poolOf(recorded, machine), labels: nodeLabelsInManifest(machine, parts) };
+  const proven = provenSettings && provenSettingsFor(recorded, { role, replaces: machine, pool: own.pool });
+  const [manifest, like] = [proven?.manifest ?? recorded, { ...own, settingsOf: proven?.settingsOf }];
   if (role === 'worker' && hasResourcesToTakeOver(parts))
     assertDataVolumeReusable(manifest, machine, joining ?? machine, like.pool);
   if (hasResourcesToTakeOver(parts) && (joining ?? machine) === machine)
@@ -121,5 +126,8 @@ function assertDataVolumeReusable(manifest: ZoneManifest, machine: string, joini
 /** A node whose pool has been removed gets the most similar pool, because a repair cannot wait for a user. */
 export function poolOf(manifest: ZoneManifest, machine: string): number | undefined {
   const pool = poolsByMachine(manifest).get(machine);
-  return pool === NO_POOL ? closestPools(manifest, machine)[0] : pool;
+  if (pool !== NO_POOL) return pool;
+  const previous = manifest.unprovenSlots?.[machine]?.previous;
+  const known = previous ? { ...manifest, made: [...manifest.made, previous] } : manifest;
+  return closestPools(known, machine)[0];
 }

@@ -8,7 +8,7 @@
 import { isEqualJson } from '../../hash.ts';
 import { MACHINE_ROLES, type MachineRole } from '../../pki/facts.ts';
 import { withKubernetesDefaults } from '../spec/new-zone-defaults.ts';
-import type { ZoneManifest } from '../state/zone-manifest.ts';
+import type { ManifestEntry, ZoneManifest } from '../state/zone-manifest.ts';
 import { planMachineInSlot, zoneLayoutWithMachines } from './layout.ts';
 import { machineConfig, type MachineSettings } from './machine-config.ts';
 import { parseMachineName } from './machine-names.ts';
@@ -23,7 +23,7 @@ export function withSettings(manifest: ZoneManifest, change: Partial<MachineSett
   const spec = withKubernetesDefaults(change.spec ?? manifest.spec, manifest.spec.kubernetes);
   if (facts === undefined) return { ...manifest, spec };
   const next = { ...rest, spec, facts: { ...facts, temporal: change.temporal ?? facts.temporal } };
-  const roles = rolesByInstance(manifest);
+  const roles = rolesByInstance({ made: [...manifest.made, ...previousInstances(manifest)] });
   const listed = new Set(formerSettings.flatMap(({ instances }) => instances));
   const others = [...roles.keys()].filter((id) => !listed.has(id));
   const all = [...formerSettings, { spec: manifest.spec, temporal: facts.temporal, instances: others }];
@@ -34,6 +34,23 @@ export function withSettings(manifest: ZoneManifest, change: Partial<MachineSett
   });
   return outdated.length === 0 ? next : { ...next, formerSettings: outdated };
 }
+
+/** Records that a new instance has the same settings as the instance `model`. */
+export function withSettingsOfInstance(
+  manifest: ZoneManifest,
+  instanceId: string,
+  model: string,
+): ZoneManifest {
+  const formerSettings = manifest.formerSettings?.map((former) =>
+    former.instances.includes(model) && !former.instances.includes(instanceId)
+      ? { ...former, instances: [...former.instances, instanceId] }
+      : former,
+  );
+  return formerSettings === undefined ? manifest : { ...manifest, formerSettings };
+}
+
+const previousInstances = ({ unprovenSlots = {} }: ZoneManifest): ManifestEntry[] =>
+  Object.values(unprovenSlots).flatMap(({ previous }) => previous ?? []);
 
 /** The earlier settings that an instance still runs with, or `undefined` if it is up to date. */
 export const formerSettingsOfInstance = (
@@ -59,7 +76,7 @@ export function formerSettingsOfRole(manifest: ZoneManifest, role: MachineRole):
   );
 }
 
-const rolesByInstance = ({ made }: ZoneManifest): Map<string, MachineRole> =>
+const rolesByInstance = ({ made }: Pick<ZoneManifest, 'made'>): Map<string, MachineRole> =>
   new Map(
     made.flatMap(({ step, ref }) => {
       const role = parseMachineName(/^machines\/([^/]+)\/instance$/.exec(step)?.[1] ?? '')?.role;

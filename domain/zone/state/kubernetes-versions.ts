@@ -30,9 +30,16 @@ interface Software {
   readonly imageId: string;
 }
 
+interface Entry {
+  readonly kind: string;
+  readonly step: string;
+  readonly plan: unknown;
+}
+
 /** The fields of the zone manifest that determine the versions. */
 interface Versioned extends Software {
-  readonly made: readonly { readonly kind: string; readonly step: string; readonly plan: unknown }[];
+  readonly made: readonly Entry[];
+  readonly unprovenSlots?: Readonly<Record<string, { readonly previous?: Entry | undefined }>> | undefined;
   readonly kubernetesUpgrade?: z.output<typeof kubernetesUpgradeSchema> | undefined;
 }
 
@@ -99,7 +106,9 @@ export function withUpgradedKubernetes<M extends Versioned>(
 ): M {
   const from = manifest.spec.kubernetes.version;
   if (from === version) return manifest;
-  const earlier = machineKubernetesVersions(manifest)
+  // A repair may launch the image of a deleted machine again.
+  const deleted = Object.values(manifest.unprovenSlots ?? {}).flatMap(({ previous }) => previous ?? []);
+  const earlier = machineKubernetesVersions({ ...manifest, made: [...manifest.made, ...deleted] })
     .filter(({ source }) => source !== imageId)
     .map((machine) => [machine.source, machine.version] as const);
   return {

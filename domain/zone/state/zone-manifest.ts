@@ -74,6 +74,11 @@ export const zoneManifestSchema = z.object({
       }),
     )
     .optional(),
+  /**
+   * The slots that are empty, or whose machine has not passed its health check, by machine name. `previous` is the last
+   * instance that has worked there, and stays in `formerSettings`. Absent if there are none.
+   */
+  unprovenSlots: z.record(z.string(), z.object({ previous: entrySchema.optional() })).optional(),
   /** Earlier images that directors and worker nodes may keep, because only the borders needed the current one. */
   keptImages: z.array(z.string()).optional(),
   /** Present from the first change that an update of the settings makes until the last. */
@@ -89,6 +94,8 @@ export const zoneManifestSchema = z.object({
   rotation: rotationSchema.optional(),
   /** When each stored key was last rotated. A restore updates what an older backup holds of these keys. */
   rotatedAt: rotatedAtSchema.optional(),
+  /** When etcd was last restored from a backup. Absent if it has not been since 0.7.0. */
+  restoredAt: z.iso.datetime().optional(),
   /** The last change of `kubernetes.version`. Absent if there has been none. */
   kubernetesUpgrade: kubernetesUpgradeSchema.optional(),
   /** Hash of the plan that was approved. */

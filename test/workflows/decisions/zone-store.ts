@@ -9,11 +9,9 @@ import {
   newManifest,
   selectManifestEntries,
   resourceRefsByStep,
-  withManifestEntry,
   withMigrationResult,
   withRotationProgress,
   withStepDependencies,
-  withoutManifestEntries,
   withZoneState,
   withWriter,
   isWriterOf,
@@ -25,6 +23,11 @@ import type { ZonePlan } from '../../../domain/plans/zone/create.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
 import { withSettings } from '../../../domain/zone/layout/former-settings.ts';
+import {
+  withForgottenEntries,
+  withNotedEntry,
+  withProvenMachine,
+} from '../../../domain/zone/layout/proven-settings.ts';
 import { withSettingsFinished, withSettingsRecord } from '../../../domain/plans/zone/update-settings.ts';
 import { workerNodeInstanceIds } from '../../../domain/zone/layout/pools.ts';
 import { withMovedServices } from '../../../domain/services/state/successors.ts';
@@ -86,6 +89,10 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
     change(world, operation, (manifest) => ({ ...manifest, secretsEncryption })),
   'manifest.wave': ({ wave, operation }, world) =>
     change(world, operation, (manifest) => ({ ...manifest, uncheckedWave: wave })),
+  'manifest.proven': ({ machine, operation }, world) =>
+    change(world, operation, (manifest) => withProvenMachine(manifest, machine)),
+  'manifest.restored': ({ machine, operation, at }, world) =>
+    change(world, operation, (manifest) => ({ ...withProvenMachine(manifest, machine), restoredAt: at })),
   'manifest.rotation': (input, world) =>
     change(world, input.operation, (manifest) => withRotationProgress(manifest, input)),
   'manifest.upgrade': (input, world) =>
@@ -97,14 +104,14 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
   'manifest.note': ({ made, needs = {}, state, operation, at }, world) =>
     change(world, operation, (manifest) => {
       const noted = made.reduce(
-        (all, entry) => withManifestEntry(all, entry, at),
+        (all, entry) => withNotedEntry(all, entry, at),
         withStepDependencies(manifest, needs),
       );
       return state === undefined ? noted : withZoneState(noted, state, at);
     }),
   'manifest.forget': ({ steps, state, operation, at }, world) =>
     change(world, operation, (manifest) => {
-      const less = withoutManifestEntries(manifest, steps, at);
+      const less = withForgottenEntries(manifest, steps, at);
       return state === undefined ? less : withZoneState(less, state, at);
     }),
   'manifest.about': (_name, world) => zoneOverview(manifestOf(world)),

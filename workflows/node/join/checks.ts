@@ -8,6 +8,7 @@ import { instanceStep } from '../../../domain/zone/steps/machine-steps.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import { addBorderToTraffic, checkRouterHealth } from '../border.ts';
 import { checkDirectorHealth, checkEtcdAcceptsMember, whyDirectorIsNeeded } from '../director.ts';
+import { recordMachineWorks } from '../proven-machine.ts';
 import type { Join, JoiningMachine } from './join.ts';
 
 /** A director or a border always has a plan of its own. */
@@ -38,6 +39,7 @@ export async function checkMachineHealth(
   if (hasRole(one, 'director')) await checkDirectorHealth(join.operation, one);
   else if (hasRole(one, 'border')) await checkRouterHealth(join.operation, borderOf(join, one), instanceId);
   else return checkWorkerNodeHealth(join, one, instanceId, wait);
+  await recordMachineWorks(join.operation, { ...join.location, machine: one.machine.name });
   return undefined;
 }
 
