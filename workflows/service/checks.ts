@@ -99,6 +99,9 @@ export class RolloutChecks {
         if (result?.hadNoPod) this.pass(one.checks.service, 'soak', 'it had no new pod to judge');
         else if (secondsOf(one) >= one.checks.soakSeconds) this.#passWithShare(one.checks.service, 'soak');
       });
+      // Version 0.5.0 soaked numbered instances outside any further cancellation scope. Each scope delays a cancellation, and
+      // the two below would move the activity's cancellation after the reply to an abort, which breaks its replay.
+      if (!this.#isStrict && this.#workload.retries === 'the step' && soaks[0]) return soaks[0]();
       // A workload with a shorter soak is watched until the others have finished theirs.
       const shorter = watches.filter((one) => secondsOf(one) < longest);
       return this.#unlessWatchFails(() => this.#operation.runConcurrently(...soaks), shorter);
