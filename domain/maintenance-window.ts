@@ -57,6 +57,17 @@ export function assertWindowIsValid(text: string, what: string): void {
   if (expected !== undefined) throw new InvalidInput(what, [{ path: 'window', value: text, expected }]);
 }
 
+/** Says what was expected instead, if the window is not valid. */
+export function windowProblem(text: string): string | undefined {
+  try {
+    assertWindowIsValid(text, 'the maintenance window');
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof InvalidInput)) throw error;
+    return error.issues[0]?.expected;
+  }
+}
+
 function daysIn(range: string): number[] {
   const names = (DAY_GROUPS.get(range) ?? range).split('-');
   const [first = -1, last = first, ...more] = names.map((day) => indexOfName(WEEKDAYS, day));

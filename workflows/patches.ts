@@ -315,6 +315,10 @@ export const PATCHES = {
     release: '0.7.0',
     before: 'Older runs do not record a restore of etcd in the zone manifest.',
   },
+  'watch-follows-state': {
+    release: '0.7.0',
+    before: 'Older runs of the zone watch replace one machine for each event, and give up after a failure.',
+  },
 } as const satisfies Record<string, Patch>;
 
 export type PatchId = keyof typeof PATCHES;

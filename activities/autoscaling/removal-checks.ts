@@ -1,7 +1,12 @@
 /** The reasons to keep an underused node. They are checked before its removal is decided, and throughout its drain. */
 import type { V1Node, V1PersistentVolume, V1Pod } from '@kubernetes/client-node';
 import { isPodFinished, needsEviction } from '../../domain/zone/kubernetes/pods.ts';
-import { dataHeldByNode, isDisposable, SAFE_TO_EVICT, writtenHostPaths } from '../cloud/kubernetes/persistent-volumes.ts';
+import {
+  dataHeldByNode,
+  isDisposable,
+  SAFE_TO_EVICT,
+  writtenHostPaths,
+} from '../cloud/kubernetes/persistent-volumes.ts';
 import { summarizePod } from '../cloud/kubernetes/pods.ts';
 import { servicePlacementLabelKey } from '../../domain/zone/spec/node-labels.ts';
 

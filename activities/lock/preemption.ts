@@ -1,7 +1,12 @@
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import type { Explanation } from '../../domain/explain.ts';
 import { holdsLock, type LockHolder, type LockRequest, type LockState } from '../../domain/lock/leases.ts';
-import { LOCK_MANAGER_MESSAGES, passingRepairText, type LockReply, type PassingRepair } from '../../domain/lock/messages.ts';
+import {
+  LOCK_MANAGER_MESSAGES,
+  passingRepairText,
+  type LockReply,
+  type PassingRepair,
+} from '../../domain/lock/messages.ts';
 import { mayPass, mustAgreeToPass } from '../../domain/lock/precedence.ts';
 import { scopesConflict } from '../../domain/lock/scope.ts';
 import { losesLease, shouldPreempt, URGENT_WAITS, type UrgentWaits } from '../../domain/lock/urgency.ts';
@@ -19,7 +24,7 @@ interface HolderState {
 }
 
 /** What an urgent request tells the lock manager about the holders. */
-export type HolderFindings = Required<Pick<LockRequest, 'revokes' | 'passes'>>;
+export type HolderFindings = Record<'revokes' | 'passes', string[]>;
 
 /** Asks the lock holders to let a repair pass, and signals the holders that an urgent request preempts. */
 export async function passOrPreemptHolders(
@@ -53,7 +58,8 @@ export async function passOrPreemptHolders(
       const times = { waitedMs: nowMs - before.since, nowMs };
       if (!status || !shouldPreempt({ ...status, interrupts }, request, times, waits)) continue;
       const toldDuring = status.question?.id ?? status.paused?.since ?? '';
-      if (toldDuring !== before.toldDuring) await send({ operation, kind: 'make way', to: request.workflowId });
+      if (toldDuring !== before.toldDuring)
+        await send({ operation, kind: 'make way', to: request.workflowId });
       seen[operation] = { toldAt: nowMs, ...seen[operation], toldDuring };
       if (losesLease(status, request, nowMs - (before.toldAt ?? nowMs), waits)) found.revokes.push(operation);
     } catch (error) {
@@ -67,6 +73,7 @@ export async function passOrPreemptHolders(
 /** Returns `undefined` if the holder need not wait: a release goes on beside the restart of a machine that it can do without. */
 function repairThatPasses(request: LockRequest, holder: LockHolder): PassingRepair | undefined {
   const { repairs, operation, workflowId, firstRunId } = request;
-  if (!repairs || !mayPass(request, holder) || !(repairs.isNeeded ?? mustAgreeToPass(holder))) return undefined;
+  if (!repairs || !mayPass(request, holder) || !(repairs.isNeeded ?? mustAgreeToPass(holder)))
+    return undefined;
   return { ...repairs, operation, workflowId, firstRunId };
 }

@@ -9,12 +9,14 @@ import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 export const instanceMutations = ({ ec2 }: Pick<WorkerAwsClients, 'ec2'>) => ({
-  /** Force-stops an instance that would not respond to a graceful shutdown. */
+  /** Stops an instance. By default the stop is forced, because the instance would not respond to a graceful shutdown. */
   'instance.switch-off': asActivity(
-    'force-stop the instance',
-    async ({ instanceId }: { readonly instanceId: string }) => {
+    'stop the instance',
+    async ({ instanceId, isGraceful }: { readonly instanceId: string; readonly isGraceful?: boolean }) => {
       const abortSignal = Context.current().cancellationSignal;
-      await ec2.send(new StopInstancesCommand({ InstanceIds: [instanceId], Force: true }), { abortSignal });
+      await ec2.send(new StopInstancesCommand({ InstanceIds: [instanceId], Force: !isGraceful }), {
+        abortSignal,
+      });
     },
   ),
 

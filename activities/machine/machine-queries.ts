@@ -15,22 +15,18 @@ import { chunksOf, MAX_FILTER_VALUES } from '../../domain/pagination.ts';
 import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/automation/watch.ts';
 import { lostOnlyDirector } from '../../domain/zone/state/control-plane.ts';
 import { truncateDownMachineList } from '../../domain/zone/state/health.ts';
-import {
-  machineNames,
-  manifestKey,
-  resourceRefsByStep,
-  type ZoneManifest,
-} from '../../domain/zone/state/zone-manifest.ts';
+import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import {
   directorsInZoneManifest,
+  machineStatesHash,
   unhealthyInstanceKeys,
   NO_INSTANCE_STATE,
   type MachineStates,
   soleRepairsOf,
   RETIRING_STATE,
+  type ScheduledMachine,
 } from '../../domain/zone/state/witnesses.ts';
-import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { dataVolumeStep, etcdVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
+import { slotFactsOf, slotsOf, type Slot } from '../../domain/zone/state/slots.ts';
 import { describeControlPlane } from '../../connections/ec2-readers.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
@@ -54,6 +50,10 @@ export interface MachineStatusPollInput {
   readonly approval?: AutoReplaceApproval;
   /** Asks for `soleRepairs` and `retiring`. An older workflow would ignore them, and its history would then not replay. */
   readonly withRepairs?: true;
+  /** Asks for the empty slots of every role, and the other facts that `decideRepairs` needs. */
+  readonly wholeZone?: true;
+  /** With `wholeZone`: the hash of the states that the caller knows. */
+  readonly knownHash?: string | undefined;
 }
 
 /** Time between checks, in poll intervals: 20 s by default. */
@@ -62,32 +62,22 @@ const CHECK_POLLS = 10;
 const HEARTBEAT_MS = 80_000;
 const UP: readonly unknown[] = ['pending', 'running'];
 
-function watchedMachines(manifest: ZoneManifest) {
-  const refs = resourceRefsByStep(manifest.made);
-  return machineNames(manifest).flatMap((machine) => {
-    const id = refs.get(instanceStep(machine))?.id;
-    // Skip hosts (non-EC2 machines): zonewright can neither stop nor replace them.
-    if (isExternalHostId(id)) return [];
-    if (id !== undefined) return [{ machine, instanceId: id }];
-    // A machine's data volume outlives its instance, so a volume alone means the machine is awaiting a replacement.
-    return [etcdVolumeStep, dataVolumeStep].some((step) => refs.has(step(machine)))
-      ? [{ machine, instanceId: machine, state: NO_INSTANCE_STATE }]
-      : [];
-  });
-}
-
 export const machineQueries = (
   { s3, ec2 }: Pick<WorkerAwsClients, 's3' | 'ec2'>,
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ) => {
   const checkMachines = async (
-    { bucket, zone, withRepairs }: MachineStatusPollInput,
+    { bucket, zone, withRepairs, wholeZone }: MachineStatusPollInput,
     abortSignal: AbortSignal,
   ): Promise<MachineStates> => {
     const stored = await readManifest(s3, { bucket, key: manifestKey(zone) }, abortSignal);
     if (stored === undefined) return { active: false, machines: 0, off: [] };
     const { manifest } = stored;
-    const machines = watchedMachines(manifest);
+    // A workflow of an earlier release knows only the empty slots that have a volume.
+    const machines = slotsOf(manifest).filter(
+      ({ machine, state }) =>
+        wholeZone ?? (state === undefined || (state === NO_INSTANCE_STATE && !machine.startsWith('border-'))),
+    );
     const states = await statesOf(
       ec2,
       machines.map(({ instanceId }) => instanceId),
@@ -107,23 +97,21 @@ export const machineQueries = (
       ? lostOnlyDirector(await describeControlPlane({ ec2 }, manifest, abortSignal))
       : undefined;
     const statuses = await statusesOf(ec2, running, abortSignal);
-    const idsOf = (test: typeof isImpaired): string[] =>
-      truncateDownMachineList(
-        statuses
-          .filter(test)
-          .flatMap(({ InstanceId }) => InstanceId ?? [])
-          .toSorted(),
-      );
-    const [impaired, retiringIds] = [idsOf(isImpaired), idsOf(isRetiring)];
-    const retiring = observed
-      .filter(({ instanceId }) => retiringIds.includes(instanceId))
-      .map((one) => ({ ...one, state: RETIRING_STATE }));
+    const impaired = truncateDownMachineList(
+      statuses.flatMap((one) => (isImpaired(one) && one.InstanceId) || []).toSorted(),
+    );
+    const retiring = scheduledAmong(observed, statuses, RETIREMENTS).map((one) => ({
+      ...one,
+      state: RETIRING_STATE,
+    }));
+    const reboots = scheduledAmong(observed, statuses, REBOOTS);
     return {
       ...(withRepairs && retiring.length > 0 && { retiring }),
       ...(withRepairs &&
         (running.length < observed.length || impaired.length > 0) && {
           soleRepairs: soleRepairsOf(manifest),
         }),
+      ...(wholeZone && { ...slotFactsOf(manifest), ...(reboots.length > 0 && { reboots }) }),
       ...(lostDirector === undefined ? {} : { lostDirector }),
       active: manifest.state === 'active',
       createdAt: manifest.createdAt,
@@ -170,7 +158,9 @@ export const machineQueries = (
           const observed = await checkMachines(input, signal);
           const current = JSON.stringify([observed.names, observed.lostDirector, observed.retiring]);
           first ??= current;
-          const hasChanged = unhealthyInstanceKeys(observed).join() !== known || current !== first;
+          const hasChanged = input.knownHash
+            ? machineStatesHash(observed) !== input.knownHash
+            : unhealthyInstanceKeys(observed).join() !== known || current !== first;
           const left = end - Date.now();
           if (!observed.active) return observed;
           if (hasChanged || left <= 0) return { ...observed, active: await isApproved(input, signal) };
@@ -199,16 +189,30 @@ async function statusesOf(
   return answers.flatMap(({ InstanceStatuses = [] }) => InstanceStatuses);
 }
 
+/** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/monitoring-system-instance-status-check.html */
 const isImpaired = (one: InstanceStatus): boolean =>
-  [one.InstanceStatus?.Status, one.SystemStatus?.Status].includes('impaired');
+  [one.InstanceStatus, one.SystemStatus, one.AttachedEbsStatus].some((check) => check?.Status === 'impaired');
 
-/** A machine survives the other events, which reboot it. EC2 keeps listing a past event, and marks its description. */
-const isRetiring = ({ Events = [] }: InstanceStatus): boolean =>
-  Events.some(
-    ({ Code, Description = '' }) =>
-      (Code === 'instance-stop' || Code === 'instance-retirement') &&
-      !/^\[(Completed|Canceled)\]/.test(Description),
-  );
+const RETIREMENTS: readonly unknown[] = ['instance-stop', 'instance-retirement'];
+/** A machine survives these events. */
+const REBOOTS: readonly unknown[] = ['instance-reboot', 'system-reboot', 'system-maintenance'];
+
+/** The machines that have one of these events, soonest first. EC2 keeps listing a past event, and marks its description. */
+function scheduledAmong(
+  machines: readonly Required<Slot>[],
+  statuses: readonly InstanceStatus[],
+  codes: readonly unknown[],
+): ScheduledMachine[] {
+  const scheduled = statuses.flatMap(({ InstanceId, Events = [] }) => {
+    const event = Events.find(
+      ({ Code, Description = '' }) => codes.includes(Code) && !/^\[(Completed|Canceled)\]/.test(Description),
+    );
+    const machine = event && machines.find(({ instanceId }) => instanceId === InstanceId);
+    return machine ? [{ ...machine, ...(event.NotBefore && { at: event.NotBefore.toISOString() }) }] : [];
+  });
+  const order = ({ at = '', instanceId }: ScheduledMachine): string => `${at} ${instanceId}`;
+  return truncateDownMachineList(scheduled.toSorted((a, b) => order(a).localeCompare(order(b))));
+}
 
 /** Returns each instance's state. Uses a filter, because with `InstanceIds` one unknown id fails the whole request. */
 async function statesOf(client: EC2Client, ids: readonly string[], abortSignal: AbortSignal) {

@@ -20,6 +20,7 @@ import {
   type InterruptedNode,
   type SpotNode,
 } from '../../domain/zone/automation/spot.ts';
+import { slotsOf } from '../../domain/zone/state/slots.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifest } from '../cloud/store/zone-manifests.ts';
@@ -32,6 +33,13 @@ interface SpotPollInput {
   /** The instances whose interruption is being handled. */
   readonly known: readonly string[];
   readonly limitMs: number;
+}
+
+interface SpotLookInput {
+  readonly zone: string;
+  readonly instanceIds: readonly string[];
+  /** The machines to report if they have their data volume, but no instance. */
+  readonly slots?: readonly string[];
 }
 
 /** Time between reads of the notices, in poll intervals: 5 s by default, as AWS recommends. */
@@ -52,12 +60,13 @@ export const spotQueries = (
 ) => {
   const readZone = async (zone: string, signal: AbortSignal) => {
     const { manifest } = (await readManifest(s3, { bucket, key: manifestKey(zone) }, signal)) ?? {};
-    if (manifest?.state !== 'active') return { active: false, environment: '', nodes: [] };
+    if (manifest?.state !== 'active') return { active: false, environment: '', nodes: [], manifest };
     const nodes = spotNodesOf(manifest);
     return {
       active: nodes.length > 0 || hasSpotPool(manifest.spec),
       environment: manifest.environment,
       nodes,
+      manifest,
     };
   };
   return {
@@ -87,15 +96,24 @@ export const spotQueries = (
     /** Returns which of these instances are still spot nodes of the zone, and which of those are interrupted. */
     'spot.look': asActivity(
       'check the spot nodes',
-      async ({ zone, instanceIds }: { readonly zone: string; readonly instanceIds: readonly string[] }) => {
+      async ({ zone, instanceIds, slots = [] }: SpotLookInput) => {
         const signal = Context.current().cancellationSignal;
-        const [{ environment, nodes }, notices] = await Promise.all([
+        const [{ environment, nodes, manifest }, notices] = await Promise.all([
           readZone(zone, signal),
           readNotices(ec2, signal),
         ]);
         const wanted = nodes.filter(({ instanceId }) => instanceIds.includes(instanceId));
         const interrupted = await interruptedAmong(ec2, wanted, notices, signal);
-        return { environment, bucket, remaining: idsOf(wanted), interrupted };
+        const emptySlots = (manifest?.state === 'active' ? slotsOf(manifest) : [])
+          .filter(({ machine, state }) => state !== undefined && slots.includes(machine))
+          .map(({ machine }) => machine);
+        return {
+          environment,
+          bucket,
+          remaining: idsOf(wanted),
+          interrupted,
+          ...(emptySlots.length > 0 && { emptySlots }),
+        };
       },
     ),
   };

@@ -11,6 +11,8 @@ export const NOTIFICATION_EVENTS = [
   'done',
   'no-worker',
   'outdated',
+  'repaired',
+  'maintenance',
 ] as const;
 export type NotificationEvent = (typeof NOTIFICATION_EVENTS)[number];
 
@@ -18,8 +20,9 @@ export interface Notification {
   /** Identifies the notification. The id stays the same when the notification is redelivered. */
   readonly id: string;
   /**
-   * `blocked`: an operation has waited too long, or pods get no node; `question`: an operation needs a decision; `failed`, `done`: it has ended;
-   * `no-worker`: no Temporal worker polls a task queue; `outdated`: a zone's software is due for an update; `test`: a test notification.
+   * `blocked`: an operation has waited too long, pods get no node, or a zone stays unhealthy; `question`: an operation needs a decision; `failed`, `done`: it has ended;
+   * `no-worker`: no Temporal worker polls a task queue; `outdated`: a zone's software is due for an update;
+   * `repaired`: a watch has restarted, replaced or removed a failed machine; `maintenance`: EC2 has scheduled an event for a machine; `test`: a test notification.
    */
   readonly event: NotificationEvent | 'test';
   /** When the event was detected. */
@@ -30,7 +33,7 @@ export interface Notification {
   readonly zone?: string;
   /** Set on a `failed` event that concerns backups, but no single operation. */
   readonly about?: 'backups';
-  readonly operation?: Omit<OperationSummary, 'said'>;
+  readonly operation?: Omit<OperationSummary, 'said' | 'failure'>;
   /** URL of the operation in the Temporal UI. */
   readonly link?: string;
   readonly question?: OperationQuestion;

@@ -9,10 +9,17 @@ import { truncate } from '../../domain/text/truncate.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
-import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
+import { listOperations } from '../../planning/runs/operations.ts';
 import { waitForOperationEnd } from '../../planning/runs/outcome.ts';
-import { checkTaskQueues, type QueueStatus } from '../runs/queues.ts';
-import type { NotificationEvent, Notification } from './notification.ts';
+import { checkTaskQueues } from '../runs/queues.ts';
+import {
+  autoscalingEvents,
+  operationEvents,
+  queueEvent,
+  zoneWatchEvents,
+  type DetectedEvent,
+} from './events.ts';
+import type { Notification } from './notification.ts';
 import {
   pruneOutbox,
   EVENT_DEDUPLICATION_WINDOW_MS,
@@ -26,12 +33,10 @@ import {
 } from './outbox.ts';
 import { sendNotification } from './send.ts';
 import type { NotificationReceiver } from './settings.ts';
-import { PREEMPTION_REASON } from '../../domain/lock/urgency.ts';
 import { listMonitoredClusters } from '../zones/monitored.ts';
 import { BackupMonitor } from '../schedules/backup-monitor.ts';
 import { isTemporalUnavailable } from '../../connections/temporal-unavailable.ts';
-import { unplacedPodsText, type AutoscalingStatus } from '../../domain/autoscaling/watch.ts';
-import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
+import { listZoneWatchStatuses } from '../../planning/zones/watch.ts';
 import { listAutoscalingStatuses } from '../../planning/zones/autoscaling.ts';
 import { listZoneManifests } from '../../planning/zones/zone-manifests.ts';
 import { readAgeNotes } from '../../planning/zones/age.ts';
@@ -57,7 +62,7 @@ export class Notifier {
   readonly #warnedAt = new Map<string, number>();
   #queuesAt = -Infinity;
   #backups: readonly DetectedEvent[] = [];
-  #pools: readonly DetectedEvent[] = [];
+  #watches: readonly DetectedEvent[] = [];
   #outdated: { readonly at: number; readonly events: readonly DetectedEvent[] } | undefined;
   #failingSince: number | undefined;
   readonly #monitor: BackupMonitor;
@@ -140,14 +145,26 @@ export class Notifier {
         return this.#queues;
       });
       this.#backups = await this.#backupEvents(now);
-      this.#pools = (await listAutoscalingStatuses(this.#options.session.client)).flatMap(autoscalingEvents);
+      this.#watches = await this.#watchEvents(now);
     }
     return [
-      ...operations.flatMap((one) => operationEvent(one, began) ?? []),
+      ...operations.flatMap((one) => operationEvents(one, began)),
       ...this.#queues,
       ...this.#backups,
-      ...this.#pools,
+      ...this.#watches,
       ...(await this.#outdatedEvents(now)),
+    ];
+  }
+
+  async #watchEvents(now: number): Promise<DetectedEvent[]> {
+    const { client } = this.#options.session;
+    const [pools, zones] = await Promise.all([
+      listAutoscalingStatuses(client),
+      listZoneWatchStatuses(client),
+    ]);
+    return [
+      ...pools.flatMap(autoscalingEvents),
+      ...[...zones].flatMap(([zone, status]) => zoneWatchEvents(zone, status, now)),
     ];
   }
 
@@ -254,83 +271,4 @@ export class Notifier {
   get #outboxLocation() {
     return { bucket: this.#options.session.context.store.bucket, key: OUTBOX_KEY };
   }
-}
-
-/** An event derived from Temporal's current state. The outbox tracks whether it has been reported. */
-export interface DetectedEvent extends Pick<
-  Notification,
-  'text' | 'about' | 'zone' | 'question' | 'operation' | 'queue'
-> {
-  /** Identifies the event for as long as it lasts. */
-  readonly key: string;
-  readonly event: NotificationEvent;
-}
-
-/** The states that are reported as failures. Aborted and cancelled operations are not: a user ended them. */
-const FAILED: readonly string[] = ['failed', 'terminated', 'timed out'];
-
-/**
- * Derives an operation's current event, if it has one.
- *
- * @param began when notifications were first enabled; operations that ended earlier are ignored
- */
-function operationEvent(
-  { said: reported, ...operation }: OperationSummary,
-  began: string,
-): DetectedEvent | undefined {
-  const { operation: id, zone, state, endedAt } = operation;
-  const name = zone === undefined ? operation.type : `${operation.type} of ${zone}`;
-  const detected = (key: string, event: NotificationEvent, what: string): DetectedEvent => ({
-    key: `${id} ${key}`,
-    event,
-    text: `${name} ${what}`,
-    operation,
-    ...(zone === undefined ? {} : { zone }),
-  });
-  if (endedAt !== undefined) {
-    if (endedAt < began) return undefined;
-    const why =
-      isStartedByZoneWatch(operation.actor ?? '') && operation.reason ? ` (${operation.reason})` : '';
-    if (state === 'done') return detected('ended', 'done', `is done${why}`);
-    const wasPreempted = reported?.decisions.some(({ reason }) => reason === PREEMPTION_REASON);
-    return FAILED.includes(state) || wasPreempted
-      ? detected('ended', 'failed', `has ended: ${state}${why}`)
-      : undefined;
-  }
-  const { question } = reported ?? {};
-  if (question) {
-    return { ...detected(`asked ${question.askedAt}`, 'question', `asks: ${question.text}`), question };
-  }
-  // Use the operation's own status: the state in Temporal's list may still reflect a question that was just answered.
-  if (reported?.state !== 'blocked') return undefined;
-  return detected('blocked', 'blocked', `is stuck: ${reported.headline}`);
-}
-
-/** Pods that get no node, and a watch that cannot see its zone. A failed join is reported as an operation. */
-const autoscalingEvents = ({ zone, unplaced, error }: AutoscalingStatus): DetectedEvent[] =>
-  [
-    ...unplaced
-      .filter(({ cause }) => cause !== 'join-failed')
-      .map((one) => [one.workload, unplacedPodsText(one)]),
-    ...(error === undefined ? [] : [['error', error]]),
-  ].map(([key, text]) => ({
-    key: `autoscaling ${zone} ${key}`,
-    event: 'blocked',
-    zone,
-    text: `Autoscaling of ${zone}: ${text}`,
-  }));
-
-function queueEvent({ polled, zone, ...queue }: QueueStatus): DetectedEvent | undefined {
-  if (polled) return undefined;
-  const name = [
-    `"${queue.queue}"`,
-    ...(queue.version === undefined ? [] : [`(version ${queue.version})`]),
-  ].join(' ');
-  return {
-    key: `no worker ${name}`,
-    event: 'no-worker',
-    queue,
-    text: `No Temporal worker is polling task queue ${name}`,
-    ...(zone === undefined ? {} : { zone }),
-  };
 }

@@ -44,7 +44,7 @@ export interface PendingDelivery {
   readonly attempts: number;
 }
 
-/** Removes events that are over, except `done` and `failed` events that still have pending deliveries. */
+/** Removes events that are over, except those about the end of an operation that still have pending deliveries. */
 export function pruneOutbox(
   { events }: Outbox,
   activeKeys: ReadonlySet<string>,
@@ -54,7 +54,7 @@ export function pruneOutbox(
   for (const [key, { notification, to }] of Object.entries(events)) {
     for (const name of Object.keys(to)) if (!receivers.some((one) => one.name === name)) delete to[name];
     const { event, at } = notification;
-    const isUndelivered = (event === 'done' || event === 'failed') && Object.keys(to).length > 0;
+    const isUndelivered = ['done', 'failed', 'repaired'].includes(event) && Object.keys(to).length > 0;
     if (!activeKeys.has(key) && !isUndelivered && Date.parse(at) < now - EVENT_DEDUPLICATION_WINDOW_MS)
       delete events[key];
   }

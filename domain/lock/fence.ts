@@ -58,7 +58,9 @@ const isServiceStateKey = (key: string): boolean =>
 
 /** Whether a lock allows writing an object of its zone. A join and a service operation never write the same object. */
 export const lockCoversKey = ({ turn }: Fence, key: string): boolean =>
-  turn === undefined || turn.repairs === true || (turn.joins ? !isServiceStateKey(key) : isServiceStateKey(key));
+  turn === undefined ||
+  turn.repairs === true ||
+  (turn.joins ? !isServiceStateKey(key) : isServiceStateKey(key));
 
 /**
  * Whether two fencing tokens are equal. Compares more than the number, which could repeat after a zone store restore.

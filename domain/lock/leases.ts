@@ -54,7 +54,11 @@ export const lockRequestSchema = participantSchema.extend({
   revokes: z.array(z.string()).optional(),
   /** Set for the repair of a machine. It is needed if no other machine of its role can do its work. */
   repairs: z
-    .object({ machine: z.string(), isRestart: z.literal(true).optional(), isNeeded: z.literal(true).optional() })
+    .object({
+      machine: z.string(),
+      isRestart: z.literal(true).optional(),
+      isNeeded: z.literal(true).optional(),
+    })
     .optional(),
   /** The lock holders that have agreed to wait while this repair runs. */
   passes: z.array(z.string()).optional(),
@@ -231,7 +235,10 @@ function admitPassingRepair(
   if (request === undefined) return undefined;
   const hasTurns = holding.holders.some(({ turn }) => turn !== undefined);
   const turns = holding.turns + Number(hasTurns);
-  const own = hasTurns && { turn: { number: turns, operation: request.operation, repairs: true as const }, since: at };
+  const own = hasTurns && {
+    turn: { number: turns, operation: request.operation, repairs: true as const },
+    since: at,
+  };
   // A repair is tried without end, and its earlier attempts must not fill the list.
   const others = holding.holders.filter((holder) => !(holder.isPassing && hasEnded(holder)));
   return { ...holding, turns, holders: [...others, { ...asHolder(request), ...own, isPassing: true }] };

@@ -53,7 +53,8 @@ export type LockReply =
   /** Asks a holder to wait while a repair runs. */
   | { readonly operation: string; readonly kind: 'let pass'; readonly repair: PassingRepair };
 
-export type PassingRepair = Pick<LockRequest, 'operation' | 'workflowId' | 'firstRunId'> & NonNullable<LockRequest['repairs']>;
+export type PassingRepair = Pick<LockRequest, 'operation' | 'workflowId' | 'firstRunId'> &
+  NonNullable<LockRequest['repairs']>;
 
 /** What a holder shows as its wait. The repair reads this text to learn that the holder lets it pass. */
 export const passingRepairText = ({ machine, operation }: PassingRepair): string =>

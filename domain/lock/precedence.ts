@@ -4,7 +4,13 @@
  */
 import type { LockRequest } from './leases.ts';
 
-export const HOLDER_KINDS = ['release', 'machine change', 'other change', 'etcd restore', 'zone lifecycle'] as const;
+export const HOLDER_KINDS = [
+  'release',
+  'machine change',
+  'other change',
+  'etcd restore',
+  'zone lifecycle',
+] as const;
 export type HolderKind = (typeof HOLDER_KINDS)[number];
 
 /** Every type that is not listed is an `other change`. Those must know every machine, as a key rotation must. */
@@ -26,7 +32,13 @@ const HOLDER_KIND_BY_TYPE: Readonly<Record<string, HolderKind>> = {
 export const holderKindOf = (type: string): HolderKind => HOLDER_KIND_BY_TYPE[type] ?? 'other change';
 
 /** Each level includes the levels before it. A holder has `stopped` if it is paused, asks, or rolls back. */
-export const PREEMPTIONS = ['never', 'if stopped', 'if blocked', 'after ten minutes', 'after one minute'] as const;
+export const PREEMPTIONS = [
+  'never',
+  'if stopped',
+  'if blocked',
+  'after ten minutes',
+  'after one minute',
+] as const;
 export type Preemption = (typeof PREEMPTIONS)[number];
 
 export interface LockRule {
@@ -71,7 +83,13 @@ export type RequestKind = keyof typeof LOCK_RULES;
 
 export type ClassifiedRequest = Pick<LockRequest, 'type' | 'interrupts' | 'repairs' | 'isScaleUp' | 'part'>;
 
-export function requestKindOf({ type, interrupts, repairs, isScaleUp, part }: ClassifiedRequest): RequestKind {
+export function requestKindOf({
+  type,
+  interrupts,
+  repairs,
+  isScaleUp,
+  part,
+}: ClassifiedRequest): RequestKind {
   if (repairs && interrupts === 'any') return 'dead border or director';
   if (repairs?.isRestart) return 'restart';
   if (repairs?.isNeeded)
@@ -89,4 +107,5 @@ export const mayPass = (request: ClassifiedRequest, holder: { readonly type: str
   lockRule(requestKindOf(request), holder.type).beside === 'passes';
 
 /** A release changes no machine. Any other holder first says that it is not working on the machine itself. */
-export const mustAgreeToPass = ({ type }: { readonly type: string }): boolean => holderKindOf(type) !== 'release';
+export const mustAgreeToPass = ({ type }: { readonly type: string }): boolean =>
+  holderKindOf(type) !== 'release';

@@ -36,12 +36,19 @@ interface RepairInput {
 }
 
 /** Decides from an operation's input. The client sets `urgent` for a rollback, and to replace a machine that is down. */
-export function urgencyOf(type: string, input: object): Pick<LockRequest, 'urgent' | 'interrupts' | 'repairs'> {
+export function urgencyOf(
+  type: string,
+  input: object,
+): Pick<LockRequest, 'urgent' | 'interrupts' | 'repairs'> {
   const { repair, machine = '', restart } = input as RepairInput;
   // A retirement is planned work, and must hold up no repair.
   if (repair?.isRetirement) return {};
   if (repair) {
-    const repairs = { machine, ...(restart && { isRestart: restart }), ...(repair.isNeeded && { isNeeded: repair.isNeeded }) };
+    const repairs = {
+      machine,
+      ...(restart && { isRestart: restart }),
+      ...(repair.isNeeded && { isNeeded: repair.isNeeded }),
+    };
     return { urgent: true, interrupts: 'idle', repairs };
   }
   // The machine that a zone watch sees down may have been stopped by the holder.

@@ -3,6 +3,7 @@ import { MINUTE } from '../durations.ts';
 import { JOINING_ROLES } from '../pki/facts.ts';
 import { labelChangesSchema } from '../zone/spec/label-changes.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
+import { automaticRepairSchema } from './repair.ts';
 import * as short from './short-inputs.ts';
 import { externalHostSchema } from '../hosts.ts';
 import { nodeToReplaceSchema, SPOT_BATCH_SIZE } from '../zone/automation/spot.ts';
@@ -140,8 +141,10 @@ export const nodeOperations = {
       onlyOff: z.boolean().default(false),
       /** Also replace a running machine that two independent checks find unresponsive. It is stopped first. */
       orSilent: z.boolean().optional(),
-      /** Start the machine again instead, because its disk has the only copy of etcd. */
+      /** Start the machine again instead. Without `repair`, this is only for a director. */
       restart: z.literal(true).optional(),
+      /** Set by the zone watch. */
+      repair: automaticRepairSchema.optional(),
       /** The machine is down, so the operation that holds the zone lock is preempted. */
       urgent: z.boolean().optional(),
     }),

@@ -12,8 +12,8 @@ export const automaticRepairSchema = z.strictObject({
   isRetirement: flag,
   /** The machine has not come back from a restart. */
   wasRestarted: flag,
-  /** etcd has no quorum even with this director, so its health cannot be checked. */
-  lacksQuorum: flag,
+  /** The machine's health cannot be checked yet, as when etcd has no quorum even with this director. */
+  isUnchecked: flag,
   /** The border has its new machine already, and only has to be registered. */
   onlyRegisters: flag,
   /** The data that the operation's question names. The approval allows deleting it. */

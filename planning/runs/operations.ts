@@ -31,6 +31,8 @@ export interface OperationSummary {
   readonly headline?: string;
   /** The full status of an open operation, from its memo. */
   readonly said?: Explanation;
+  /** Why a failed operation has failed, in short. */
+  readonly failure?: string;
 }
 
 export interface OperationFilter {
@@ -125,6 +127,7 @@ function summaryOf(info: WorkflowSummaryInfo): OperationSummary {
     state: open ? (state ?? 'running') : closedState(info.status.name, state),
     startedAt: reported?.startedAt ?? info.startTime.toISOString(),
     ...(open && reported !== undefined ? { headline: reported.headline, said: reported } : {}),
+    ...(!open && reported?.state === 'failed' ? { failure: reported.headline } : {}),
     ...(info.closeTime === undefined ? {} : { endedAt: info.closeTime.toISOString() }),
   };
 }

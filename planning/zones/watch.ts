@@ -2,7 +2,6 @@
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { formatDuration } from '../../domain/durations.ts';
-import { formatTime } from '../../domain/text/time.ts';
 import {
   ZONE_WATCH_WORKFLOW_TYPE,
   zoneWatchWorkflowId,
@@ -13,7 +12,7 @@ import {
   type ZoneWatchStatus,
   type AutoReplaceRules,
 } from '../../domain/zone/automation/watch.ts';
-import { machineStateText } from '../../domain/zone/state/witnesses.ts';
+import { downMachineLines, maintenanceAlerts } from '../../domain/zone/automation/watch-alerts.ts';
 import type { AwsClients } from '../../connections/aws.ts';
 import { contextOfClient } from '../../connections/client-context.ts';
 import { proxyRefusalIn } from '../../connections/proxy-refusal.ts';
@@ -93,12 +92,17 @@ export const autoReplaceRulesText = ({
 /** Formats the status of a ZoneWatch workflow as lines of text: its rules, and the machines that are down. */
 export const autoReplaceStatusLines = (watched: ZoneWatchStatus): string[] => [
   autoReplaceRulesText(watched),
-  ...watched.off.map(
-    (one) =>
-      `${one.machine} is ${machineStateText(one)} since ${formatTime(one.since)} UTC${failureSuffix(watched.failed[one.instanceId])}`,
-  ),
+  ...downMachineLines(watched),
   ...[watched.because, watched.unhealthy].flatMap((line) => line ?? []).map(rewordForDisplay),
+  ...maintenanceAlerts(watched).map(({ text }) => text),
 ];
 
-const failureSuffix = (failure: string | undefined): string =>
-  failure === undefined ? '' : `, and was not replaced: ${failure}`;
+/** Reads the status of each running zone watch from its memo, by zone. */
+export async function listZoneWatchStatuses(client: Client): Promise<Map<string, ZoneWatchStatus>> {
+  const query = `WorkflowType = '${ZONE_WATCH_WORKFLOW_TYPE}' AND ExecutionStatus = 'Running'`;
+  const byZone = new Map<string, ZoneWatchStatus>();
+  for await (const { workflowId, memo } of client.workflow.list({ query }))
+    if (memo?.['watch'])
+      byZone.set(workflowId.slice(zoneWatchWorkflowId('').length), memo['watch'] as ZoneWatchStatus);
+  return byZone;
+}

@@ -1,7 +1,7 @@
 /**
  * NodeReplace: replaces one machine of an active zone.
  *
- * 1. If the ZoneWatch workflow found the machine unresponsive, confirm that and stop the machine. No undo.
+ * 1. With `orSilent`, confirm that the machine is unresponsive, and stop it. No undo.
  * 2. Join the new machine, as NodeJoin does. Once it has joined it is kept, because pods move to it.
  * 3. Remove the old machine, as NodeRemove does. Until it is terminated, an abort returns it to service.
  *
@@ -9,15 +9,13 @@
  *
  * The old machine is removed first if the plan requires it, or if the new one reuses its name and address. An abort or a
  * pause then waits until the new machine works.
+ *
+ * The zone watch sets `repair`: see `repair-machine.ts`.
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
-import {
-  isConfirmedDown,
-  findDownMachines,
-  type DownMachine,
-  isSoleAndImpaired,
-} from '../../domain/zone/state/witnesses.ts';
+import { findDownMachines, isConfirmedDown, isSoleAndImpaired } from '../../domain/compat/watch-by-events.ts';
+import type { DownMachine } from '../../domain/zone/state/witnesses.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
@@ -32,12 +30,11 @@ import { joinMachine } from './node-join.ts';
 import type { NodeReplaceResult } from '../../domain/operations/node.ts';
 import { describeMachine, describeMachineRemoval, type StateOfMachineToRemove } from './remove-machine.ts';
 import { regainQuorum, checkFailedDirectors } from './regain-quorum.ts';
-import { isSpotPoolInstance } from '../../domain/plans/node/spot-nodes.ts';
+import { stopMachine } from './down-machine.ts';
+import { checkRepair, repairMachine } from './repair-machine.ts';
+import { sameMachineResult } from './restart-machine.ts';
 import type { NodeReplacePlan } from '../../domain/plans/node/regain-quorum.ts';
 import { removeMachine } from './node-remove.ts';
-import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { resourceRefsByStep } from '../../domain/zone/state/zone-manifest.ts';
-import { requireOutput } from '../../domain/plan.ts';
 
 interface Replacement {
   readonly plan: NodeReplacePlan;
@@ -51,6 +48,10 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
     async plan(operation, input): Promise<Proposal<Replacement>> {
       const plan = await makePlan(operation, 'NodeReplace', input);
       const { remove, hash } = plan;
+      if (input.repair) {
+        const old = await checkRepair(operation, { ...input, repair: input.repair }, plan);
+        return { plan: { plan, old }, hash, action: replacementText(plan, old) };
+      }
       if (plan.restart && remove.role !== 'director')
         throw createDeclinedFailure(`${remove.machine} is no director, so it is not restarted`);
       if (plan.together)
@@ -63,15 +64,12 @@ export const nodeReplace = (raw: unknown): Promise<NodeReplaceResult> =>
       // The only director has no quorum to keep once it hangs.
       if ((plan.inSlot || isUnresponsive) && !(hung && isSoleAndImpaired(hung)))
         await checkQuorumIfDirector(operation, remove, old);
-      return {
-        plan: { plan, old, isUnresponsive },
-        hash,
-        action: plan.restart ? `start ${remove.machine} again` : replacementText(plan, old),
-      };
+      return { plan: { plan, old, isUnresponsive }, hash, action: replacementText(plan, old) };
     },
 
     apply(operation, input, { plan, old, isUnresponsive }) {
       if (old === undefined) return regainQuorum(operation, input, plan);
+      if (input.repair) return repairMachine(operation, { ...input, repair: input.repair }, plan, old);
       const replace = () => replaceMachine(operation, input, { plan, old, isUnresponsive });
       return plan.remove.role === 'worker' ? replace() : allowingScaleUpsWhileAsking(operation, replace);
     },
@@ -83,8 +81,7 @@ async function replaceMachine(
   { plan, old, isUnresponsive }: Replacement & { readonly old: StateOfMachineToRemove },
 ): Promise<NodeReplaceResult> {
   const { join, remove } = plan;
-  if (isUnresponsive)
-    await (old.parts.some(isSpotPoolInstance) ? terminateMachine : stopMachine)(operation, remove);
+  if (isUnresponsive) await stopMachine(operation, remove, old);
   const before = isUnresponsive ? { ...old, alive: false } : old;
   if (plan.restart) return startAgain(operation, remove, old);
   if (plan.inSlot) return replaceMachineInPlace(operation, input, plan, before);
@@ -103,9 +100,11 @@ async function replaceMachine(
 }
 
 function replacementText(
-  { join, remove, inSlot, goesFirst }: ReplacePlan,
+  { join, remove, inSlot, goesFirst, restart, joined }: NodeReplacePlan,
   { seen }: StateOfMachineToRemove,
 ): string {
+  if (restart) return `start ${remove.machine} again`;
+  if (joined) return describeMachineRemoval(remove, seen);
   if (inSlot)
     return `replace the machine of ${remove.machine}, which keeps ${describeInheritedResources(remove)}`;
   const both = [`join ${join.machine.name}`, describeMachineRemoval(remove, seen)];
@@ -134,48 +133,23 @@ async function findStillUnresponsive(
   return findDownMachines(seen, health).find((one) => one.instanceId === instanceId && isConfirmedDown(one));
 }
 
-/** Stops an unresponsive machine, so that its workloads cannot keep running next to their replacements. */
-async function stopMachine(
-  operation: Operation,
-  { instanceId, machine }: ReplacePlan['remove'],
-): Promise<void> {
-  await operation.passCommitPoint(`${machine} is stopped`, () =>
-    operation.mutate['instance.switch-off']({ instanceId }, `stopping ${machine}`),
-  );
-  await operation.waitFor['instance.state']({ instanceId, until: 'stopped' }, { what: `${machine} to stop` });
-}
-
 /** EC2 usually starts a stopped instance on another host. */
 async function startAgain(
   operation: Operation,
-  { zone, machine, instanceId }: ReplacePlan['remove'],
-  { parts }: StateOfMachineToRemove,
+  remove: ReplacePlan['remove'],
+  old: StateOfMachineToRemove,
 ): Promise<NodeReplaceResult> {
-  const privateIp = requireOutput(resourceRefsByStep(parts), instanceStep(machine), 'privateIp');
+  const { zone, machine, instanceId } = remove;
+  const result = sameMachineResult(remove, old);
   await operation.passCommitPoint(`${machine} is started`, () =>
     operation.mutate['instance.switch-on']({ instanceId }, `starting ${machine}`),
   );
   await operation.waitFor['apiserver.ready'](
-    { address: privateIp },
+    { address: result.joined.privateIp },
     { what: `the API server of ${machine} to be ready`, zone },
   );
-  const same = { zone, machine, instanceId };
-  return {
-    zone,
-    joined: { ...same, privateIp },
-    removed: { ...same, removed: 0, evicted: 0 },
-    restarted: true,
-  };
+  return { ...result, restarted: true };
 }
-
-/** EC2 cannot stop a one-time spot instance. */
-const terminateMachine = (
-  operation: Operation,
-  { instanceId, machine }: ReplacePlan['remove'],
-): Promise<void> =>
-  operation.passCommitPoint(`${machine} is terminated`, () =>
-    operation.mutate['instance.terminate']({ instanceId }, `terminating ${machine}`),
-  );
 
 /** Throws `Declined` if the machine is running, but the request was to replace it only while it is down. */
 function refuseIfRunning(

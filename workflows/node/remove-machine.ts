@@ -4,6 +4,7 @@ import type { DrainInput } from '../../activities/node/drain-mutations.ts';
 import type { NodeDescription } from '../../activities/node/node-queries.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { InputOf } from '../../domain/operations.ts';
+import type { AutomaticRepair } from '../../domain/operations/repair.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { RefOf } from '../../domain/resources/index.ts';
 import { blockedPodsText } from '../../domain/zone/kubernetes/drain.ts';
@@ -30,6 +31,8 @@ export interface RemoveMachineInput extends Pick<
 > {
   /** When AWS terminates the machine, ISO 8601. The drain then asks no question, and ends before that time. */
   readonly terminatesAt?: string | undefined;
+  /** Set if the zone watch has started the operation. */
+  readonly repair?: AutomaticRepair | undefined;
 }
 
 type DescribedNode = NodeDescription & Pick<DrainInput, 'withoutSurge' | 'scaleDownSince'>;
@@ -46,14 +49,20 @@ export async function describeMachine(
   input: RemoveMachineInput,
   plan: RemovePlan,
 ): Promise<StateOfMachineToRemove> {
-  const { bucket, zone } = input;
-  const wanted = { bucket, key: manifestKey(zone), ...selectorForMachineResources(plan.machine) };
-  const parts = await operation.read['manifest.parts'](
-    wanted,
-    `reading the recorded resources of machine ${plan.machine}`,
-  );
+  operation.repairs.machineInHand = plan.machine;
+  const parts = await readMachineParts(operation, input, plan);
   return { parts, ...(await describeLiveMachine(operation, input, plan)) };
 }
+
+export const readMachineParts = (
+  operation: Operation,
+  { bucket, zone }: RemoveMachineInput,
+  { machine }: RemovePlan,
+): Promise<readonly ManifestEntry[]> =>
+  operation.read['manifest.parts'](
+    { bucket, key: manifestKey(zone), ...selectorForMachineResources(machine) },
+    `reading the recorded resources of machine ${machine}`,
+  );
 
 /** Like {@link describeMachine}, without reading the zone manifest. */
 export async function describeLiveMachine(
@@ -145,7 +154,7 @@ async function emptyNode(
   plan: RemovePlan,
   seen: DescribedNode & { readonly uid: string },
   alive: boolean,
-  { bucket, drainDeadlineMs, terminatesAt }: RemoveMachineInput,
+  { bucket, drainDeadlineMs, terminatesAt, repair }: RemoveMachineInput,
 ): Promise<ServiceInstanceCounts | undefined> {
   if (terminatesAt === undefined) await confirmPodLoss(operation, plan, seen);
   const counts = await countInstances(operation, plan, seen.services);
@@ -162,8 +171,10 @@ async function emptyNode(
   }
   const end = alive ? await drainNode(operation, drained, drainDeadlineMs) : 'dead';
   const isEmpty = end === 'dead' ? await releasePodsOfStoppedMachine(operation, plan) : end === 'empty';
-  await confirmVolumeLoss(operation, plan, seen);
+  if (repair === undefined) await confirmVolumeLoss(operation, plan, seen);
   if (seen.services.length === 0) return undefined;
+  // The services may be waiting for the repair of another node, and this machine is of no use to them.
+  if (repair && !alive) return counts;
   return isEmpty && (await waitForRecovery(operation, plan, counts)) ? undefined : counts;
 }
 
@@ -201,7 +212,7 @@ async function confirmPodLoss(
     throw createDeclinedFailure(`Deleting pods without a controller was declined: ${lost.join(', ')}`);
 }
 
-/** No user has read the plan of an automatic replacement, and a stopped machine's disk may hold the only copy. */
+/** For the replacements that a zone watch before 0.7.0 has started. Later ones check for data before they begin. */
 async function confirmVolumeLoss(
   operation: Operation,
   { machine }: RemovePlan,

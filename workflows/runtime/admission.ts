@@ -201,7 +201,8 @@ function letRepairPass(operation: Operation, repair: PassingRepair | undefined):
   const { input, repairs, stops, keepsLock, status } = operation;
   if (typeof repair?.machine !== 'string' || hasEnded(status.phase)) return;
   const { machine: own, together = [] } = input as { machine?: string; together?: { machine: string }[] };
-  if ([own, repairs.machineInHand, ...together.map(({ machine }) => machine)].includes(repair.machine)) return;
+  if ([own, repairs.machineInHand, ...together.map(({ machine }) => machine)].includes(repair.machine))
+    return;
   // These repairs would wait for the API server or etcd, which this operation is about to bring back.
   if (keepsLock && !repair.machine.startsWith('border-')) return;
   if (stops.isMidReplacement && repair.machine.startsWith('worker-')) return;

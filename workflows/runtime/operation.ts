@@ -213,11 +213,7 @@ export class Operation<Checkpoint = unknown> extends RunControl {
     return this.askOnFailure(options.what, () => this.#waitOrThrow(name, input, options), 'MachineFailed');
   }
 
-  async #waitOrThrow(
-    name: string,
-    input: unknown,
-    options: OperationWaitOptions,
-  ): Promise<unknown> {
+  async #waitOrThrow(name: string, input: unknown, options: OperationWaitOptions): Promise<unknown> {
     await this.#beforeWait(name);
     const { what, then, toAdd, attemptMs, zone } = options;
     const isCuredByRepair = this.repairs.noteStart();

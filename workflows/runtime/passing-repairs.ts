@@ -37,7 +37,11 @@ export class PassingRepairs {
     if (this.#open.has(repair.operation)) return;
     this.#open.add(repair.operation);
     const what = passingRepairText(repair);
-    const options = { ...pollingOptions(30 * DAY), taskQueue: TASK_QUEUES.keeper, summary: `waiting for ${what}` };
+    const options = {
+      ...pollingOptions(30 * DAY),
+      taskQueue: TASK_QUEUES.keeper,
+      summary: `waiting for ${what}`,
+    };
     try {
       const hasSucceeded = await CancellationScope.nonCancellable(() =>
         this.#status.whileWaiting({ what, hidesOthers: true }, () =>

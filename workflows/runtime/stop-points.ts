@@ -53,7 +53,11 @@ export class StopPoints {
   /** True if the default answer to a failure is `retry`, after the step has been retried `retries` times. */
   retriesByDefault(retries: number): boolean {
     // The user who aborted, or urgent work, may be waiting to repair what makes the step fail.
-    return this.isMidReplacement && !this.isRetriedByWatch && retries < (this.#isAbortDeferred ? 1 : DEFAULT_RETRIES);
+    return (
+      this.isMidReplacement &&
+      !this.isRetriedByWatch &&
+      retries < (this.#isAbortDeferred ? 1 : DEFAULT_RETRIES)
+    );
   }
 
   /** Applies an abort, a cancellation or a preemption: at once, or when the next safe state is reached. */

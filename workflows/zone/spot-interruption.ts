@@ -6,7 +6,8 @@
  * 3. Meanwhile, join their replacements in one NodeJoin.
  * 4. Remove each old node with NodeRemove. A node with a data volume gets a NodeReplace instead of 3 and 4.
  *
- * The operations are separate so that the lock is free for the next join while a node drains. Those that fail are repeated.
+ * The operations are separate so that the lock is free for the next join while a node drains. Those that fail are repeated
+ * without end, with the backoff of the zone watch.
  */
 import {
   continueAsNew,
@@ -20,6 +21,7 @@ import { HOUR } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
 import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
+import { repairBackoffMs } from '../../domain/zone/automation/repair-attempts.ts';
 import { SPOT_BATCH_SIZE, type InterruptedNode } from '../../domain/zone/automation/spot.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
@@ -32,9 +34,11 @@ import type { NodeResults } from '../../domain/operations/node.ts';
 const inputSchema = z.strictObject({
   zone: z.string().min(1),
   instanceIds: z.array(z.string()).max(SPOT_BATCH_SIZE),
-  /** This and `round` are carried over from the previous run: the instances whose replacement has joined. */
+  /** This and the next fields are carried over from the previous run: the instances whose replacement has joined. */
   replaced: z.array(z.string()).default([]),
   round: z.number().int().min(0).default(0),
+  /** The machines with a data volume. Their slots are empty if the launch of the replacement has failed. */
+  slots: z.array(z.string()).default([]),
 });
 type Progress = z.output<typeof inputSchema>;
 
@@ -42,28 +46,33 @@ export async function spotInterruption(raw: unknown): Promise<void> {
   const progress = parseWatchInput(inputSchema, raw);
   const { zone } = progress;
   upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [zone] });
-  const { environment, bucket, interrupted } = await look(progress);
+  const { environment, bucket, interrupted, emptySlots } = await look(progress);
   const place = { zone, environment, bucket };
   const drains = drainInterruptedNodes(place, interrupted);
-  for (let nodes = interrupted; nodes.length > 0;) {
+  const withVolume = interrupted.filter(({ hasDataVolume }) => hasDataVolume).map(({ machine }) => machine);
+  progress.slots = [...new Set([...progress.slots, ...withVolume])];
+  for (let [nodes, empty = []] = [interrupted, emptySlots]; nodes.length + empty.length > 0;) {
+    for (const machine of empty) await fillSlot(place, machine);
     await joinReplacements(place, nodes, progress);
     const removable = nodes.filter(
       (node) => node.hasDataVolume || progress.replaced.includes(node.instanceId),
     );
     await Promise.all(removable.map((node) => drains.get(node)!.then(() => remove(place, node))));
-    const { remaining } = await look(progress);
-    nodes = nodes.filter(({ instanceId }) => remaining.includes(instanceId));
-    if (nodes.length > 0) await sleep(Math.min(HOUR, 5_000 * 3 ** progress.round++));
-    if (nodes.length > 0 && isHistoryLong()) await continueAsNew(progress);
+    const left = await look(progress);
+    nodes = nodes.filter(({ instanceId }) => left.remaining.includes(instanceId));
+    empty = left.emptySlots ?? [];
+    if (nodes.length + empty.length === 0) return;
+    await sleep(repairBackoffMs(progress.round++));
+    if (isHistoryLong()) await continueAsNew(progress);
   }
 }
 
 /** Retries forever, even with expired credentials or a wrong IAM policy, because the watch does not report these nodes again. */
 async function look(progress: Progress) {
-  const { zone, instanceIds } = progress;
+  const { zone, instanceIds, slots } = progress;
   for (;;) {
     const options = { ...STATE_WRITE_ACTIVITY_OPTIONS, summary: 'checking the interrupted nodes' };
-    const seen = await scheduleReadOnlyActivity['spot.look']({ zone, instanceIds }, options).catch(
+    const seen = await scheduleReadOnlyActivity['spot.look']({ zone, instanceIds, slots }, options).catch(
       activityFailureReason,
     );
     if (typeof seen !== 'string') return seen;
@@ -104,13 +113,22 @@ async function joinReplacements(
 function remove(place: SpotZone, node: InterruptedNode): Promise<unknown> {
   const { instanceId, terminatesAt, hasDataVolume } = node;
   const input = { ...commonInput(place, [node]), instanceId, terminatesAt, force: true };
-  // A rollback would make the node schedulable again.
+  // A rollback of the removal would make the node schedulable again.
   return hasDataVolume
-    ? runChild('NodeReplace', input)
+    ? runChild('NodeReplace', { ...input, onFailure: 'roll-back' })
     : runChild('NodeRemove', { ...input, onFailure: 'keep' });
 }
 
-const commonInput = (place: SpotZone, nodes: readonly InterruptedNode[]) => ({
+const fillSlot = (place: SpotZone, machine: string): Promise<unknown> =>
+  runChild('NodeReplace', {
+    ...commonInput(place, [{ machine }]),
+    terminatesAt: new Date().toISOString(),
+    force: true,
+    onFailure: 'roll-back',
+    provenSettings: true,
+  });
+
+const commonInput = (place: SpotZone, nodes: readonly Pick<InterruptedNode, 'machine'>[]) => ({
   ...place,
   machine: nodes[0]!.machine,
   actor: zoneWatchInitiatorName(place.zone),

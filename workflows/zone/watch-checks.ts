@@ -7,6 +7,7 @@ import {
   sleep,
   TemporalFailure,
 } from '@temporalio/workflow';
+import type { MachineStatusPollInput } from '../../activities/machine/machine-queries.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import {
@@ -16,7 +17,11 @@ import {
   type ClusterHealth,
 } from '../../domain/zone/state/health.ts';
 import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/automation/watch.ts';
-import { unhealthyInstanceKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
+import {
+  machineStatesHash,
+  unhealthyInstanceKeys,
+  type MachineStates,
+} from '../../domain/zone/state/witnesses.ts';
 import { isPatched } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { ZoneWatchState } from './watch-state.ts';
@@ -25,7 +30,7 @@ import type { ZoneWatchState } from './watch-state.ts';
 export const zoneWatchRetryDelayMs = (failures: number): number =>
   Math.min(5 * MINUTE, 10_000 * 2 ** (failures - 1));
 /** Maximum duration of each long poll. The cluster poll sends no heartbeats, so a dead border goes unnoticed this long. */
-const POLL_MS = { machines: HOUR, cluster: 5 * MINUTE };
+const POLL_MS = { machines: HOUR, cluster: 5 * MINUTE, clusterInDoubt: MINUTE };
 
 type Place = Pick<ZoneWatchState, 'zone' | 'bucket'> & AutoReplaceApproval;
 
@@ -38,7 +43,12 @@ export function activityFailureReason(error: unknown): string {
   return reasonOf(error);
 }
 
-export const pollMachineStates = (place: Place, known: readonly string[], limitMs: number) =>
+export const pollMachineStates = (
+  place: Place,
+  known: readonly string[],
+  limitMs: number,
+  more: Pick<MachineStatusPollInput, 'wholeZone' | 'knownHash'> = {},
+): Promise<MachineStates> =>
   scheduleReadOnlyActivity['machines.watch'](
     {
       bucket: place.bucket,
@@ -47,6 +57,7 @@ export const pollMachineStates = (place: Place, known: readonly string[], limitM
       limitMs,
       withRepairs: true,
       approval: pickAutoReplaceApproval(place),
+      ...more,
     },
     {
       startToCloseTimeout: limitMs + 10 * MINUTE,
@@ -62,19 +73,24 @@ const pollFromBorder = (
   { zone }: Place,
   { directors = [], machines }: MachineStates,
   known: string | undefined,
-) =>
-  scheduleReadOnlyActivity['cluster.watch'](
-    { directors, known, limitMs: POLL_MS.cluster },
+  isInDoubt: boolean,
+): Promise<ClusterHealth> => {
+  const limitMs = isInDoubt ? POLL_MS.clusterInDoubt : POLL_MS.cluster;
+  const startToCloseTimeout =
+    (known === undefined ? 0 : limitMs) + MINUTE / 4 + machines * HEALTH_CHECK_MS_PER_MACHINE;
+  return scheduleReadOnlyActivity['cluster.watch'](
+    { directors, known, limitMs },
     {
       scheduleToStartTimeout: MINUTE,
-      startToCloseTimeout:
-        (known === undefined ? 0 : POLL_MS.cluster) + MINUTE / 3 + machines * HEALTH_CHECK_MS_PER_MACHINE,
+      startToCloseTimeout,
+      ...(isInDoubt && { scheduleToCloseTimeout: startToCloseTimeout }),
       cancellationType: ActivityCancellationType.ABANDON,
       retry: { maximumAttempts: 5 },
       summary: 'checking the health of the zone',
     },
     zone,
   );
+};
 
 /**
  * Polls EC2 for machine states and a border for cluster health, and holds the latest result of each. A string in place
@@ -84,14 +100,17 @@ export class ZoneMonitor {
   machines: MachineStates | string | undefined;
   cluster: ClusterHealth | string | undefined;
   readonly #place: Place;
+  readonly #isWholeZone: boolean;
   readonly #scope = new CancellationScope();
   #fromBorder: CancellationScope | undefined;
   #atEc2: CancellationScope | undefined;
   #silent: readonly string[] = [];
   #isNew = false;
 
-  constructor(place: Place) {
+  /** @param scope omitted by the runs of earlier releases */
+  constructor(place: Place, scope?: 'whole zone') {
     this.#place = place;
+    this.#isWholeZone = scope !== undefined;
     this.#scope.run(() => this.#watchMachines()).catch(unlessCancelled);
   }
 
@@ -148,6 +167,7 @@ export class ZoneMonitor {
         this.#place,
         before ? unhealthyInstanceKeys(before) : [],
         before ? POLL_MS.machines : 0,
+        this.#isWholeZone ? { wholeZone: true, knownHash: before && machineStatesHash(before) } : {},
       );
     this.#atEc2 = new CancellationScope();
     try {
@@ -170,8 +190,11 @@ export class ZoneMonitor {
   }
 
   async #watchCluster(seen: MachineStates): Promise<void> {
+    // A border's answer is all that keeps a machine that fails EC2's checks from being stopped, so it must be recent.
+    const isInDoubt =
+      this.#isWholeZone && [seen.off, seen.impaired, seen.unproven].some((some) => some?.length);
     for (let known: string | undefined, failures = 0; ;) {
-      const health: ClusterHealth | string = await pollFromBorder(this.#place, seen, known).catch(
+      const health: ClusterHealth | string = await pollFromBorder(this.#place, seen, known, isInDoubt).catch(
         activityFailureReason,
       );
       [this.cluster, this.#isNew] = [health, true];
@@ -179,7 +202,7 @@ export class ZoneMonitor {
       known = typeof health === 'string' ? undefined : zoneHealthFingerprint(health);
       failures = known === undefined ? failures + 1 : 0;
       if (known === undefined)
-        await sleep(zoneWatchRetryDelayMs(failures), {
+        await sleep(zoneWatchRetryDelayMs(isInDoubt ? Math.min(failures, 3) : failures), {
           summary: "retry delay: the zone's Temporal worker is not responding",
         });
     }

@@ -1,12 +1,24 @@
 /** The ZoneWatch workflow's state, and how it is published to the workflow memo and the Temporal UI. */
-import { ApplicationFailure, setCurrentDetails, upsertMemo, workflowInfo } from '@temporalio/workflow';
+import {
+  ApplicationFailure,
+  ParentClosePolicy,
+  setCurrentDetails,
+  startChild,
+  upsertMemo,
+  workflowInfo,
+} from '@temporalio/workflow';
 import { z } from 'zod';
 import { rewordForDisplay } from '../../domain/compat/display-text.ts';
+import { DAY } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
+import type { StartInput } from '../../domain/operations.ts';
+import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
+import { downMachineLines, maintenanceAlerts } from '../../domain/zone/automation/watch-alerts.ts';
 import { autoReplaceRulesSchema, type ZoneWatchStatus } from '../../domain/zone/automation/watch.ts';
-import { downMachineSchema, machineStateText } from '../../domain/zone/state/witnesses.ts';
+import { downMachineSchema, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
+import { activityFailureReason } from './watch-checks.ts';
 
 const watchInput = autoReplaceRulesSchema.extend({
   zone: z.string().min(1),
@@ -17,7 +29,7 @@ const watchInput = autoReplaceRulesSchema.extend({
   /** This and the following fields are state carried over from the previous run. */
   createdAt: z.string().optional(),
   off: z.array(downMachineSchema).default([]),
-  /** The working instances that EC2 is going to retire. */
+  /** This, `asked` and `askedAt` are only for the runs of earlier releases. */
   retiring: z.array(z.string()).optional(),
   done: z.array(z.iso.datetime()).default([]),
   failed: z.record(z.string(), z.string()).default({}),
@@ -71,13 +83,39 @@ export function publishZoneWatchStatusIfChanged(watched: ZoneWatchStatus): void 
 }
 
 /** Sets the Current Details in the Temporal UI. */
-function show({ off, failed, because, unhealthy }: ZoneWatchStatus): void {
-  const lines = off.map((one) => {
-    const why = failed[one.instanceId];
-    return `- ${one.machine} is ${machineStateText(one)}${why === undefined ? '' : `, and was not replaced: ${escapeMarkdown(why)}`}`;
-  });
+function show(watched: ZoneWatchStatus): void {
+  const { because, unhealthy } = watched;
+  const lines = [...downMachineLines(watched), ...maintenanceAlerts(watched).map(({ text }) => text)].map(
+    (line) => `- ${escapeMarkdown(line)}`,
+  );
   const notes = [because, unhealthy].flatMap((note) =>
     note ? [escapeMarkdown(rewordForDisplay(note))] : [],
   );
   setCurrentDetails([...lines, ...notes].join('\n') || 'all machines are running');
+}
+
+/** History length, in events, at which ZoneWatch continues as new. It is reached after about five hours. */
+export const MAX_WATCH_EVENTS = 400;
+
+export const isZoneGone = ({ createdAt }: ZoneWatchState, seen: MachineStates): boolean =>
+  !seen.active || seen.createdAt !== (createdAt ?? seen.createdAt);
+
+/** Starts a drift check once a day. Drift fails that operation, which triggers a notification. */
+export async function checkDriftWhenDue(state: ZoneWatchState): Promise<ZoneWatchState> {
+  const { zone, environment, bucket, comparedAt = Date.now() } = state;
+  if (Date.now() - comparedAt < DAY) return { ...state, comparedAt };
+  const input: StartInput<'CheckDrift'> = {
+    zone,
+    environment,
+    bucket,
+    actor: zoneWatchInitiatorName(zone),
+    onFailure: 'keep',
+  };
+  const options = {
+    workflowId: `drift-${zone}`,
+    args: [input],
+    parentClosePolicy: ParentClosePolicy.ABANDON,
+  };
+  await startChild('CheckDrift', options).catch(activityFailureReason);
+  return { ...state, comparedAt: Date.now() };
 }

@@ -1,312 +1,275 @@
 /**
- * ZoneWatch: monitors a zone for as long as it exists, and replaces failed machines.
+ * ZoneWatch: monitors a zone for as long as it exists, and repairs its machines.
  *
  * 1. Poll EC2 for the machines' states, and a border for the cluster's health.
- * 2. If EC2 reports a machine as down, or two independent checks find it unresponsive, and it stays so, start NodeReplace
- *    under the approval given when the watch was enabled. In doubtful cases that operation asks for its own approval.
- *    If the only director and its disk are lost and the zone file opts in, start EtcdRestore instead.
- *    A machine that EC2 is going to retire is drained and replaced while it still runs.
- * 3. Once a day, start CheckDrift.
+ * 2. After every change, `decideRepairs` says from the whole zone which operations should run.
+ * 3. Start those, under the approval given when the watch was enabled, and withdraw those that are no longer needed.
+ * 4. Once a day, start CheckDrift.
  *
  * The watch itself changes nothing. Each operation that it starts has its own undo.
  */
-import {
-  continueAsNew,
-  executeChild,
-  ParentClosePolicy,
-  setWorkflowOptions,
-  sleep,
-  startChild,
-  TemporalFailure,
-  upsertSearchAttributes,
-} from '@temporalio/workflow';
-import { rewordForDisplay } from '../../domain/compat/display-text.ts';
-import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
-import type { StartInput } from '../../domain/operations.ts';
-import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
-import { reasonOf } from '../../domain/failures/failure.ts';
+import { continueAsNew, setWorkflowOptions, upsertSearchAttributes } from '@temporalio/workflow';
+import { z } from 'zod';
+import { MINUTE } from '../../domain/durations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { canListNodes } from '../../domain/zone/state/health.ts';
+import { nodeName } from '../../domain/pki/facts.ts';
 import {
-  decideReplacement,
-  mergeDownMachineObservations,
-  type ReplacementDecision,
-} from '../../domain/zone/automation/watch.ts';
-import {
-  UNRESPONSIVE_STATE,
-  machineStateText,
-  findDownMachines,
-  isConfirmedDown,
-  type DownMachine,
-  type MachineStates,
-  RETIRING_STATE,
-} from '../../domain/zone/state/witnesses.ts';
+  QUESTION_MS,
+  repairMemorySchema,
+  withOutcome,
+  withoutRecovered,
+  withQuestionAsked,
+  type Repair,
+  type RepairMemory,
+  type RepairOutcome,
+} from '../../domain/zone/automation/repair-attempts.ts';
+import { decideRepairs, type RepairDecision } from '../../domain/zone/automation/repairs.ts';
+import { findSuspects, isOutage } from '../../domain/zone/state/down-machines.ts';
+import { dataOfNode, type NodeData } from '../../domain/zone/state/node-data.ts';
+import type { DownMachine, MachineStates } from '../../domain/zone/state/witnesses.ts';
+import { watchByEvents } from '../compat/zone-watch-by-events.ts';
 import { isPatched, retirePatch } from '../patches.ts';
+import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
+import { pollingOptions } from '../runtime/retries.ts';
+import { OpenRepairs } from './open-repairs.ts';
+import { activityFailureReason, pollMachineStates, ZoneMonitor } from './watch-checks.ts';
 import {
-  pollMachineStates,
-  activityFailureReason,
-  ZoneMonitor,
-  zoneWatchRetryDelayMs,
-} from './watch-checks.ts';
-import {
+  buildZoneWatchStatus,
+  checkDriftWhenDue,
+  isZoneGone,
+  MAX_WATCH_EVENTS,
   parseZoneWatchState,
   publishZoneWatchStatusIfChanged,
-  buildZoneWatchStatus,
   type ZoneWatchState,
 } from './watch-state.ts';
-import { PREEMPTION_REASON } from '../../domain/lock/urgency.ts';
 
-/** History length, in events, at which ZoneWatch continues as new. It is reached after about five hours. */
-const MAX_EVENTS = 400;
+/** The second argument of a continued run. Earlier releases refuse unknown keys in the first, and run it after a rollback. */
+const carriedSchema = repairMemorySchema.extend({
+  troubleSince: z.string().optional(),
+  outageSince: z.string().optional(),
+});
+type Carried = z.output<typeof carriedSchema>;
 
-export const zoneWatch = async (raw: unknown): Promise<void> => {
-  const first = parseZoneWatchState(raw);
-  upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [first.zone] });
+export const zoneWatch = async (raw: unknown, carried?: unknown): Promise<void> => {
+  const state = parseZoneWatchState(raw);
+  upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [state.zone] });
   retirePatch('two-witnesses');
-  const last = await watch(first);
+  if (isPatched('watch-follows-state')) {
+    const memory =
+      carriedSchema.safeParse(carried).data ?? carriedSchema.parse({ restoredAt: state.restored?.at });
+    return new Watch(state, { ...memory, done: state.done }).run();
+  }
+  const last = await watchByEvents(state);
   if (last !== undefined) await continueAsNew<typeof zoneWatch>(last);
 };
 
 /** ZoneWatch lives as long as its zone, so it auto-upgrades to each release. Changes to its commands need `isPatched()`. */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, zoneWatch);
 
-/** Monitors the zone for one run. Returns the input of the next run, or `undefined` once the zone is destroyed. */
-async function watch(state: ZoneWatchState): Promise<ZoneWatchState | undefined> {
-  const monitor = new ZoneMonitor(state);
-  for (let judged: ReplacementDecision = {}; !isHistoryLong(MAX_EVENTS);) {
-    await monitor.next(judged.againMs);
-    const { machines: seen, cluster } = monitor;
-    if (typeof seen !== 'object') {
-      judged = {};
-      publishZoneWatchStatusIfChanged(
-        buildZoneWatchStatus(state, `its machines cannot be looked at: ${seen}`),
-      );
-      continue;
-    }
-    if (isZoneGone(state, seen)) return undefined;
-    // A machine that was unresponsive in the previous run does not count as recovered until a border has reported.
-    if (cluster === undefined && state.off.some((one) => one.state === UNRESPONSIVE_STATE)) continue;
-    const { health } = monitor;
-    state = withObservation(state, { ...seen, off: findDownMachines(seen, health) });
-    const isBlind = !health || !canListNodes(health);
-    judged = decideReplacement(state, { ...seen, off: state.off, isBlind }, state, Date.now());
-    publishZoneWatchStatusIfChanged(buildZoneWatchStatus(state, judged.because, monitor.unhealthy));
-    // Results from before a replacement are stale afterwards, so the next run starts over.
-    if (judged.replace !== undefined) return replaceWhileMonitoring(state, monitor, judged.replace);
-    judged = withQuestionAboutFailure(state, judged);
-    if (judged.ask !== undefined)
-      state = await requestApproval(state, judged.ask, rewordForDisplay(judged.because ?? ''), seen);
-    if (judged.ask !== undefined && isPatched('watch-keeps-asking'))
-      judged = { ...judged, againMs: untilNextQuestionMs(state) || 1 };
-    state = await checkDriftWhenDue(state);
-  }
-  return state;
-}
+/** The data on a node is looked up again after this long, and so is the maintenance window. */
+const LOOK_UP_AGAIN_MS = 5 * MINUTE;
+const RETRY_MS = 20_000;
 
-/** A failed replacement is not repeated by itself, but a user is asked about it for as long as the machine is down. */
-function withQuestionAboutFailure(
-  { off, failed }: ZoneWatchState,
-  judged: ReplacementDecision,
-): ReplacementDecision {
-  const ask = off.find((one) => isConfirmedDown(one) && one.instanceId in failed);
-  if (
-    ask === undefined ||
-    judged.ask ||
-    judged.againMs !== undefined ||
-    !isPatched('watch-asks-after-failure')
-  )
-    return judged;
-  return { ask, because: 'its last replacement failed' };
-}
+class Watch {
+  #state: ZoneWatchState;
+  #memory: RepairMemory;
+  #since: Pick<Carried, 'troubleSince' | 'outageSince'>;
+  #monitor: ZoneMonitor;
+  readonly #open: OpenRepairs;
+  readonly #ended: [Repair, RepairOutcome][] = [];
+  readonly #data = new Map<string, readonly NodeData[]>();
+  #dataAt = 0;
+  #window: { readonly text: string; readonly opensAt: number; readonly at: number } | undefined;
 
-/** Replaces one machine while monitoring continues. Other failures are reported meanwhile, and their timers start. */
-async function replaceWhileMonitoring(state: ZoneWatchState, monitor: ZoneMonitor, off: DownMachine) {
-  if (!isPatched('looks-while-it-replaces')) {
-    monitor.close();
-    return (await replaceFailedMachine(state, off))(state);
-  }
-  // Poll EC2 again first: the last result might be an hour old, or come from a restored Temporal database.
-  const now = await pollMachineStates(state, [], 0).catch(activityFailureReason);
-  if (typeof now === 'string') return sleep(zoneWatchRetryDelayMs(1)).then(() => state);
-  if (isZoneGone(state, now)) return undefined;
-  let hasEnded = false;
-  const replacing = replaceFailedMachine(state, off, now).finally(() => {
-    hasEnded = true;
-    monitor.wake();
-  });
-  // The run cannot end before its child, which may wait for days. Stop monitoring if the history grows too long.
-  for (; !hasEnded && !isHistoryLong(2 * MAX_EVENTS); await monitor.next(undefined)) {
-    const { machines: seen, health } = monitor;
-    if (typeof seen === 'object' && seen.active)
-      state = withObservation(state, { ...seen, off: findDownMachines(seen, health) });
-    publishZoneWatchStatusIfChanged(
-      buildZoneWatchStatus(state, `${off.machine} is being replaced`, monitor.unhealthy),
-    );
-  }
-  monitor.close();
-  return (await replacing)(state);
-}
-
-const isZoneGone = ({ createdAt }: ZoneWatchState, seen: MachineStates): boolean =>
-  !seen.active || seen.createdAt !== (createdAt ?? seen.createdAt);
-
-/** Updates the state with new machine states. Forgets failed replacements and approval requests of recovered machines. */
-function withObservation(state: ZoneWatchState, seen: MachineStates): ZoneWatchState {
-  const off = mergeDownMachineObservations(state.off, seen, new Date().toISOString());
-  const isOff = (id: string | undefined) =>
-    [...off, ...(seen.retiring ?? [])].some(({ instanceId }) => instanceId === id);
-  // A director that could not be replaced while it was stopped can still be restored once it is lost.
-  const awaitsRestore = (id: string) => id === seen.lostDirector && id !== state.restored?.instanceId;
-  const isDown = (id: string): boolean => off.some((one) => one.instanceId === id && isConfirmedDown(one));
-  // A failure to replace a running machine must not prevent its repair once EC2 has stopped it.
-  const hasJustFailed = (id: string): boolean => state.retiring?.includes(id) === true && isDown(id);
-  const failed = Object.fromEntries(
-    Object.entries(state.failed).filter(([id]) => isOff(id) && !awaitsRestore(id) && !hasJustFailed(id)),
-  );
-  return {
-    ...state,
-    createdAt: seen.createdAt,
-    off,
-    retiring: seen.retiring?.map(({ instanceId }) => instanceId).filter((id) => !isDown(id)),
-    failed,
-    asked: isOff(state.asked) ? state.asked : undefined,
-  };
-}
-
-/** Child operations keep running if the ZoneWatch workflow ends. */
-const parentClosePolicy = ParentClosePolicy.ABANDON;
-
-/** Builds the child workflow options for NodeReplace. `doubt` says why it needs a user's approval, if it does. */
-function replacement(
-  { zone, environment, bucket, approvedBy }: ZoneWatchState,
-  off: DownMachine,
-  doubt?: string,
-) {
-  const { machine, instanceId, since, state, soleRepair } = off;
-  const isDown = state !== RETIRING_STATE;
-  const restart = soleRepair === 'restart' && !['shutting-down', 'terminated'].includes(state);
-  const input: StartInput<'NodeReplace'> = {
-    zone,
-    environment,
-    bucket,
-    machine,
-    instanceId,
-    actor: zoneWatchInitiatorName(zone),
-    reason: `${machineStateText(off)}${isDown ? ` since ${since}` : ''}; ${doubt ?? `${approvedBy} approved automatic replacement`}`,
-    // The pods of a machine that is down are already lost.
-    force: isDown,
-    onlyOff: isDown,
-    ...(restart && { restart }),
-    questionDeadlineMs: HOUR,
-    ...(state === UNRESPONSIVE_STATE ? { orSilent: true } : {}),
-    ...(doubt === undefined ? {} : { doubt }),
-  };
-  const staticSummary = `${restart ? 'Restart' : 'Replace'} ${machine}, which is ${state}`;
-  return { workflowId: `replace-${zone}-${machine}`, args: [input], parentClosePolicy, staticSummary };
-}
-
-/** Builds the child workflow options for EtcdRestore. A second restore within a day needs a user's approval. */
-function restoration(
-  { zone, environment, bucket, approvedBy, restored }: ZoneWatchState,
-  { machine, instanceId, since }: DownMachine,
-  givenDoubt?: string,
-) {
-  const isRepeated = restored !== undefined && Date.now() - Date.parse(restored.at) < DAY;
-  const doubt = givenDoubt ?? (isRepeated ? `a restore was already started at ${restored.at}` : undefined);
-  const input: StartInput<'EtcdRestore'> = {
-    zone,
-    environment,
-    bucket,
-    backup: 'latest',
-    onlyIfLost: instanceId,
-    actor: zoneWatchInitiatorName(zone),
-    reason: `${machine} is down since ${since}, and its disk is lost; ${doubt ?? `${approvedBy} approved automatic restores`}`,
-    questionDeadlineMs: HOUR,
-    ...(doubt === undefined ? {} : { doubt }),
-  };
-  const staticSummary = `Restore etcd, because ${machine} and its disk are lost`;
-  return { workflowId: `restore-${zone}`, args: [input], parentClosePolicy, staticSummary };
-}
-
-type Loss = Pick<MachineStates, 'lostDirector'>;
-
-/** Chooses the operation that repairs a failed machine, and what the watch remembers about having started it. */
-function repairOf(state: ZoneWatchState, off: DownMachine, { lostDirector }: Loss, doubt?: string) {
-  if (lostDirector !== off.instanceId)
-    return { type: 'NodeReplace', options: replacement(state, off, doubt), remembered: {} };
-  const restored = { instanceId: off.instanceId, at: new Date().toISOString() };
-  return { type: 'EtcdRestore', options: restoration(state, off, doubt), remembered: { restored } };
-}
-
-/** Applies the outcome of a machine replacement to ZoneWatch's state, which might have changed during the replacement. */
-export type ReplacementOutcome = (state: ZoneWatchState) => ZoneWatchState;
-
-/** Replaces or restores a failed machine. A failure is recorded and not retried, since each retry would add a machine. */
-export async function replaceFailedMachine(
-  state: ZoneWatchState,
-  off: DownMachine,
-  loss: Loss = {},
-): Promise<ReplacementOutcome> {
-  const { type, options, remembered } = repairOf(state, off, loss);
-  // A failed replacement counts toward the limit too, since it may have left an extra machine.
-  const done = [...state.done, new Date().toISOString()].slice(-state.most);
-  try {
-    await executeChild(type, options);
-    return (then) => ({ ...then, ...remembered, done });
-  } catch (error) {
-    if (!(error instanceof TemporalFailure)) throw error;
-    // A replacement that was preempted before it added a machine has not failed, and is started again.
-    if (new RegExp(`(was undone|was created) \\(.*${PREEMPTION_REASON}`).test(reasonOf(error)))
-      return (then) => then;
-    // Delay the first question by an hour: the operation that asks uses the workflow id that a manual repair needs.
-    const asked = isPatched('watch-asks-after-failure') && { asked: off.instanceId, askedAt: Date.now() };
-    // If a user has already started this replacement, it does not count toward the limit on automatic replacements.
-    const isStartedByUser = error.name === 'WorkflowExecutionAlreadyStartedError';
-    return (then) => ({
-      ...then,
-      ...remembered,
-      ...asked,
-      ...(isStartedByUser ? {} : { done }),
-      failed: { ...then.failed, [off.instanceId]: reasonOf(error) },
+  constructor(state: ZoneWatchState, { troubleSince, outageSince, ...memory }: Carried) {
+    this.#state = state;
+    this.#memory = memory;
+    this.#since = { troubleSince, outageSince };
+    this.#monitor = new ZoneMonitor(state, 'whole zone');
+    this.#open = new OpenRepairs(state, (repair, outcome) => {
+      this.#ended.push([repair, outcome]);
+      this.#monitor.wake();
     });
   }
-}
 
-/**
- * Starts a replacement or restore that waits for a user's approval, and again each time that its question has expired.
- * A failure to start it is ignored,
- * because a replacement with the same workflow id might already be running.
- */
-async function requestApproval(
-  state: ZoneWatchState,
-  off: DownMachine,
-  doubt: string,
-  loss: Loss,
-): Promise<ZoneWatchState> {
-  if (state.asked === off.instanceId && (untilNextQuestionMs(state) > 0 || !isPatched('watch-keeps-asking')))
-    return state;
-  const { type, options, remembered } = repairOf(state, off, loss, doubt);
-  await startChild(type, options).catch(activityFailureReason);
-  return { ...state, ...remembered, asked: off.instanceId, askedAt: Date.now() };
-}
+  /** Returns once the zone is destroyed, or the watch's approval is withdrawn. */
+  async run(): Promise<void> {
+    for (let againAt: number | undefined; ;) {
+      await this.#monitor.next(againAt && Math.max(1, againAt - Date.now()));
+      const hasEnded = this.#noteEndedRepairs();
+      // The next run cannot follow the open operations, so it waits for them as long as the history allows.
+      if (isHistoryLong(this.#open.all.length === 0 ? MAX_WATCH_EVENTS : 4 * MAX_WATCH_EVENTS))
+        return this.#continueAsNew();
+      if (hasEnded) this.#lookAgain();
+      const { machines: seen, cluster } = this.#monitor;
+      againAt = undefined;
+      if (typeof seen === 'object' && isZoneGone(this.#state, seen))
+        return this.#open.withdraw(this.#open.all);
+      if (typeof seen === 'string') this.#publish({ because: `cannot check the zone's machines: ${seen}` });
+      else if (seen !== undefined && cluster !== undefined) againAt = await this.#act(seen);
+      else if (seen !== undefined) this.#observe(seen, 'adds');
+    }
+  }
 
-/** The question is open for an hour, and its operation needs a moment to end. */
-const untilNextQuestionMs = ({ askedAt = 0 }: ZoneWatchState): number =>
-  Math.max(0, askedAt + HOUR + 2 * MINUTE - Date.now());
+  #noteEndedRepairs(): boolean {
+    const ended = this.#ended.splice(0);
+    for (const [repair, outcome] of ended) {
+      this.#memory = withOutcome(this.#memory, repair, outcome, Date.now());
+      if (outcome.result === 'withdrawn' && repair.doubt)
+        this.#memory = withQuestionAsked(this.#memory, repair, 0);
+      // A machine that works again gets the full time once more, because Kubernetes may not have heard from it yet.
+      if (outcome.result === 'done')
+        this.#state = {
+          ...this.#state,
+          off: this.#state.off.filter(({ machine }) => machine !== repair.off.machine),
+        };
+    }
+    return ended.length > 0;
+  }
 
-/** Starts a drift check once a day. Drift fails that operation, which triggers a notification. */
-async function checkDriftWhenDue(state: ZoneWatchState): Promise<ZoneWatchState> {
-  const { zone, environment, bucket, comparedAt = Date.now() } = state;
-  if (Date.now() - comparedAt < DAY) return { ...state, comparedAt };
-  const input: StartInput<'CheckDrift'> = {
-    zone,
-    environment,
-    bucket,
-    actor: zoneWatchInitiatorName(zone),
-    onFailure: 'keep',
-  };
-  const options = { workflowId: `drift-${zone}`, args: [input], parentClosePolicy };
-  await startChild('CheckDrift', options).catch(activityFailureReason);
-  return { ...state, comparedAt: Date.now() };
+  /** What was seen before an operation says nothing about the zone after it. */
+  #lookAgain(): void {
+    this.#monitor.close();
+    this.#monitor = new ZoneMonitor(this.#state, 'whole zone');
+    this.#data.clear();
+  }
+
+  /** @param how `adds` until a border has had its say: no machine counts as recovered yet, but the time of a new one starts */
+  #observe(seen: MachineStates, how: 'adds' | 'replaces'): readonly DownMachine[] {
+    const before = this.#state.off;
+    const notBack = Object.values(this.#memory.attempts).filter(
+      ({ restart }) => restart?.result === 'no help',
+    );
+    const found = findSuspects(
+      seen,
+      this.#monitor.health,
+      notBack.map(({ instanceId }) => instanceId),
+    );
+    const sinceOf = (machine: string): string | undefined =>
+      before.find((one) => one.machine === machine)?.since;
+    const now = found.map((one) => ({ ...one, since: sinceOf(one.machine) ?? new Date().toISOString() }));
+    const off =
+      how === 'replaces' ? now : [...before, ...now.filter(({ machine }) => sinceOf(machine) === undefined)];
+    this.#state = { ...this.#state, createdAt: seen.createdAt, off };
+    return off;
+  }
+
+  /** Returns when to decide again. */
+  async #act(seen: MachineStates): Promise<number | undefined> {
+    const suspects = this.#observe(seen, 'replaces');
+    const troubled = [...suspects, ...(seen.retiring ?? []), ...this.#open.all.map(({ off }) => off)];
+    this.#memory = withoutRecovered(
+      this.#memory,
+      troubled.map(({ machine }) => machine),
+      Date.now(),
+    );
+    const windowOpensAt = await this.#windowOpensAt(seen);
+    const zone = {
+      rules: this.#state,
+      seen,
+      health: this.#monitor.health,
+      suspects,
+      data: this.#data,
+      windowOpensAt,
+    };
+    const decide = (): RepairDecision =>
+      decideRepairs({ ...zone, open: this.#open.all, memory: this.#memory, now: Date.now() });
+    if (this.#open.all.length === 0 && Date.now() - this.#dataAt > LOOK_UP_AGAIN_MS) this.#data.clear();
+    for (const node of decide().lookUp) await this.#lookUpData(node);
+    // The zone may have changed during those calls.
+    if (this.#ended.length > 0 || this.#monitor.machines !== seen) return Date.now();
+    const decision = decide();
+    this.#publish(decision, seen);
+    await this.#open.withdraw(decision.withdraw);
+    if (decision.start.length > 0 && !(await this.#isStillApproved())) return Date.now() + RETRY_MS;
+    for (const repair of decision.start) {
+      if (repair.doubt) this.#memory = withQuestionAsked(this.#memory, repair, Date.now() + QUESTION_MS);
+      await this.#open.start(repair, seen.lostDirector);
+    }
+    this.#state = await checkDriftWhenDue(this.#state);
+    return decision.lookUp.length > 0 ? Date.now() + RETRY_MS : decision.againAt;
+  }
+
+  /** The last result can be an hour old, or come from a restored Temporal database. */
+  async #isStillApproved(): Promise<boolean> {
+    const now = await pollMachineStates(this.#state, [], 0).catch(activityFailureReason);
+    if (typeof now === 'string') return false;
+    if (isZoneGone(this.#state, now)) this.#lookAgain();
+    return !isZoneGone(this.#state, now);
+  }
+
+  async #lookUpData({ machine, instanceId }: DownMachine): Promise<void> {
+    const node = await scheduleReadOnlyActivity['node.look'](
+      { node: nodeName({ instanceId, role: 'worker' }), instanceId },
+      { ...pollingOptions(RETRY_MS), summary: `looking for data on ${machine}` },
+      this.#state.zone,
+    ).catch(activityFailureReason);
+    if (typeof node === 'string') return;
+    this.#data.set(instanceId, dataOfNode(node));
+    this.#dataAt = Date.now();
+  }
+
+  async #windowOpensAt({ window: text, retiring }: MachineStates): Promise<number | undefined> {
+    if (text === undefined || retiring === undefined) return undefined;
+    const [known, at] = [this.#window, Date.now()];
+    if (known?.text === text && (known.opensAt > at || (known.opensAt <= known.at && at - known.at < MINUTE)))
+      return known.opensAt;
+    const opensAt = await scheduleReadOnlyActivity['window.opens'](
+      { window: text, nowMs: at },
+      { ...pollingOptions(RETRY_MS), summary: 'checking the maintenance window' },
+    ).catch(activityFailureReason);
+    if (typeof opensAt === 'string') return undefined;
+    // While the window stays open, it keeps the time at which it has opened.
+    this.#window = {
+      text,
+      at,
+      opensAt: opensAt <= at && known?.text === text ? Math.min(known.opensAt, opensAt) : opensAt,
+    };
+    return this.#window.opensAt;
+  }
+
+  #publish({ because, retirements = [] }: Partial<RepairDecision>, seen?: MachineStates): void {
+    const { off } = this.#state;
+    const { unhealthy, health } = this.#monitor;
+    const began = off.map(({ since }) => since).toSorted()[0] ?? new Date().toISOString();
+    const hasTrouble = seen === undefined || off.length > 0 || unhealthy !== undefined;
+    this.#since = {
+      troubleSince: hasTrouble ? (this.#since.troubleSince ?? began) : undefined,
+      outageSince:
+        seen && isOutage(seen, off, health)
+          ? (this.#since.outageSince ?? new Date().toISOString())
+          : undefined,
+    };
+    publishZoneWatchStatusIfChanged({
+      ...buildZoneWatchStatus(this.#stateWithMemory(), because, unhealthy),
+      ...this.#since,
+      ...(retirements.length > 0 && { retirements }),
+      ...(seen?.reboots && { reboots: seen.reboots }),
+    });
+  }
+
+  #stateWithMemory(): ZoneWatchState {
+    const { done, attempts, restoredAt: at } = this.#memory;
+    const errors = this.#state.off.flatMap(({ machine, instanceId }) => {
+      const error = attempts[machine]?.error;
+      return error === undefined ? [] : [[instanceId, error] as const];
+    });
+    return {
+      ...this.#state,
+      done,
+      failed: Object.fromEntries(errors),
+      restored: at ? { instanceId: '', at } : undefined,
+    };
+  }
+
+  async #continueAsNew(): Promise<void> {
+    const open = this.#open.all;
+    await this.#open.withdraw(open);
+    for (const repair of open)
+      this.#memory = repair.doubt
+        ? withQuestionAsked(this.#memory, repair, 0)
+        : withOutcome(this.#memory, repair, { result: repair.counts ? 'failed' : 'withdrawn' }, Date.now());
+    await continueAsNew<typeof zoneWatch>(this.#stateWithMemory(), { ...this.#memory, ...this.#since });
+  }
 }

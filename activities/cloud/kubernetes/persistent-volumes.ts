@@ -92,7 +92,9 @@ export function dataHeldByNode(
   volumes: readonly V1PersistentVolume[],
 ): NodeData[] {
   const paths = pods.flatMap((pod) => {
-    const isDaemon = pod.metadata?.ownerReferences?.some(({ kind }) => kind === 'DaemonSet' || kind === 'Node');
+    const isDaemon = pod.metadata?.ownerReferences?.some(
+      ({ kind }) => kind === 'DaemonSet' || kind === 'Node',
+    );
     return writtenHostPaths(pod)
       .filter(({ volume, path }) => !isDisposable(pod, volume) && isDataPath(path, isDaemon === true))
       .map(({ what, path }) => nodeDataAt(what, path));

@@ -1,10 +1,14 @@
 /** Plans the replacement of several failed directors in one operation, if etcd has no quorum after replacing only one director. */
 import { InvalidInput } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
-import { availabilityZoneIndex } from '../../zone/layout/machine-names.ts';
+import type { NodeJoinResult } from '../../operations/node.ts';
+import type { AutomaticRepair } from '../../operations/repair.ts';
+import { availabilityZoneIndex, selectorForMachineResources } from '../../zone/layout/machine-names.ts';
 import type { ControlPlaneState, ObservedMachine } from '../../zone/state/control-plane.ts';
-import type { ZoneManifest } from '../../zone/state/zone-manifest.ts';
+import { selectManifestEntries, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
+import { planInNextAvailabilityZone, planWithoutJoin, successorOf } from './repair.ts';
+import { hasResourcesToTakeOver } from './replace-in-slot.ts';
 import { planMachineReplacement, type ReplacePlan, type ReplaceRequest } from './replace.ts';
 import type { ClientRelease } from '../../compat/older-clients.ts';
 
@@ -15,6 +19,8 @@ export interface NodeReplacePlan extends ReplacePlan {
   readonly together?: readonly ReplacePlan[];
   /** The machine that `remove` names is only started again. Nothing is joined or removed. */
   readonly restart?: true;
+  /** The node that an earlier attempt of a repair has joined. Only the removal is left. */
+  readonly joined?: NodeJoinResult;
 }
 
 /**
@@ -45,15 +51,25 @@ export function planNodeReplace(
   {
     together = [],
     restart,
+    repair,
     ...request
   }: ReplaceRequest & {
     readonly together?: readonly FailedDirector[] | undefined;
     readonly restart?: true | undefined;
+    readonly repair?: AutomaticRepair | undefined;
   },
   userDataOf: RenderUserData,
   client?: ClientRelease,
 ): NodeReplacePlan {
-  const first = planMachineReplacement(manifest, request, userDataOf, client);
+  const parts = selectManifestEntries(manifest, selectorForMachineResources(request.machine));
+  const getsNewName = repair && request.machine.startsWith('worker-') && !hasResourcesToTakeOver(parts);
+  const joined = getsNewName && !restart ? successorOf(manifest, request.machine) : undefined;
+  if (joined) return { ...planWithoutJoin(manifest, request, userDataOf), joined };
+  if (getsNewName && !restart)
+    return planInNextAvailabilityZone(manifest, request, repair.shortages ?? 0, userDataOf);
+  const first = getsNewName
+    ? planWithoutJoin(manifest, request, userDataOf)
+    : planMachineReplacement(manifest, request, userDataOf, client);
   // The approval of a restart must not fit a replacement, which deletes the machine's disk.
   if (restart) {
     const hash = sha256Hex(canonicalJson({ restart: first.remove.hash }));

@@ -1,16 +1,8 @@
-/** Logic of the ZoneWatch workflow: decides when a stopped or unresponsive machine is replaced automatically. */
+/** The settings and the status of a zone watch. Its rules are in `repairs.ts`. */
 import { z } from 'zod';
-import { DAY, MINUTE, formatDuration } from '../../durations.ts';
+import { MINUTE } from '../../durations.ts';
 import { TASK_QUEUES } from '../../queues.ts';
-import {
-  isConfirmedDown,
-  NO_INSTANCE_STATE,
-  outageReason,
-  UNRESPONSIVE_STATE,
-  type DownMachine,
-  type MachineStates,
-  isSoleAndImpaired,
-} from '../state/witnesses.ts';
+import type { DownMachine, ScheduledMachine } from '../state/witnesses.ts';
 
 /** The limits that a user approves once for all automatic replacements. */
 export const autoReplaceRulesSchema = z.strictObject({
@@ -36,91 +28,6 @@ export const pickAutoReplaceApproval = ({
   afterMs,
   most,
 });
-
-/**
- * The machines that are down now, each with the time when it was first seen down.
- *
- * @param at the current time, ISO 8601
- */
-export const mergeDownMachineObservations = (
-  before: readonly DownMachine[],
-  { off: now }: Pick<MachineStates, 'off'>,
-  at: string,
-): DownMachine[] =>
-  now.map((one) => ({
-    ...one,
-    since: before.find(({ instanceId }) => instanceId === one.instanceId)?.since ?? at,
-  }));
-
-export interface ReplacementDecision {
-  readonly replace?: DownMachine;
-  /** A down machine whose replacement needs a user's approval. */
-  readonly ask?: DownMachine;
-  /** Why a machine that is down is not replaced automatically now. */
-  readonly because?: string;
-  /** When to evaluate the decision again even if nothing changes, in milliseconds from now. */
-  readonly againMs?: number;
-}
-
-interface Observation extends Pick<MachineStates, 'machines' | 'names' | 'lostDirector' | 'retiring'> {
-  readonly off: readonly DownMachine[];
-  /**
-   * True if no API server is reachable. An unresponsive machine might then be healthy but behind a network partition.
-   */
-  readonly isBlind?: boolean;
-}
-
-/**
- * Decides which machine to replace now, if any.
- *
- * Do not change the `because` texts: the ZoneWatch workflow compares them with its memo during replay. `rewordForDisplay`
- * rewords them for users.
- *
- * @param done the times of earlier replacements, ISO 8601
- * @param failed errors of failed replacements, by instance id; these machines are left to an operator
- */
-export function decideReplacement(
-  { afterMs, most }: AutoReplaceRules,
-  seen: Observation,
-  { done, failed }: { readonly done: readonly string[]; readonly failed: Readonly<Record<string, string>> },
-  now: number,
-): ReplacementDecision {
-  const found = seen.off;
-  const candidates = found
-    .filter(isConfirmedDown)
-    .filter(({ instanceId, state }) => failed[instanceId] === undefined && state !== NO_INSTANCE_STATE)
-    .toSorted((a, b) => a.since.localeCompare(b.since));
-  // A retirement is days away, so it waits until the rest of the zone works.
-  const retiring = seen.retiring?.find(({ instanceId }) => failed[instanceId] === undefined);
-  if (retiring && found.length === 0 && !seen.isBlind)
-    candidates.push({ ...retiring, since: new Date(now - afterMs).toISOString() });
-  // No other machine can be replaced while the zone has no director.
-  const first = candidates.find(({ instanceId }) => instanceId === seen.lostDirector) ?? candidates[0];
-  const waiting = found.find(({ state }) => state === NO_INSTANCE_STATE);
-  if (first === undefined && waiting !== undefined)
-    return { because: `"zonewright node replace" gives ${waiting.machine} another machine` };
-  if (first === undefined)
-    return found.every(isConfirmedDown)
-      ? {}
-      : { because: 'a machine that runs is replaced by the word of two witnesses' };
-  const leftMs = Date.parse(first.since) + afterMs - now;
-  const isCutOff = seen.isBlind === true && first.state === UNRESPONSIVE_STATE && !isSoleAndImpaired(first);
-  const partition =
-    outageReason(seen) ?? (isCutOff ? 'no API server is reached, so it may only be cut off' : undefined);
-  if (partition !== undefined)
-    return { because: partition, ...(leftMs > 0 ? { againMs: leftMs } : { ask: first }) };
-  const recent = done.filter((at) => now - Date.parse(at) < DAY);
-  if (recent.length >= most) {
-    const [oldest = ''] = recent.toSorted();
-    const againMs = Date.parse(oldest) + DAY - now;
-    return { because: `${recent.length} machines were replaced within a day`, againMs };
-  }
-  if (leftMs <= 0) return { replace: first };
-  return {
-    because: `${first.machine} is replaced once it has been off for ${formatDuration(afterMs)}`,
-    againMs: leftMs,
-  };
-}
 
 /**
  * The input of a ZoneWatch workflow. It is saved as `watches/<zone>.json` in the zone store, in case Temporal loses its
@@ -164,5 +71,21 @@ export interface ZoneWatchStatus extends AutoReplaceApproval {
   readonly unhealthy?: string;
   /** The times of past automatic replacements, ISO 8601. */
   readonly done: readonly string[];
+  /** Why the last repair of a machine that is down has failed, by instance id. */
   readonly failed: Readonly<Record<string, string>>;
+  /** Since when something has been wrong with the zone, ISO 8601. */
+  readonly troubleSince?: string | undefined;
+  /** Since when the zone has not answered, or has had no API, border or worker node, ISO 8601. */
+  readonly outageSince?: string | undefined;
+  /** The machines that EC2 is going to retire. */
+  readonly retirements?: readonly PlannedRetirement[];
+  /** The machines that EC2 is going to reboot or maintain. */
+  readonly reboots?: readonly ScheduledMachine[];
+}
+
+export interface PlannedRetirement extends Pick<DownMachine, 'machine' | 'instanceId'> {
+  /** When EC2 stops the instance, ISO 8601. */
+  readonly at: string;
+  /** When the watch begins to move the machine, ISO 8601. */
+  readonly startsAt: string;
 }

@@ -1,5 +1,6 @@
 /** The sections of the zone file that describe machines. */
 import { z } from 'zod';
+import { windowProblem } from '../../maintenance-window.ts';
 import { dataVolume, etcdVolume, rootVolume } from '../../volume.ts';
 import { maxMachinesOfRole } from '../layout/addresses.ts';
 import {
@@ -219,6 +220,17 @@ export const autoReplaceSettingsSchema = z
       description:
         "Restores the newest proven backup automatically if the zone's only director is terminated and no etcd volume survives. Writes since that backup are lost. Default: false.",
     }),
+    window: z
+      .string()
+      .superRefine((text, context) => {
+        const message = windowProblem(text);
+        if (message !== undefined) context.addIssue({ code: 'custom', message });
+      })
+      .optional()
+      .meta({
+        description:
+          'When machines that EC2 is going to retire are moved to other hardware, e.g. "Sat,Sun 02:00-06:00 Europe/Berlin". Default: on the last day before the retirement.',
+      }),
   })
   .optional()
   .meta({
@@ -231,4 +243,4 @@ const RESTORE_TEXT = '; if the only director and its disk are lost, the newest p
 export const formatAutoReplaceSettings = (rules: z.output<typeof autoReplaceSettingsSchema>): string =>
   rules === undefined
     ? 'machines are not replaced automatically'
-    : `a machine that is stopped or unresponsive for ${rules.afterSeconds} s is replaced automatically, at most ${rules.most} a day${rules.restore === true ? RESTORE_TEXT : ''}`;
+    : `a machine that is stopped or unresponsive for ${rules.afterSeconds} s is replaced automatically, at most ${rules.most} a day${rules.restore === true ? RESTORE_TEXT : ''}${rules.window === undefined ? '' : `; retirements are carried out in the window ${rules.window}`}`;

@@ -119,7 +119,11 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
     activities: REMOVING,
     optional: [...DRAINING, 'router.reconnect', 'workloads.healthy', 'workloads.look'],
   },
-  NodeReplace: { fenced: true, activities: [...REMOVING, 'cluster.watch'], optional: DRAINING },
+  NodeReplace: {
+    fenced: true,
+    activities: [...REMOVING, 'cluster.watch'],
+    optional: [...DRAINING, 'restored.add', 'restored.forget'],
+  },
   LabelNode: { fenced: true, activities: [...activityNamesForResourceKinds('node-labels'), 'node.labels'] },
   RollingServiceUpdate: { fenced: true, activities: ROLLING, optional: [...SHIFTING, ...APPLYING_MANIFESTS] },
   ApplyServices: {

@@ -29,7 +29,11 @@ export const nodeDataAt = (what: string, path = ''): NodeData => ({
 });
 
 /** The data of a node that a border has described. Borders before 0.7.0 only list texts in `stored`. */
-export function dataOfNode({ data, stored = [], stay }: Pick<NodeDrainSummary, 'data' | 'stored' | 'stay'>): readonly NodeData[] {
+export function dataOfNode({
+  data,
+  stored = [],
+  stay,
+}: Pick<NodeDrainSummary, 'data' | 'stored' | 'stay'>): readonly NodeData[] {
   if (data) return data;
   return stored.flatMap((what) => {
     const [, path, pod = ''] = /^host path (.+) of (\S+)$/.exec(what) ?? [];

@@ -1,13 +1,8 @@
-/** Combines reports of stopped or unresponsive machines, and tells single machine failures from wider outages. */
+/** What EC2 reports about a zone's machines, and how single machine failures are told from wider outages. */
 import { z } from 'zod';
+import { canonicalJson, sha256Hex } from '../../hash.ts';
 import { availabilityZoneIndex } from '../layout/machine-names.ts';
-import {
-  MAX_LISTED_DOWN_MACHINES,
-  truncateDownMachineList,
-  FAILURE_DETECTORS,
-  type ClusterHealth,
-  type Director,
-} from './health.ts';
+import { MAX_LISTED_DOWN_MACHINES, FAILURE_DETECTORS, type Director } from './health.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, resourceRefsByStep, type ZoneManifest } from './zone-manifest.ts';
@@ -18,10 +13,10 @@ import { etcdVolumeStep } from '../steps/slot-steps.ts';
 export const UNRESPONSIVE_STATE = 'silent';
 
 export const RETIRING_STATE = 'scheduled for retirement';
-/**
- * State of a director that is in the manifest but has no instance. Its name is then used in place of an instance id.
- */
+/** State of a slot that has its address or volume, but no instance. Its name is then used in place of an instance id. */
 export const NO_INSTANCE_STATE = 'without a machine';
+/** State of a director that a repair has removed, but not yet joined again. */
+export const VACANT_STATE = 'missing';
 
 const off = {
   /** The machine's name, e.g. `worker-2`. */
@@ -58,7 +53,23 @@ export interface MachineStates {
   /** By the instance ids of the only border and the only director. Absent while no machine is down or impaired. */
   readonly soleRepairs?: Readonly<Record<string, DownMachine['soleRepair']>>;
   /** Running machines that EC2 has scheduled to stop. Absent if there are none. */
-  readonly retiring?: readonly Omit<DownMachine, 'since'>[];
+  readonly retiring?: readonly ScheduledMachine[];
+  /** Running machines that EC2 has scheduled to reboot or maintain. This and the next fields need `wholeZone`. */
+  readonly reboots?: readonly ScheduledMachine[];
+  /** The names of the machines that have an etcd volume or a data volume. */
+  readonly withVolume?: readonly string[];
+  /** The names of the directors and borders whose new machine has not passed its health check. */
+  readonly unproven?: readonly string[];
+  /** The names of the borders whose new machine is not in service discovery. */
+  readonly unregistered?: readonly string[];
+  /** The zone file's `selfReplace.restore` and `selfReplace.window`. */
+  readonly mayRestore?: true;
+  readonly window?: string;
+}
+
+export interface ScheduledMachine extends Pick<DownMachine, 'machine' | 'instanceId' | 'state'> {
+  /** The earliest time of EC2's event, ISO 8601. */
+  readonly at?: string;
 }
 
 /** The only director can be replaced while it is down only if its etcd has a volume of its own. */
@@ -92,41 +103,8 @@ export const unhealthyInstanceKeys = ({
 }: Pick<MachineStates, 'off' | 'impaired'>): string[] =>
   [...off.map(({ instanceId }) => instanceId), ...impaired.map((id) => `?${id}`)].toSorted();
 
-/**
- * The machines that are stopped, or that at least one source reports as unresponsive.
- *
- * @param health `undefined` if the zone's Temporal worker is not responding
- */
-export function findDownMachines(
-  { off, names = {}, impaired = [], soleRepairs = {} }: MachineStates,
-  health: ClusterHealth | undefined,
-): MachineStates['off'] {
-  const reports = { ...health?.silent, EC2: impaired };
-  const repairOf = (id: string): Pick<DownMachine, 'soleRepair'> =>
-    id in soleRepairs ? { soleRepair: soleRepairs[id] } : {};
-  const silent = Object.entries(names).flatMap(([instanceId, machine]) => {
-    const witnesses = FAILURE_DETECTORS.filter((witness) => reports[witness]?.includes(instanceId));
-    const isOff = off.some((one) => one.instanceId === instanceId);
-    return isOff || witnesses.length === 0
-      ? []
-      : [{ machine, instanceId, state: UNRESPONSIVE_STATE, witnesses, ...repairOf(instanceId) }];
-  });
-  return truncateDownMachineList([
-    ...off.map((one) => ({ ...one, ...repairOf(one.instanceId) })),
-    ...silent.filter(isConfirmedDown),
-    ...silent.filter((one) => !isConfirmedDown(one)),
-  ]);
-}
-
-/**
- * Whether a machine counts as down. If it is running, two sources must report it, since one might itself be cut off.
- */
-export const isConfirmedDown = (one: MachineStates['off'][number]): boolean =>
-  one.state !== UNRESPONSIVE_STATE || (one.witnesses ?? []).length >= 2 || isSoleAndImpaired(one);
-
-/** The other sources fail with the only border or director, so EC2's status checks are enough for these machines. */
-export const isSoleAndImpaired = ({ soleRepair, witnesses = [] }: MachineStates['off'][number]): boolean =>
-  soleRepair !== undefined && witnesses.includes('EC2');
+/** Lets a poll notice every change, also one that happens while no worker runs. */
+export const machineStatesHash = (seen: MachineStates): string => sha256Hex(canonicalJson(seen)).slice(0, 16);
 
 /** If more than this fraction of the machines is down, the cause is assumed to be a wider outage. */
 const OUTAGE_FRACTION = 0.3;

@@ -123,8 +123,7 @@ declareStoredFormat(zoneManifestSchema, { userInput: [existingZoneSpecSchema] })
 export type ZoneManifest = z.output<typeof zoneManifestSchema>;
 
 export const isWriterOf = (manifest: ZoneManifest, operation: string): boolean =>
-  operation === manifest.operation ||
-  [manifest.sharedWith, ...(manifest.passed ?? [])].includes(operation);
+  operation === manifest.operation || [manifest.sharedWith, ...(manifest.passed ?? [])].includes(operation);
 
 /** An operation's claim to write the zone manifest. */
 export interface ManifestClaim extends Pick<ZoneManifest, 'state' | 'sharedWith' | 'vacantDirector'> {

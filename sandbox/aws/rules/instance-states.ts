@@ -12,7 +12,8 @@ import {
   type AwsBehaviorMiddleware,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
-import { xmlText } from '../proxy/xml.ts';
+import { xmlItems, xmlText } from '../proxy/xml.ts';
+import { checkCapacity } from '../ec2/capacity.ts';
 import { requireInstance } from './describe-instances.ts';
 
 interface Transition {
@@ -29,7 +30,14 @@ const TRANSITIONS: Readonly<Record<string, Transition>> = {
     idle: ['pending', 'running'],
     verb: 'started',
     run: async (world, record) => {
+      const { type = '', vCpus } = record;
+      const found = await world.read('DescribeInstances', { 'InstanceId.1': record.id });
+      const [instance] = xmlItems(xmlItems(found, 'reservationSet')[0], 'instancesSet');
+      const zone = xmlText(instance, 'placement', 'availabilityZone') ?? '';
+      checkCapacity(world.capacity, { type, zone, vCpus, isSpot: false });
       await world.emulator.ec2('StartInstances', { 'InstanceId.1': record.id });
+      // The instance starts on other hardware.
+      delete record.retiresAt;
       world.instances.start(record);
     },
   },
