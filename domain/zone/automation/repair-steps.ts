@@ -79,7 +79,7 @@ export function nextRepairStep(zone: ZoneNow, off: DownMachine): Repair | Wait {
     afterMs: zone.rules.afterMs,
     shortages,
     misses,
-    ...(shortfall > 0 && { isNeeded: true }),
+    ...((shortfall > 0 || (role === 'director' && !hasApi(zone))) && { isNeeded: true }),
     ...(shortfall > 1 && { isUnchecked: true }),
     ...(off.state === NOT_BACK_STATE && { wasRestarted: true }),
   };

@@ -96,9 +96,9 @@ function witnessesOf(
     health?.layers.some(
       (one) => one.layer === layer && one.problems.some((text) => text.startsWith(`${name}: `)),
     ) === true;
-  // Without a quorum no API server is ready, which says nothing about one director.
+  // Without a quorum no API server is ready, which says nothing about a director that passes EC2's checks.
   const others = machinesOfRole(seen, 'director').filter((name) => name !== machine);
-  const isOwnFault = others.length === 0 || others.some((name) => !isUnreadyIn('API server', name));
+  const isOwnFault = isImpaired || others.length === 0 || others.some((name) => !isUnreadyIn('API server', name));
   // A machine whose disk has stalled still answers from memory. It only stops being ready.
   const confirms: Partial<Record<FailureDetector, boolean>> = {
     border: {

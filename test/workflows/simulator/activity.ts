@@ -1,4 +1,4 @@
-import { CancelledFailure, ensureApplicationFailure } from '@temporalio/common';
+import { CancelledFailure, ensureApplicationFailure, TimeoutFailure } from '@temporalio/common';
 import protos from '@temporalio/proto';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { DefaultLogger } from '@temporalio/worker';
@@ -10,8 +10,24 @@ const { ActivityCancellationType } = protos.coresdk.workflow_commands;
 const logger = new DefaultLogger('ERROR');
 
 /**
- * A scheduled activity, with Temporal's rules for retries and cancellation. An attempt takes no simulated time, so only the
- * schedule-to-close timeout can expire.
+ * An activity throws this to let simulated time pass. It is called again after `ms`, or at `Simulator.wake`, unless a timeout
+ * expires first.
+ */
+export class Unanswered extends Error {
+  readonly ms: number;
+  /** False while no worker polls the task queue. */
+  readonly isStarted: boolean;
+
+  constructor({ ms = Infinity, isStarted = true } = {}) {
+    super('unanswered');
+    this.ms = ms;
+    this.isStarted = isStarted;
+  }
+}
+
+/**
+ * A scheduled activity, with Temporal's rules for retries and cancellation. Unless it throws `Unanswered`, an attempt takes no
+ * simulated time, so only the schedule-to-close timeout can expire.
  */
 export class Activity {
   readonly #run;
@@ -22,6 +38,9 @@ export class Activity {
   #environment: MockActivityEnvironment | undefined;
   #isCancelRequested = false;
   #isResolved = false;
+  #heartbeatDetails;
+  /** Present while the attempt is unanswered. */
+  #waiting: { scheduledAt: number; startedAt?: number; stop: () => boolean } | undefined;
 
   constructor(run, command) {
     this.#run = run;
@@ -50,6 +69,10 @@ export class Activity {
     else this.#close('activityTaskCanceled', this.#cancelled());
   }
 
+  wake(): void {
+    if (this.#waiting?.stop()) this.#waiting.stop = this.#run.clock.after(0, () => this.#schedule());
+  }
+
   #schedule(): void {
     void this.#run.clock.run(async () => {
       if (this.#run.activities.has(this.#command.seq)) await this.#runAttempt();
@@ -66,25 +89,49 @@ export class Activity {
       taskQueue,
       workflowType,
       workflowExecution: { workflowId, runId },
-      attempt: ++this.#attempt,
+      attempt: this.#waiting ? this.#attempt : ++this.#attempt,
+      heartbeatDetails: this.#heartbeatDetails,
       scheduledTimestampMs: this.#scheduledAt,
       currentAttemptScheduledTimestampMs: this.#run.clock.now,
     };
     this.#environment = new MockActivityEnvironment(info, { logger });
+    this.#environment.on('heartbeat', (details) => (this.#heartbeatDetails = details));
     try {
       const result = await this.#environment.run(perform, ...(payloads ?? []).map(fromPayload));
       this.#close('activityTaskCompleted', { completed: { result: toPayload(result) } });
     } catch (error) {
-      if (this.#isCancelRequested && error instanceof CancelledFailure)
+      if (this.#isCancelRequested && (error instanceof CancelledFailure || error instanceof Unanswered))
         this.#close('activityTaskCanceled', this.#cancelled());
+      else if (error instanceof Unanswered) this.#wait(error);
       else this.#retryOrFail(toFailure(ensureApplicationFailure(error)));
     } finally {
       this.#environment = undefined;
     }
   }
 
+  #wait({ ms, isStarted }: Unanswered): void {
+    const { clock } = this.#run;
+    const { scheduledAt = clock.now, startedAt = isStarted ? clock.now : undefined } = this.#waiting ?? {};
+    const limit = (name: string): number => durationMs(this.#command[`${name}Timeout`]) || Infinity;
+    const [[at, type]] = [
+      [clock.now + ms],
+      [this.#scheduledAt + limit('scheduleToClose'), 'SCHEDULE_TO_CLOSE'],
+      startedAt === undefined
+        ? [scheduledAt + limit('scheduleToStart'), 'SCHEDULE_TO_START']
+        : [startedAt + limit('startToClose'), 'START_TO_CLOSE'],
+    ].toSorted(([a], [b]) => (a === b ? 0 : a - b));
+    const timeOut = () => {
+      const cause = toFailure(new TimeoutFailure(`activity ${type} timeout`, undefined, type));
+      if (type === 'START_TO_CLOSE') this.#retryOrFail(cause);
+      else this.#close('activityTaskTimedOut', { failed: this.#failure('Activity task timed out', cause, 'TIMEOUT') });
+    };
+    const stop = clock.after(Math.min(at - clock.now, 2 ** 40), () => (type ? timeOut() : this.#schedule()));
+    this.#waiting = { scheduledAt, startedAt, stop };
+  }
+
   #retryOrFail(cause): void {
-    const failure = cause.applicationFailureInfo;
+    this.#waiting = undefined;
+    const failure = cause.applicationFailureInfo ?? {};
     const delayMs = durationMs(failure.nextRetryDelay) || this.#backoffMs();
     const retryState = this.#whyNotRetried(failure, delayMs);
     if (retryState === undefined) this.#run.clock.after(delayMs, () => this.#schedule());
@@ -124,6 +171,7 @@ export class Activity {
   }
 
   #close(event: string, result): void {
+    this.#waiting?.stop();
     if (!this.#run.activities.delete(this.#command.seq)) return;
     if (this.#environment) this.#run.record('activityTaskStarted');
     this.#run.record(event, result.completed ?? result.failed);

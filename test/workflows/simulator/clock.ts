@@ -4,7 +4,9 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 export class Clock {
   now = Date.now();
   readonly #tasks = new Set<Promise<void>>();
-  readonly #timers = new Set<{ at: number; fire: () => void }>();
+  /** Until this time, only timers outside Temporal fire, as while its server is down. */
+  frozenUntil = 0;
+  readonly #timers = new Set<{ at: number; fire: () => void; isOutside: boolean }>();
   readonly #onError: (error: unknown) => void;
 
   constructor(onError: (error: unknown) => void) {
@@ -22,8 +24,8 @@ export class Clock {
   }
 
   /** Returns a function that cancels the timer, and says whether the timer was still pending. */
-  after(ms: number, fire: () => void): () => boolean {
-    const timer = { at: this.now + ms, fire };
+  after(ms: number, fire: () => void, isOutside = false): () => boolean {
+    const timer = { at: this.now + ms, fire, isOutside };
     this.#timers.add(timer);
     return () => this.#timers.delete(timer);
   }
@@ -34,6 +36,7 @@ export class Clock {
 
   /** Fires the timers that are due first. Returns false if there is no timer. */
   advance(): boolean {
+    for (const timer of this.#timers) if (!timer.isOutside) timer.at = Math.max(timer.at, this.frozenUntil);
     const timers = [...this.#timers].toSorted((a, b) => a.at - b.at);
     this.now = Math.max(this.now, timers[0]?.at ?? 0);
     for (const timer of timers) if (timer.at <= this.now && this.#timers.delete(timer)) timer.fire();

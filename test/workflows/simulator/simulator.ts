@@ -45,6 +45,15 @@ export class Simulator {
     );
   }
 
+  get runs(): readonly WorkflowRun[] {
+    return this.#runs;
+  }
+
+  /** Calls every unanswered activity again. */
+  wake(): void {
+    for (const run of this.#runs) for (const activity of run.activities.values()) activity.wake();
+  }
+
   findActivity(taskQueue: string, name: string) {
     const { activities, taskQueues } = this.worker;
     if (taskQueues.includes(taskQueue) && name in activities) return activities[name];

@@ -22,7 +22,7 @@ export class WorkflowRun {
   #lastTask = Promise.resolve();
 
   constructor(simulator, { info, input, memo, outcome = Promise.withResolvers() }) {
-    const runId = randomUUID();
+    const runId = (simulator.worker.newRunId ?? randomUUID)();
     this.simulator = simulator;
     this.clock = simulator.clock;
     this.info = { firstExecutionRunId: runId, ...info, runId };
