@@ -5,6 +5,8 @@ import { promisify } from 'node:util';
 /** The systemd operations that the join agent uses to set up a machine. */
 export interface Systemd {
   enable(units: readonly string[]): Promise<void>;
+  /** Reads the unit files and their drop-ins again. */
+  reload(): Promise<void>;
   /** Queues the start of the units and returns at once. */
   start(units: readonly string[]): Promise<void>;
   /** Returns when the units have stopped. */
@@ -40,6 +42,9 @@ export const journalOfUnit = async (unit: string): Promise<string> =>
 export const systemd: Systemd = {
   async enable(units) {
     await run('systemctl', ['enable', ...units]);
+  },
+  async reload() {
+    await run('systemctl', ['daemon-reload']);
   },
   async start(units) {
     await run('systemctl', ['start', '--no-block', ...units]);

@@ -33,6 +33,7 @@ import {
 import type { JoinDependencies } from './machine.ts';
 import { lastApiServerError } from './api-server-error.ts';
 import { mountDisks } from './disks.ts';
+import { recordEtcdVersion, tryNewerEtcdOnCopy } from './etcd-trial.ts';
 import { hardenMachine } from './hardening.ts';
 import { restoreEtcd } from './restore.ts';
 import {
@@ -95,9 +96,11 @@ export async function joinZone(machine: JoinDependencies): Promise<JoinedMachine
   await mountDisks(machine, config);
   await restoreEtcd(machine, config, facts, store);
   await report.enter('units');
+  await tryNewerEtcdOnCopy(machine, config, (units) => waitForHealth(machine, config, units));
   await startUnits(machine.systemd, config, renewed, changed.includes(true));
   await report.enter('health');
   await waitForHealth(machine, config);
+  await recordEtcdVersion(machine, config);
   await report.enter('ready');
   await machine.systemd.joinAgain(Math.max(0, nextCertificateRenewalAt(files, profiles) - Date.now()));
   if (encryption) await switchToEncryptedWrites(machine, store, encryption);
@@ -198,8 +201,11 @@ async function startUnits(
   if (renewed === 'certificates' && needRestart.length > 0) await systemd.restart(needRestart);
 }
 
-async function waitForHealth(machine: JoinDependencies, config: MachineConfig): Promise<void> {
-  const units = systemdUnitsOf(config);
+async function waitForHealth(
+  machine: JoinDependencies,
+  config: MachineConfig,
+  units: readonly string[] = systemdUnitsOf(config),
+): Promise<void> {
   const authority = machine.files.at(authorityProfile('kubernetes', config.domain).path);
   const deadline = Date.now() + machine.healthMs;
   for (;;) {

@@ -4,7 +4,8 @@
  */
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { once } from 'node:events';
+import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { joinZone } from '../../agents/join/join.ts';
 import { JoinReport } from '../../agents/join/report.ts';
@@ -32,6 +33,7 @@ const BOOTSTRAP = 'zonewright-bootstrap.service';
  */
 const SKIPPED_UNITS: readonly string[] = [
   BOOTSTRAP,
+  'zonewright-etcd-volume.service',
   'zonewright-ssh.service',
   'zonewright-aws-roles.service',
   'zonewright-failover.service',
@@ -52,6 +54,7 @@ export async function openDirector(
   const tools: Readonly<Record<string, string>> = await obtainAllTools([
     'etcd',
     'etcdctl',
+    'etcdutl',
     'kubectl',
     ...SERVERS,
   ]);
@@ -98,14 +101,21 @@ export async function openDirector(
   }
 
   let stopping = false;
+  /** The drop-in of each unit, as of the last reload. Only `EnvironmentFile` and `BindPaths` have an effect. */
+  let dropIns = new Map<string, string>();
+  const stopped = new Set<ChildProcess>();
 
   /** Runs a unit's command and restarts it according to `Restart=`, as systemd does. */
   function startUnit(unit: string): void {
     const files = ['node.env', 'cluster.env'].map((name) =>
       readFileSync(at(`/etc/zonewright/${name}`), 'utf8'),
     );
-    const variables = readVariables(...files);
-    const [command = '', ...args] = unitCommand(unit, variables).map(localPath);
+    const { EnvironmentFile: more, BindPaths: bind = ':' } = readVariables(dropIns.get(unit) ?? '');
+    const variables = readVariables(...files, more ? readFileSync(at(more), 'utf8') : '');
+    const [source, target] = bind.split(':');
+    const [command = '', ...args] = unitCommand(unit, variables).map((word) =>
+      localPath(word.replace(target, source)),
+    );
     const log = openSync(join(machine.root, `${unit}.log`), 'a');
     const roots = variables['SSL_CERT_FILE'];
     const env = { ...process.env, ...variables, ...(roots && { SSL_CERT_FILE: at(roots) }) };
@@ -115,7 +125,7 @@ export async function openDirector(
     child.once('exit', () => {
       const restartPolicy = /^Restart=(.*)$/m.exec(unitText(unit))?.[1];
       if (!stopping && (restartPolicy === 'always' || child.exitCode !== 0))
-        setTimeout(() => stopping || startUnit(unit), 1000);
+        setTimeout(() => stopping || stopped.has(child) || startUnit(unit), 1000);
     });
   }
 
@@ -129,7 +139,27 @@ export async function openDirector(
         throw new Error(`${absent} is not running: a first join must call restart() for it`);
     },
     async joinAgain() {},
-    async stop() {},
+    async reload() {
+      const folders = machine.files.list('/run/systemd/system').map((name) => `/run/systemd/system/${name}`);
+      dropIns = new Map(
+        folders.map((folder) => [
+          basename(folder, '.d'),
+          machine.files
+            .list(folder)
+            .map((name) => machine.files.read(`${folder}/${name}`))
+            .join('\n'),
+        ]),
+      );
+    },
+    async stop(units) {
+      for (const unit of units) {
+        const child = running.get(unit);
+        if (child === undefined) continue;
+        running.delete(unit);
+        stopped.add(child);
+        if (child.exitCode === null && child.kill('SIGKILL')) await once(child, 'exit');
+      }
+    },
     async restart(units) {
       for (const unit of units) if (!SKIPPED_UNITS.includes(unit)) startUnit(unit);
     },
@@ -163,6 +193,7 @@ export async function openDirector(
         openStore,
         readUnitCommand,
         readUnitLog,
+        etcdutl: tools['etcdutl'],
         ...waits,
       });
     } catch (error) {
@@ -192,6 +223,7 @@ export async function openDirector(
     running,
     scriptHere,
     store,
+    systemd,
     tools,
     join: runJoin,
     stop,

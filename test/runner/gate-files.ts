@@ -33,6 +33,7 @@ export const GATE_FILES = {
     'test/agents/discovery.test.ts': 1.4,
     'test/agents/dns-challenge.test.ts': 0.5,
     'test/agents/aws-roles.test.ts': 1.5,
+    'test/agents/etcd-trial.test.ts': 1.5,
     'test/agents/failover.test.ts': 0.7,
     'test/agents/hardening.test.ts': 0.5,
     'test/agents/https.test.ts': 2.5,
