@@ -319,6 +319,20 @@ export const PATCHES = {
     release: '0.7.0',
     before: 'Older runs of the zone watch replace one machine for each event, and give up after a failure.',
   },
+  'border-falls-back': {
+    release: '0.7.0',
+    before:
+      'Older runs leave the slot empty if the only border does not come up, and replace a missing border after the backup.',
+  },
+  'replacement-falls-back': {
+    release: '0.7.0',
+    before:
+      'Older runs of a replacement keep the only border or director even if it does not come up with untried settings.',
+  },
+  'first-window-checks-restores': {
+    release: '0.7.0',
+    before: 'Older runs of an update begin in their first window even if etcd has been restored meanwhile.',
+  },
 } as const satisfies Record<string, Patch>;
 
 export type PatchId = keyof typeof PATCHES;

@@ -195,8 +195,8 @@ export const createCompatibilityChecks = (
     );
   },
   afterPlanning(zone, whole) {
-    // An update must be able to leave an outdated image, even though its fallback would launch that image.
-    const plan = { ...(whole as object), fallback: undefined };
+    // An operation must be able to leave an outdated image, even though its fallback would launch that image.
+    const plan = { ...(whole as object), fallback: undefined, borderFallback: undefined };
     return assertImagesCanJoinZone(
       clients,
       zone,

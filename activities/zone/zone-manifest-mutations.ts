@@ -23,7 +23,7 @@ import {
 } from '../../domain/zone/state/kubernetes-versions.ts';
 import type { UncheckedWave } from '../../domain/zone/state/unchecked-wave.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
-import { withSettings } from '../../domain/zone/layout/former-settings.ts';
+import { withRequestedSettings, withSettings } from '../../domain/zone/layout/former-settings.ts';
 import {
   withForgottenEntries,
   withNotedEntry,
@@ -132,6 +132,16 @@ export const manifestMutations = (
           ...withSettings(manifest, { spec }),
           made: entriesWithPools(manifest, spec),
           imageId,
+          updatedAt: input.at,
+        })),
+    ),
+
+    /** Lets an update launch missing borders with a spec that it has yet to record. */
+    'manifest.request': asActivity(
+      'write the manifest',
+      (input: ManifestChange & Pick<ZoneManifest, 'spec'>) =>
+        change(input, (manifest) => ({
+          ...withRequestedSettings(manifest, input.spec),
           updatedAt: input.at,
         })),
     ),

@@ -695,6 +695,8 @@ export interface ZoneFile<C extends Checking = 'compatible'> {
         readonly most?: number | `${number}` | undefined;
         /** Restores the newest proven backup automatically if the zone's only director is terminated and no etcd volume survives. Writes since that backup are lost. Default: false. */
         readonly restore?: boolean | ('true' | 'false') | undefined;
+        /** When machines that EC2 is going to retire are moved to other hardware, e.g. "Sat,Sun 02:00-06:00 Europe/Berlin". Default: on the last day before the retirement. */
+        readonly window?: string | undefined;
       }
     | false
     | undefined;

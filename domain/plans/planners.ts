@@ -35,6 +35,7 @@ import { onlyDirector, planRestore } from './etcd/restore.ts';
 import { assertDirectorLost } from './etcd/restore-checks.ts';
 import { withNamedOutages, type ControlPlaneState } from '../zone/state/control-plane.ts';
 import { planUpdate, summarizeUpdatePlan, type UpdateRequest } from './zone/update.ts';
+import { planBorderFallback } from './zone/border-fallback.ts';
 import { planDirectorFallback } from './zone/director-fallback.ts';
 import { assertImageFitsUpdate } from './zone/upgrade-kubernetes.ts';
 import { planUpgrade } from './zone/upgrade.ts';
@@ -164,7 +165,11 @@ export const planners = {
     const plan = planForApproval(request, (client) => planUpdate(manifest, request, userData.node, client));
     await assertServicesAllowSettings(manifest, request.spec, () => sources.ground(zone));
     if (plan.kubernetes !== undefined) await assertImageFitsUpdate(manifest, request, sources.imageTags);
-    const whole = { ...plan, fallback: planDirectorFallback(manifest, request, plan, userData.node) };
+    const whole = {
+      ...plan,
+      fallback: planDirectorFallback(manifest, request, plan, userData.node),
+      borderFallback: planBorderFallback(manifest, request, plan, userData.node),
+    };
     return { ...whole, ...waveSections(plan.moves, plan.waves), outline: summarizeUpdatePlan(whole) };
   },
 
@@ -245,10 +250,13 @@ export const planners = {
       ? undefined
       : withNamedOutages(await sources.controlPlane(manifest), manifest, avoid);
     if (observed && onlyIfLost !== undefined) assertDirectorLost(zone, onlyIfLost, observed);
-    const plan = planForApproval({ approvedPlan }, (client) =>
-      planRestore(manifest, found, userData.node, observed && controlPlaneSeenBy(client, observed), client),
-    );
-    return { ...plan, seen };
+    const planWith = (provenBorders: boolean) =>
+      planForApproval({ approvedPlan }, (client) => {
+        const state = observed && controlPlaneSeenBy(client, { ...observed, provenBorders });
+        return planRestore(manifest, found, userData.node, state, client);
+      });
+    const plan = planWith(true);
+    return { ...((approvedPlan ?? plan.hash) === plan.hash ? plan : planWith(false)), seen };
   },
 
   RecoverZone: async (

@@ -133,7 +133,7 @@ async function areDirectorsDown(aws: AwsClients, manifest: ZoneManifest): Promis
 function requestOf(
   manifest: ZoneManifest,
   input: OperationSpecificInput<'MigrateZone'> & MigrateRequest,
-  plan: MigratePlan,
+  { fallback: _fallback, ...plan }: MigratePlan,
   findings: Findings,
   provide: () => Promise<void>,
 ): OperationRequest<'MigrateZone'> {

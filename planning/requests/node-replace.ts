@@ -3,6 +3,7 @@ import { monthlyCosts } from '../../domain/costs.ts';
 import type { ParsedShortInput, InputOf } from '../../domain/operations.ts';
 import type { PlannerResult } from '../../domain/plans/planners.ts';
 import { directorsNeededForQuorum, type NodeReplacePlan } from '../../domain/plans/node/regain-quorum.ts';
+import type { Relaunch } from '../../domain/plans/node/fallback.ts';
 import { describeControlPlane } from '../../connections/ec2-readers.ts';
 import { readPrices } from '../account/prices.ts';
 import { durationMs } from '../input/short-input.ts';
@@ -62,7 +63,7 @@ export async function prepare(
   // A first plan chooses the name of the new machine.
   const draft = await computePlan(context, 'NodeReplace', wanted, known);
   const input = { ...wanted, joining: draft.join.machine.name };
-  const plan = await computePlan(context, 'NodeReplace', input, known);
+  const { fallback, ...plan } = await computePlan(context, 'NodeReplace', input, known);
   const names = [machine, ...together.map((one) => one.machine)].join(', ');
   const { join, remove, inSlot, hash } = plan;
   const state = await withAws(context, async (aws) => {
@@ -90,7 +91,7 @@ export async function prepare(
       ? [removalSection, `then, ${how}:`, joinSection]
       : [joinSection, 'once the new node is ready:', removalSection]
     )
-      .concat(quorumLines(plan))
+      .concat(quorumLines(plan), fallback ? [fallbackLine(machine, fallback)] : [])
       .join('\n\n'),
     destroys: [
       ...machineDestructionLines(remove, load),
@@ -107,6 +108,9 @@ export async function prepare(
           : [formatNodeJoinResult(joined), formatNodeRemovalResult(removed)].join('\n'),
   };
 }
+
+const fallbackLine = (machine: string, { what }: Relaunch): string =>
+  `no such machine has worked with the zone's settings yet; if the new one does not come up, ${machine} is launched again with ${what}`;
 
 const quorumLines = ({ remove, together = [] }: NodeReplacePlan): string[] =>
   together.map(

@@ -203,6 +203,7 @@ function withoutWorkflowSections(stored: StoredUpdatePlan): UpdatePlan {
     waveJoins: _joins,
     waveRemovals: _removals,
     fallback: _fallback,
+    borderFallback: _borderFallback,
     ...plan
   } = stored;
   return plan;
@@ -253,6 +254,9 @@ function windowLines({ window }: UpdateRequest): string[] {
 const UNCHECKED_WAVE_NOTE =
   'note: an earlier update stopped during a wave; if a workload has not recovered from it, this update asks before it replaces a worker node';
 
+const MISSING_BORDER_NOTE =
+  'note: a border is missing, so it is launched before the backup and all other changes';
+
 const SCALING_NOTE =
   'note: if a pool scales before the update runs, the update replaces the nodes that are outdated by then, and adds or removes nodes until the pool has a size that the zone file allows';
 
@@ -293,6 +297,7 @@ function requestOf(
       ...(consequences.lostData ?? []).map((data) => `deletes ${data}`),
       ...(isDone ? [] : [...scalingLines(consequences.scaling), ...windowLines(wanted)]),
       ...(plan.scaledNodes && !isDone ? [SCALING_NOTE] : []),
+      ...(plan.missingBorders ? [MISSING_BORDER_NOTE] : []),
       ...(plan.uncheckedWave ? [UNCHECKED_WAVE_NOTE] : []),
       ...notes,
       ...(plan.encryptSecrets === undefined ? [NOT_ENCRYPTED_NOTE] : []),

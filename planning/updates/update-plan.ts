@@ -1,6 +1,6 @@
 /** Renders the plan of a zone update as text and as data for its diagram. */
 import { monthlyCosts, type Costs, type PriceList, unpricedInstanceTypes } from '../../domain/costs.ts';
-import { replacesOnlyDirector } from '../../domain/plans/zone/director-fallback.ts';
+import { replacesOnlyBorder, replacesOnlyDirector } from '../../domain/plans/node/fallback.ts';
 import { createsEncryptingDirector } from '../../domain/image/encryption-support.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { addressOfMachineSlot } from '../../domain/zone/layout/addresses.ts';
@@ -77,6 +77,7 @@ export function updatePlanText(
     ...(moves.some((move) => replacesOnlyDirector(move) && move.remove?.instanceId)
       ? [ONLY_DIRECTOR_LINE]
       : []),
+    ...(moves.some((move) => replacesOnlyBorder(move) && move.remove?.instanceId) ? [ONLY_BORDER_LINE] : []),
     ...waveLines(plan),
     ...kubernetesUpgradeLines(plan, manifest, removedApis),
     ...(plan.encryption === undefined ? [] : ENCRYPTION_LINES),
@@ -87,6 +88,9 @@ export function updatePlanText(
       : []),
   ].join('\n');
 }
+
+const ONLY_BORDER_LINE =
+  'if the new border does not come up within 10 minutes, the update launches one with the previous image and settings, and fails';
 
 const ONLY_DIRECTOR_LINE =
   'the Kubernetes API is down while the only director is replaced; if the new director does not come up, the update goes back to the settings of the old one';

@@ -5,10 +5,13 @@
  * 1. Create the missing certificate authorities. Undone if that fails.
  * 2. Rewrite the zone's schedules.
  * 3. Record the new image and the address of Temporal in the manifest, and update the security groups.
- * 4. Replace the borders, one at a time.
+ * 4. Replace the borders, one at a time. If the only border does not come up, it and the manifest get the previous image back.
  * 5. Install cluster DNS through a new border.
  */
-import { operations } from '../../domain/operations.ts';
+import { operations, type InputOf } from '../../domain/operations.ts';
+import type { MigratePlan } from '../../domain/plans/zone/migrate.ts';
+import { isPatched } from '../patches.ts';
+import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
@@ -16,6 +19,7 @@ import { updateResource, createManifestEditor } from '../shared/zone-manifest.ts
 import { registerBorder } from '../node/border.ts';
 import { describeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
+import { replaceOnlyMachine } from '../node/replace-only-machine.ts';
 import type { MigrateZoneResult } from '../../domain/operations/zone.ts';
 
 export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
@@ -42,13 +46,7 @@ export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
           for (const entry of plan.register) await registerBorder(operation, manifest, input, entry);
         },
       );
-      for (const border of plan.borders)
-        await replaceMachineInPlace(
-          operation,
-          input,
-          border,
-          await describeMachine(operation, input, border.remove),
-        );
+      for (const border of plan.borders) await replaceBorder(operation, input, border, plan.fallback);
       const { bootstrap } = plan;
       if (bootstrap !== undefined)
         await operation.passCommitPoint('cluster DNS is installed', async () => {
@@ -63,3 +61,25 @@ export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
       };
     },
   });
+
+async function replaceBorder(
+  operation: Operation,
+  input: InputOf<'MigrateZone'>,
+  border: MigratePlan['borders'][number],
+  relaunches: MigratePlan['fallback'],
+): Promise<void> {
+  const found = await describeMachine(operation, input, border.remove);
+  if (relaunches === undefined || input.onFailure === 'keep' || !isPatched('border-falls-back'))
+    return void (await replaceMachineInPlace(operation, input, border, found));
+  await replaceOnlyMachine(operation, input, {
+    ...border,
+    found,
+    relaunches,
+    async beforeRelaunch({ recorded, rules }, manifest) {
+      await manifest.migrate(recorded);
+      for (const group of rules)
+        await updateResource(operation, manifest, group, 'opening the port of the previous zone proxy');
+    },
+    wayOn: `Correct the image or the zone proxy, and run "zonewright migrate ${input.zone}" again.`,
+  });
+}

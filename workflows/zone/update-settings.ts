@@ -14,9 +14,9 @@ import { describeUpdatedResource, type ResourceUpdate } from '../../domain/zone/
 import type { SettingsPlan } from '../../domain/plans/zone/update-settings.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { readPlanSection } from '../runtime/plan.ts';
+import { readPlanItem, readPlanSection } from '../runtime/plan.ts';
 import { applyResources } from './apply-resources.ts';
-import { createManifestEditor, updateResource } from '../shared/zone-manifest.ts';
+import { createManifestEditor, updateResource, type ManifestEditor } from '../shared/zone-manifest.ts';
 
 interface ZoneInStore {
   readonly bucket: string;
@@ -72,6 +72,26 @@ export async function finishSettingsUpdate(operation: Operation, place: ZoneInSt
       'recording that the settings have changed',
     );
   });
+}
+
+/** Changes those of the plan's `count` security groups and load balancers that are due. */
+export async function changeRules(
+  operation: Operation,
+  manifest: ManifestEditor,
+  count: number,
+  isDue: (rules: ResourceUpdate) => boolean,
+): Promise<void> {
+  for (let at = 0; at < count; at++) {
+    const rules = await readPlanItem(operation, 'UpdateZone', 'rules', at);
+    if (!isDue(rules)) continue;
+    const what =
+      rules.kind === 'load-balancer'
+        ? "the ports of the zone's load balancer"
+        : `the rules of security group ${rules.owner.role}`;
+    await operation.passCommitPoint(`${what} are changed`, () =>
+      updateResource(operation, manifest, rules, `changing ${what}`),
+    );
+  }
 }
 
 async function updateResources(

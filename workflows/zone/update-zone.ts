@@ -1,7 +1,7 @@
 /**
  * UpdateZone: makes a zone match its zone file.
  *
- * 1. Back up etcd, if the plan says so.
+ * 1. Launch missing borders: see `update-borders.ts`. Back up etcd, if the plan says so.
  *    Change routes and published keys: see `outside-access.ts`.
  *    If the Kubernetes version changes, replace the first director next: see `upgrade-kubernetes.ts`.
  * 2. Change in place: node labels, tags, the ZoneWatch workflow, the recorded spec, security groups, the load balancer.
@@ -17,9 +17,11 @@
  * If a repair or a pool has changed the machines meanwhile, it plans its machine changes again: see `update-window.ts`.
  *
  * On failure only the current label change, machine or batch is rolled back. Finished changes are kept. If no new director
- * has worked yet, the zone manifest gets the directors' previous settings back. For a zone's only director, see `node/replace-only-director.ts`.
+ * has worked yet, the zone manifest gets the directors' previous settings back.
+ * For a zone's only director or border, see `node/replace-only-machine.ts`.
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
+import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import { withEncryptSecrets } from '../../domain/plans/zone/encrypt-secrets.ts';
 import type { ZoneUpdatePlanSummary } from '../../domain/plans/zone/update.ts';
 import { WORKER_NODE_BATCH_SIZE } from '../../domain/plans/zone/waves.ts';
@@ -37,8 +39,8 @@ import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
 import { allowingScaleUpsWhileAsking } from '../node/allow-scale-ups.ts';
 import { EveryMachineMustJoin } from '../node/join/every-machine.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../node/join/join.ts';
-import { updateResource, createManifestEditor } from '../shared/zone-manifest.ts';
-import { finishSettingsUpdate, startSettingsUpdate } from './update-settings.ts';
+import { createManifestEditor } from '../shared/zone-manifest.ts';
+import { changeRules, finishSettingsUpdate, startSettingsUpdate } from './update-settings.ts';
 import { relabelNode } from '../node/label-node.ts';
 import { joinMachine, joinWorkerNodes } from '../node/node-join.ts';
 import { describeMachine } from '../node/remove-machine.ts';
@@ -61,9 +63,16 @@ import { checkEarlierWave, recordUncheckedWave } from './unchecked-wave.ts';
 import { beginInWindow, replan, replanAfter } from './update-window.ts';
 import { removeMachine } from '../node/node-remove.ts';
 import type { UpdateZoneResult } from '../../domain/operations/zone.ts';
-import { replacesOnlyDirector } from '../../domain/plans/zone/director-fallback.ts';
+import { replacesOnlyDirector } from '../../domain/plans/node/fallback.ts';
+import { registerDeferredBorders } from '../node/border.ts';
+import {
+  concernsBorders,
+  hasPreparedBorders,
+  launchMissingBorders,
+  replaceBorder,
+} from './update-borders.ts';
 import { checkDirectorHealth } from '../node/director.ts';
-import { replaceOnlyDirector } from '../node/replace-only-director.ts';
+import { replaceOnlyMachine } from '../node/replace-only-machine.ts';
 import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
 import { poolWatchesOf } from '../../domain/plans/zone/watches.ts';
 
@@ -77,7 +86,7 @@ interface Checkpoint {
   readonly labelled?: number;
   /** True if the outdated worker nodes may be tainted. */
   readonly isTainted?: boolean;
-  /** True if a pool has grown since the machine changes were planned. */
+  /** True if a pool has grown, or a repair has run, since the machine changes were planned. */
   readonly mayHaveNewNodes?: boolean;
   /** Present in the middle of a wave. */
   readonly wave?: WaveProgress & { readonly baseline: WorkloadBaseline };
@@ -112,7 +121,10 @@ export const updateZone = (raw: unknown): Promise<UpdateZoneResult> =>
       return { plan, hash: plan.hash, action: `update ${plan.domain} to match its zone file` };
     },
     apply: async (operation, input, plan) => update(operation, input, await begin(operation, input, plan)),
-    resume: update,
+    resume(operation: Update, input, progress) {
+      operation.mayHaveNewNodes ||= progress.mayHaveNewNodes ?? false;
+      return update(operation, input, progress);
+    },
     afterFailure: cleanUp,
   });
 
@@ -124,7 +136,7 @@ async function update(
   if (first.kubernetes !== undefined) setWayBackAfterUpgrade(operation, input.zone, first.kubernetes);
   if (first.changesOutside && labelled !== undefined && operation.checkpoint === undefined)
     await checkpoint(operation, { outline: first, done, labelled });
-  if (labelled !== undefined) await changeInPlace(operation, input, first, labelled);
+  if (labelled !== undefined) await changeInPlace(operation, input, { outline: first, done }, labelled);
   const outline = await changeMachines(operation, input, { outline: first, done, ...(wave && { wave }) });
   const { moves } = outline;
   if (outline.encryption !== undefined || outline.changesSettings) {
@@ -149,13 +161,9 @@ async function changeMachines(
   { outline, done, wave }: Checkpoint,
 ): Promise<ZoneUpdatePlanSummary> {
   let at = done;
-  operation.mayHaveNewNodes = operation.checkpoint?.mayHaveNewNodes ?? false;
   if (wave) ({ outline, done: at } = await replaceWorkerNodes(operation, input, { outline, done, wave }));
   while (at < outline.moves.length) {
-    if (operation.mayHaveNewNodes) {
-      operation.mayHaveNewNodes = false;
-      outline = { ...(await replan(operation, input, at)), kubernetes: outline.kubernetes };
-    }
+    if (operation.mayHaveNewNodes) outline = await planRestAgain(operation, input, { outline, done: at });
     const isBatch = addedAt(outline, at) > 1;
     if (at > done || isBatch) {
       collapseFinishedSteps(operation, `${at} of ${outline.moves.length} machines match the zone file`);
@@ -167,6 +175,7 @@ async function changeMachines(
     }
     if (input.window !== undefined) outline = await continueInWindow(operation, input, { outline, done: at });
     if (at === outline.moves.length) break;
+    if (operation.mayHaveNewNodes) continue;
     if (isInWave(outline, at))
       ({ outline, done: at } = await replaceWorkerNodes(operation, input, { outline, done: at }));
     else at += await changeNextMachines(operation, input, outline, at);
@@ -174,6 +183,22 @@ async function changeMachines(
   // Every tainted node is gone.
   taintedInThisRun = false;
   return outline;
+}
+
+/**
+ * A repair can pass at any moment, so the flag is cleared before the planning that accounts for it. `done` is absent if the
+ * update has changed nothing yet.
+ */
+async function planRestAgain(
+  operation: Update,
+  input: Input,
+  { outline, done }: Pick<Checkpoint, 'outline'> & { readonly done?: number | undefined },
+): Promise<ZoneUpdatePlanSummary> {
+  operation.mayHaveNewNodes = false;
+  const fresh = await replan(operation, input, done);
+  const { kubernetes, missingBorders } = done === undefined ? fresh : outline;
+  const revised = { ...fresh, kubernetes, missingBorders };
+  return operation.mayHaveNewNodes ? planRestAgain(operation, input, { outline: revised, done }) : revised;
 }
 
 /** Runs the machine change at index `at`, or the batch of added worker nodes that starts there. Returns how many changes it has run. */
@@ -277,16 +302,21 @@ async function baselineOfWave(operation: Update, input: Input, { outline, done }
 async function begin(operation: Update, input: Input, approved: ZoneUpdatePlanSummary): Promise<Checkpoint> {
   const revised =
     input.window === undefined ? undefined : await beginInWindow(operation, input, input.window);
-  const outline = revised ?? approved;
+  let outline = revised ?? approved;
+  if (operation.mayHaveNewNodes) outline = await planRestAgain(operation, input, { outline });
+  const done = await launchMissingBorders(operation, input, outline);
   const backup = outline.backsUp ? await backUpEtcd(operation, input) : undefined;
   if (outline.changesOutside) await updateOutsideAccess(operation, input);
   if (outline.encryption !== undefined) await startEncryptingSecrets(operation, input, outline.encryption);
-  if (outline.kubernetes?.firstMoves === undefined) return { outline, done: 0, labelled: 0 };
-  const kubernetes = { ...outline.kubernetes, backup };
-  await upgradeFirstDirector(operation, input, kubernetes, (at, onceUp) =>
+  if (outline.kubernetes?.firstMoves === undefined) return { outline, done, labelled: 0 };
+  const upgrade = outline.kubernetes;
+  if (operation.mayHaveNewNodes) outline = await planRestAgain(operation, input, { outline, done });
+  const firstMoves = outline.moves.findIndex(({ join }) => join?.startsWith('director-')) + 1;
+  const kubernetes = { ...upgrade, firstMoves, backup };
+  await upgradeFirstDirector(operation, input, kubernetes, done, (at, onceUp) =>
     runMove(operation, input, outline, at, onceUp),
   );
-  return { outline: { ...outline, kubernetes }, done: outline.kubernetes.firstMoves, labelled: 0 };
+  return { outline: { ...outline, kubernetes }, done: firstMoves, labelled: 0 };
 }
 
 /** If the window has closed, waits for the next one. Returns the plan's summary, which may have other machine changes. */
@@ -342,12 +372,11 @@ async function backUpEtcd(operation: Update, { zone, bucket }: Input): Promise<s
 async function changeInPlace(
   operation: Update,
   input: Input,
-  outline: ZoneUpdatePlanSummary,
+  { outline, done }: Checkpoint,
   labelled: number,
 ): Promise<void> {
   const { zone, environment } = input;
   const { tags, labels = 0 } = outline;
-  const done = outline.kubernetes?.firstMoves ?? 0;
   const manifest = createManifestEditor(operation, input);
   await manifest.hold();
   for (let at = labelled; at < labels; at++) {
@@ -369,21 +398,13 @@ async function changeInPlace(
     await operation.passCommitPoint('the backup settings are changed', () =>
       applyBackupsChange(operation, input, backups),
     );
-  if (outline.changesSettings) await startSettingsUpdate(operation, input);
+  const isPrepared = hasPreparedBorders(outline);
+  if (outline.changesSettings && !isPrepared) await startSettingsUpdate(operation, input);
   hasUntriedSettings = triesSettings(outline, done);
   await manifest.specify(withEncryptSecrets(input.spec, outline.encryptSecrets), input.imageId);
   for (const { name, activity } of poolWatchesOf(input.spec))
     await operation.mutate[activity]({ zone }, `starting the ${name}`);
-  for (let at = 0; at < (outline.rules ?? 0); at++) {
-    const rules = await readPlanItem(operation, 'UpdateZone', 'rules', at);
-    const what =
-      rules.kind === 'load-balancer'
-        ? "the ports of the zone's load balancer"
-        : `the rules of security group ${rules.owner.role}`;
-    await operation.passCommitPoint(`${what} are changed`, () =>
-      updateResource(operation, manifest, rules, `changing ${what}`),
-    );
-  }
+  await changeRules(operation, manifest, outline.rules ?? 0, (one) => !(isPrepared && concernsBorders(one)));
 }
 
 /** Returns how many added worker nodes join together from index `at`, or 1 for any other machine change. */
@@ -404,8 +425,22 @@ async function addWorkerNodes(
   await joinWorkerNodes(EveryMachineMustJoin.ofPlans(operation, input, joins));
 }
 
-/** Joins, removes or replaces one machine. A replacement joins first, unless it reuses the old machine's address. */
+/** Runs one machine change. After the last director's, it registers the borders that were launched without directors. */
 async function runMove(
+  operation: Update,
+  input: Input,
+  outline: ZoneUpdatePlanSummary,
+  at: number,
+  onceUp?: () => Promise<void>,
+): Promise<void> {
+  await changeMachine(operation, input, outline, at, onceUp);
+  const isLastDirector = at === outline.moves.findLastIndex(({ join }) => join?.startsWith('director-'));
+  if (outline.missingBorders?.directorsDown && isLastDirector && isPatched('border-falls-back'))
+    await registerDeferredBorders(operation, createManifestEditor(operation, input), input);
+}
+
+/** Joins, removes or replaces one machine. A replacement joins first, unless it reuses the old machine's address. */
+async function changeMachine(
   operation: Update,
   input: Input,
   outline: ZoneUpdatePlanSummary,
@@ -416,20 +451,10 @@ async function runMove(
   const move = await readPlanItem(operation, 'UpdateZone', 'moves', at);
   const { join, remove, inSlot } = move;
   const fallsBack = at === outline.fallbackMove && replacesOnlyDirector(move) && input.onFailure !== 'keep';
-  if (join && remove && fallsBack && isPatched('update-falls-back')) {
-    const { relaunches } = await readPlanSection(operation, 'UpdateZone', 'fallback');
-    await replaceOnlyDirector(operation, input, {
-      join,
-      remove,
-      relaunches,
-      onceUp: async () => {
-        hasUntriedSettings = false;
-        await onceUp?.();
-      },
-      onFallback: () => (hasUntriedSettings = false),
-    });
-    return checkDirectorHealth(operation, join, 1);
-  }
+  if (join && remove && fallsBack && isPatched('update-falls-back'))
+    return replaceOnlyDirector(operation, input, { join, remove }, onceUp);
+  if (join && remove?.role === 'border' && inSlot)
+    return replaceBorder(operation, input, outline, { join, remove, inSlot });
   if (join && remove && inSlot) {
     await replaceMachineInPlace(
       operation,
@@ -447,4 +472,30 @@ async function runMove(
   }
   if (remove !== undefined)
     await removeMachine(operation, input, remove, await describeMachine(operation, input, remove));
+}
+
+async function replaceOnlyDirector(
+  operation: Update,
+  input: Input,
+  { join, remove }: Pick<ReplacePlan, 'join' | 'remove'>,
+  onceUp?: () => Promise<void>,
+): Promise<void> {
+  const { relaunches } = await readPlanSection(operation, 'UpdateZone', 'fallback');
+  await replaceOnlyMachine(operation, input, {
+    join,
+    remove,
+    found: await describeMachine(operation, input, remove),
+    relaunches,
+    onceUp: async () => {
+      hasUntriedSettings = false;
+      await onceUp?.();
+    },
+    beforeRelaunch: async ({ spec, imageId }, manifest) => {
+      await manifest.specify(spec, imageId);
+      hasUntriedSettings = false;
+    },
+    wayOn:
+      'The zone manifest has these settings. Correct the zone file, and run "zonewright zone update" again.',
+  });
+  await checkDirectorHealth(operation, join, 1);
 }

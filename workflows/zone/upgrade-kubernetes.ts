@@ -13,11 +13,15 @@ import {
 import type { Operation } from '../runtime/operation.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
 
-/** @param runMove runs the machine change at this index of the plan. It calls `onceUp` if no old director is left to return to. */
+/**
+ * @param done the number of finished machine changes
+ * @param runMove runs the machine change at this index of the plan. It calls `onceUp` if no old director is left to return to.
+ */
 export async function upgradeFirstDirector(
   operation: Operation,
   { bucket, zone, spec, imageId }: InputOf<'UpdateZone'>,
   upgrade: KubernetesUpgradePlan,
+  done: number,
   runMove: (at: number, onceUp: () => Promise<void>) => Promise<void>,
 ): Promise<void> {
   const { to: version, backup, firstMoves = 0 } = upgrade;
@@ -32,7 +36,7 @@ export async function upgradeFirstDirector(
     operation.commit(`the zone's Kubernetes version is ${version}`);
     setWayBackAfterUpgrade(operation, zone, upgrade);
   };
-  for (let at = 0; at < firstMoves; at++) await runMove(at, record);
+  for (let at = done; at < firstMoves; at++) await runMove(at, record);
   await record();
 }
 

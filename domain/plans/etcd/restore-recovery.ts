@@ -10,6 +10,7 @@ import {
   parseMachineName,
   selectorForMachineResources,
 } from '../../zone/layout/machine-names.ts';
+import { provenSettingsFor } from '../../zone/layout/proven-settings.ts';
 import { isDataLost, type ControlPlaneState, type ObservedMachine } from '../../zone/state/control-plane.ts';
 import {
   selectManifestEntries,
@@ -60,7 +61,7 @@ export const freeDirectorSlot = ({ spec }: ZoneManifest, taken: readonly string[
 /** @returns the plan, and the director that the backup is restored on */
 export function planRecovery(
   manifest: ZoneManifest,
-  { directors, borders, outages = [], bordersFirst }: ControlPlaneState,
+  { directors, borders, outages = [], bordersFirst, provenBorders }: ControlPlaneState,
   userDataOf: RenderUserData,
   client: ClientRelease,
 ): { readonly recovery: RecoveryPlan; readonly machine: MachinePlan } {
@@ -90,9 +91,13 @@ export function planRecovery(
       ),
     );
   const dead = borders.filter((border) => !isWorking(manifest, border));
-  const replacements = dead.flatMap((border) =>
-    replacementOf(manifest, restored, border, userDataOf, client),
-  );
+  const replacements = dead.flatMap((border) => {
+    const proven = provenBorders
+      ? provenSettingsFor(manifest, { role: 'border', replaces: border.machine })
+      : undefined;
+    const then = { ...(proven?.manifest ?? manifest), made: restored.made };
+    return replacementOf(manifest, then, border, userDataOf, client, proven?.settingsOf);
+  });
   const first =
     dead.length < borders.length
       ? replacements.filter(() => bordersFirst)
@@ -172,6 +177,7 @@ function replacementOf(
   { machine, instanceId }: ObservedMachine,
   userDataOf: RenderUserData,
   client: ClientRelease,
+  settingsOf: string | undefined,
 ): SameAddressReplacement[] {
   const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
   if (!hasResourcesToTakeOver(parts)) return [];
@@ -182,6 +188,7 @@ function replacementOf(
     request,
     userDataOf,
     client,
+    { settingsOf },
   );
   return [replacement];
 }

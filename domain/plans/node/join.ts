@@ -157,13 +157,17 @@ export function buildFinalJoinPlan(
   return { ...plan, hash: hashPlan({ join: plan }, client) };
 }
 
-/** A worker node needs a working director and border, but not one whose own join is unfinished or has failed. */
+/**
+ * A worker node needs a working director and border, but not one whose own join is unfinished or has failed. A border needs
+ * neither, because the repair of the others needs a border.
+ */
 function withoutUnfinishedMachines(join: JoinSteps, parts: readonly ManifestEntry[]): JoinSteps {
-  if (join.machine.role !== 'worker') return join;
+  if (join.machine.role === 'director') return join;
   const refs = resourceRefsByStep(parts);
   const unfinished = (['director', 'border'] as const).flatMap((role): string[] => {
     const all = machinesWithRole(join.layout, role).map(({ name }) => certificatesStep(name));
-    return all.some((step) => refs.has(step)) ? all.filter((step) => !refs.has(step)) : [];
+    const missing = all.filter((step) => !refs.has(step) && step !== certificatesStep(join.machine.name));
+    return join.machine.role === 'border' || missing.length < all.length ? missing : [];
   });
   const isNeeded = (step: string): boolean => !unfinished.includes(step);
   return {

@@ -15,6 +15,7 @@ import {
 } from '../../zone/state/zone-manifest.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { unusedWorkerNodeNames, chooseReplacementName, freeNamesForPool } from './join-slot.ts';
+import { planProvenRelaunch, replacesOnlyBorder, replacesOnlyDirector, type Relaunch } from './fallback.ts';
 import { planJoin, type JoinPlan } from './join.ts';
 import { planMachineRemoval, type RemovePlan, type RemoveRequest } from './remove.ts';
 import {
@@ -57,6 +58,8 @@ export interface ReplacePlan {
    * Set if the old director must be removed first: no director address is free, and it has no etcd volume to hand over.
    */
   readonly goesFirst?: true;
+  /** Set if the zone's only border or director gets settings that no such machine has worked with. */
+  readonly fallback?: Relaunch | undefined;
   /** SHA-256 of the plan, which the user approves. */
   readonly hash: string;
 }
@@ -86,8 +89,19 @@ export function planMachineReplacement(
   const [manifest, like] = [proven?.manifest ?? recorded, { ...own, settingsOf: proven?.settingsOf }];
   if (role === 'worker' && hasResourcesToTakeOver(parts))
     assertDataVolumeReusable(manifest, machine, joining ?? machine, like.pool);
-  if (hasResourcesToTakeOver(parts) && (joining ?? machine) === machine)
-    return planSameAddressReplacement(manifest, parts, { machine, ...request }, userDataOf, client, like);
+  if (hasResourcesToTakeOver(parts) && (joining ?? machine) === machine) {
+    const plan = planSameAddressReplacement(
+      manifest,
+      parts,
+      { machine, ...request },
+      userDataOf,
+      client,
+      like,
+    );
+    const mayFallBack = !provenSettings && (replacesOnlyBorder(plan) || replacesOnlyDirector(plan));
+    const fallback = mayFallBack && planProvenRelaunch(recorded, machine, userDataOf);
+    return fallback ? { ...plan, fallback } : plan;
+  }
   const about = zoneOverview(manifest);
   const isFull =
     role === 'director' &&

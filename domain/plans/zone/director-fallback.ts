@@ -6,25 +6,22 @@ import { isEqualJson } from '../../hash.ts';
 import type { PlanOf } from '../../resources/index.ts';
 import { pickInstanceOptions } from '../../resources/instance-options.ts';
 import { formerSettingsOfInstance } from '../../zone/layout/former-settings.ts';
-import { selectorForMachineResources } from '../../zone/layout/machine-names.ts';
 import { instanceIdOfMachine, machineMatchesSpec, planAt } from '../../zone/layout/pools.ts';
+import { hasWorked } from '../../zone/layout/proven-settings.ts';
 import { withKubernetesDefaults } from '../../zone/spec/new-zone-defaults.ts';
 import { existingZoneSpecSchema, type ZoneSpec } from '../../zone/spec/spec.ts';
 import { machineKubernetesVersions } from '../../zone/state/kubernetes-versions.ts';
-import { selectManifestEntries, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
+import type { ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import { instanceStep, type RenderUserData } from '../../zone/steps/machine-steps.ts';
-import type { JoinPlan } from '../node/join.ts';
-import { planSameAddressReplacement } from '../node/replace-in-slot.ts';
+import { planLaunchInSlot, replacesOnlyDirector, type Relaunch } from '../node/fallback.ts';
 import { placeholderEntry } from './migrate.ts';
-import { isComplete, type PlannedMachineChange } from './update-core.ts';
+import type { PlannedMachineChange } from './update-core.ts';
 import type { UpdatePlan, UpdateRequest } from './update.ts';
 
 /** What the zone manifest records, and what repairs and restores therefore launch directors with. */
 export type RecordedSettings = Pick<ZoneManifest, 'spec' | 'imageId'>;
 
-export interface DirectorRelaunch extends RecordedSettings {
-  readonly join: JoinPlan;
-}
+export interface DirectorRelaunch extends RecordedSettings, Relaunch {}
 
 export interface DirectorFallback {
   /** The index in `moves` of the first new director. */
@@ -33,10 +30,6 @@ export interface DirectorFallback {
   /** The machines to try on the etcd volume, in order. Empty unless the move replaces the zone's only director in its slot. */
   readonly relaunches: readonly DirectorRelaunch[];
 }
-
-/** True if the zone has no Kubernetes API from the start of this change until the new machine works. */
-export const replacesOnlyDirector = ({ remove, inSlot }: PlannedMachineChange): boolean =>
-  remove?.role === 'director' && inSlot?.directors === 1;
 
 /** Returns `undefined` if a director stays, which shows that the settings work, or if no director has any to go back to. */
 export function planDirectorFallback(
@@ -55,12 +48,10 @@ export function planDirectorFallback(
   const previous = { spec, imageId: manifest.imageId };
   if (!replacesOnlyDirector(change)) return { move, previous, relaunches: [] };
   const made = [...manifest.made, ...(encryption?.key ?? []).map((step) => placeholderEntry(manifest, step))];
-  const relaunch = (recorded: RecordedSettings, imageId: string): DirectorRelaunch => {
-    const then = { ...manifest, made, spec: recorded.spec, imageId };
-    const parts = selectManifestEntries(then, selectorForMachineResources(machine));
-    const old = { machine, instanceId: instanceIdOfMachine(then, machine), force: false };
-    return { ...recorded, join: planSameAddressReplacement(then, parts, old, userDataOf, undefined).join };
-  };
+  const relaunch = (recorded: RecordedSettings, imageId: string): DirectorRelaunch => ({
+    ...recorded,
+    join: planLaunchInSlot({ ...manifest, made, spec: recorded.spec, imageId }, machine, userDataOf),
+  });
   const { imageId } = instanceOf(manifest, machine);
   // The previous image fails if it is gone, or if a newer etcd has already upgraded the data.
   const onNewImage = { spec: { ...spec, image: wanted.image }, imageId: request.imageId };
@@ -70,7 +61,9 @@ export function planDirectorFallback(
     previous,
     relaunches: [
       relaunch(previous, imageId),
-      ...(mayKeepImage ? [relaunch(onNewImage, request.imageId)] : []),
+      ...(mayKeepImage
+        ? [{ ...relaunch(onNewImage, request.imageId), what: 'its previous settings on the new image' }]
+        : []),
     ],
   };
 }
@@ -86,7 +79,7 @@ function directorToGoBackTo(
   const usable = directors
     .filter(({ isHost, version }) => !isHost && version === manifest.spec.kubernetes.version)
     .map(({ machine }) => machine)
-    .filter((machine) => isComplete(manifest, machine));
+    .filter((machine) => hasWorked(manifest, machine));
   return usable.find((machine) => machineMatchesSpec(manifest, machine)) ?? usable[0];
 }
 

@@ -1,5 +1,8 @@
 /** Plans the migration of a zone that an earlier release created. Directors and worker nodes are not replaced. */
 import { ZonewrightError } from '../../errors.ts';
+import { isEqualJson } from '../../hash.ts';
+import { securityGroupRulesStep } from '../../zone/steps/rules.ts';
+import { planLaunchInSlot, planProvenRelaunch, replacesOnlyBorder, type Relaunch } from '../node/fallback.ts';
 import { hashPlan } from '../hash.ts';
 import type { PlannedStep } from '../../plan.ts';
 import { certificateAuthoritySteps } from '../../zone/steps/access-steps.ts';
@@ -11,6 +14,7 @@ import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import {
   assertZoneActive,
   resourceRefsByStep,
+  withManifestEntry,
   type ManifestEntry,
   type ZoneManifest,
 } from '../../zone/state/zone-manifest.ts';
@@ -44,7 +48,16 @@ export interface MigratePlan {
   readonly register: readonly ManifestEntry[];
   /** Set if the migration must still install cluster DNS and the RBAC roles for users. */
   readonly bootstrap?: { readonly dnsIp: string } | undefined;
+  /** Set if the zone's only border is replaced, and a border has worked with other settings. The hash does not cover it. */
+  readonly fallback?: readonly MigrationRelaunch[] | undefined;
   readonly hash: string;
+}
+
+export interface MigrationRelaunch extends Relaunch {
+  /** What the zone manifest goes back to. */
+  readonly recorded: Pick<MigrateRequest, 'imageId' | 'temporal'>;
+  /** Opens the port of the previous zone proxy again. */
+  readonly rules: readonly ResourceUpdate[];
 }
 
 /**
@@ -78,11 +91,9 @@ export function planMigration(
     ),
   );
   const planned = authorities.map((step) => placeholderEntry(manifest, step));
-  const borders = borderReplacements(
-    { ...withSettings(manifest, { temporal }), imageId, made: [...made, ...planned] },
-    userDataOf,
-    client,
-  );
+  const next = { ...withSettings(manifest, { temporal }), imageId, made: [...made, ...planned] };
+  const borders = borderReplacements(next, userDataOf, client);
+  const only = borders.find(replacesOnlyBorder)?.remove.machine;
   const replaced = borders.flatMap(({ remove }) => remove.parts.map(({ step }) => step));
   const register = directorsDown
     ? []
@@ -109,8 +120,41 @@ export function planMigration(
     borders,
     register,
     bootstrap,
+    fallback: only === undefined ? undefined : planRelaunches(manifest, next, rules, only, userDataOf),
     hash: hashPlan({ migrate }, client),
   };
+}
+
+/** The previous zone proxy may be gone, so the previous image is also tried with the new one. */
+function planRelaunches(
+  before: ZoneManifest,
+  next: ZoneManifest,
+  rules: readonly ResourceUpdate[],
+  machine: string,
+  userDataOf: RenderUserData,
+): MigrationRelaunch[] | undefined {
+  const previous = planProvenRelaunch(next, machine, userDataOf);
+  if (previous === undefined) return undefined;
+  const [{ spec, imageId }, was, facts] = [before, before.facts!.temporal, next.facts!];
+  const { made } = rules.reduce(
+    (all, update) => withManifestEntry(all, { ...update, former: [] }, all.updatedAt),
+    before,
+  );
+  const groups = securityGroupSteps(initialZoneLayout(spec, facts), [{ spec, temporal: was }]);
+  const reopened = planResourceUpdates(
+    made,
+    groups.filter(({ step }) => step === securityGroupRulesStep('border')),
+  );
+  const first = { ...previous, recorded: { imageId, temporal: was }, rules: reopened };
+  const oldImage = previous.join.imageId;
+  if (isEqualJson(was, facts.temporal) || oldImage === next.imageId) return [first];
+  const second = {
+    join: planLaunchInSlot({ ...next, imageId: oldImage }, machine, userDataOf),
+    what: `its previous image (${oldImage}), connected to ${facts.temporal.address},`,
+    recorded: { imageId, temporal: facts.temporal },
+    rules: [],
+  };
+  return [first, second];
 }
 
 /** Whether the entry is for a replaced machine whose successor is not yet registered in service discovery. */

@@ -2,6 +2,7 @@
 import { ZonewrightError } from '../../errors.ts';
 import { isEqualJson } from '../../hash.ts';
 import type { RemovePlan } from '../node/remove.ts';
+import type { BorderFallback } from './border-fallback.ts';
 import type { DirectorFallback } from './director-fallback.ts';
 import { waveSections } from './replacement-waves.ts';
 import { cannotContinueUpdate } from './update-assumptions.ts';
@@ -18,6 +19,7 @@ import type { PlanPath } from '../../store/plan.ts';
 export interface StoredUpdatePlan extends UpdatePlan, ReturnType<typeof waveSections> {
   readonly outline: ZoneUpdatePlanSummary;
   readonly fallback?: DirectorFallback | undefined;
+  readonly borderFallback?: BorderFallback | undefined;
   /** The summary after each time that the machine changes were planned again. */
   readonly revisions?: readonly ZoneUpdatePlanSummary[];
 }
@@ -42,7 +44,7 @@ export const requestForRest = <Request>(request: Request, { moves }: UpdatePlan,
  */
 export function replanUpdate(
   approved: StoredUpdatePlan,
-  fresh: UpdatePlan & Pick<StoredUpdatePlan, 'fallback'>,
+  fresh: UpdatePlan & Pick<StoredUpdatePlan, 'fallback' | 'borderFallback'>,
   done?: number,
 ): StoredUpdatePlan {
   const from = done ?? 0;
@@ -71,7 +73,12 @@ export function replanUpdate(
     // The zone manifest may have the new settings by now.
     previous: (approved.fallback ?? fresh.fallback).previous,
   };
-  const plan = { ...(done === undefined ? fresh : approved), hash: approved.hash, moves, waves, fallback };
+  const borderFallback = fresh.borderFallback && {
+    ...fresh.borderFallback,
+    previous: (approved.borderFallback ?? fresh.borderFallback).previous,
+  };
+  const rest = { moves, waves, fallback, borderFallback };
+  const plan = { ...(done === undefined ? fresh : approved), hash: approved.hash, ...rest };
   const revisions = [...(approved.revisions ?? []), summarizeUpdatePlan(plan)];
   return { ...plan, ...waveSections(moves, waves), outline: approved.outline, revisions };
 }

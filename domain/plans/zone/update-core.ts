@@ -1,7 +1,9 @@
 /** Plans updates of directors and borders. They change one at a time, so that the others keep serving. */
 import { maxDirectors } from '../../zone/layout/addresses.ts';
 import { directorsWithoutSecretsKey } from './encrypt-secrets.ts';
-import { planJoin, type JoinPlan } from '../node/join.ts';
+import { planJoin, withSettingsOf, type JoinPlan } from '../node/join.ts';
+import { REQUESTED_SETTINGS } from '../../zone/layout/former-settings.ts';
+import { hasWorked } from '../../zone/layout/proven-settings.ts';
 import { parseMachineName, selectorForMachineResources } from '../../zone/layout/machine-names.ts';
 import {
   discoveryMemberStepId,
@@ -86,6 +88,35 @@ export function borderReplacements(
     (machine) => isComplete(next, machine) && !machineMatchesSpec(next, machine),
   );
   return [...broken, ...outdated].map((machine) => planner.replaceInSlot(machine));
+}
+
+export interface MissingBorders {
+  /** The number of machine changes, at the start of the plan, that replace them. */
+  readonly count: number;
+  /** True if etcd has no quorum, so that these borders are registered only after the directors' replacement. */
+  readonly directorsDown: boolean;
+}
+
+/** Moves the replacements of borders that are gone, or never came up, to the front: all other work needs a border. */
+export function withMissingBordersFirst(
+  manifest: ZoneManifest,
+  moves: readonly PlannedMachineChange[],
+): { readonly moves: readonly PlannedMachineChange[]; readonly missingBorders?: MissingBorders } {
+  const isMissing = ({ remove, inSlot }: PlannedMachineChange): boolean =>
+    remove?.role === 'border' &&
+    inSlot !== undefined &&
+    !(isComplete(manifest, remove.machine) && hasWorked(manifest, remove.machine));
+  const first = moves.filter(isMissing).map(({ join, ...move }) => ({
+    ...move,
+    join: { ...join!, steps: join!.steps.map((step) => withSettingsOf(step, REQUESTED_SETTINGS)) },
+  }));
+  if (first.length === 0) return { moves };
+  const directors = machineNames(manifest).filter((name) => parseMachineName(name)?.role === 'director');
+  const directorsDown = directors.filter((name) => isComplete(manifest, name)).length <= directors.length / 2;
+  return {
+    moves: [...first, ...moves.filter((move) => !isMissing(move))],
+    missingBorders: { count: first.length, directorsDown },
+  };
 }
 
 /** Whether a machine was fully set up. False if its last join or replacement was interrupted. */

@@ -60,7 +60,12 @@ import {
   securityGroupStepsDuringUpdate,
   type SettingsPlan,
 } from './update-settings.ts';
-import { planDirectorOrBorderChanges, type PlannedMachineChange } from './update-core.ts';
+import {
+  planDirectorOrBorderChanges,
+  withMissingBordersFirst,
+  type MissingBorders,
+  type PlannedMachineChange,
+} from './update-core.ts';
 import {
   planKubernetesUpgrade,
   versionChangeIssues,
@@ -324,6 +329,8 @@ export interface UpdatePlan {
   /** Set if the update changes `monitoring`, `https` or another setting of `update-settings.ts`, or finishes doing so. */
   readonly settings?: SettingsPlan | undefined;
   readonly moves: readonly PlannedMachineChange[];
+  /** Set if `moves` begins with borders that are launched before any other change, and before the backup. */
+  readonly missingBorders?: MissingBorders | undefined;
   /** The nodes of the pools that scale before the update. Absent if no pool does. The hash does not depend on them. */
   readonly scaledNodes?: readonly string[] | undefined;
   /** The entries of `moves` that replace worker nodes. */
@@ -347,7 +354,15 @@ export interface UpdatePlan {
 /** A summary of the plan that fits into a workflow history for a zone of any size. */
 export interface ZoneUpdatePlanSummary extends Pick<
   UpdatePlan,
-  'domain' | 'hash' | 'watch' | 'backups' | 'tags' | 'encryptSecrets' | 'encryption' | 'kubernetes'
+  | 'domain'
+  | 'hash'
+  | 'watch'
+  | 'backups'
+  | 'tags'
+  | 'encryptSecrets'
+  | 'encryption'
+  | 'kubernetes'
+  | 'missingBorders'
 > {
   /** Number of nodes whose labels change. Absent in plans of earlier releases. */
   readonly labels?: number;
@@ -367,6 +382,8 @@ export interface ZoneUpdatePlanSummary extends Pick<
   readonly checksEarlierWave?: true | undefined;
   /** The `move` of the stored plan's `fallback`, if it has one. */
   readonly fallbackMove?: number | undefined;
+  /** The `machine` of the stored plan's `borderFallback`, if it has one. */
+  readonly fallbackBorder?: string | undefined;
   /** For each machine change, the names of the machine that joins and the machine that is removed. */
   readonly moves: readonly { readonly join?: string; readonly remove?: string }[];
 }
@@ -423,14 +440,16 @@ export function planUpdate(
   const upgraded = { ...next, made: withKey, kubernetesUpgrade: undefined };
   const directors = planDirectorOrBorderChanges(upgraded, 'director', userDataOf, client, leavingDirectors);
   const borders = planDirectorOrBorderChanges(directors.then, 'border', userDataOf, client);
-  const moves = [
+  // The hash covers this order, which released clients compute.
+  const byRole = [
     ...directors.moves,
     ...borders.moves,
     ...planWorkerNodeChanges(borders.then, userDataOf, client),
   ];
+  const { moves, missingBorders } = withMissingBordersFirst(manifest, byRole);
   assertBordersReconnectFirst(next, moves, labels.length > 0);
   const scaledNodes = scaledNodesOf(manifest);
-  const approved = approvedMachineChanges(manifest, { moves, labels, scaledNodes });
+  const approved = approvedMachineChanges(manifest, { moves: byRole, labels, scaledNodes });
   const isWatchUnchanged =
     !missing?.includes('watch') && isEqualJson(spec.selfReplace ?? null, manifest.spec.selfReplace ?? null);
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
@@ -448,6 +467,7 @@ export function planUpdate(
     domain,
     ...inPlace,
     moves,
+    missingBorders,
     scaledNodes,
     waves,
     uncheckedWave: waves.length > 0 ? waveToCheck(manifest, moves) : undefined,
@@ -529,8 +549,13 @@ export const summarizeUpdatePlan = ({
   encryption,
   backups,
   kubernetes,
+  missingBorders,
   fallback,
-}: UpdatePlan & { readonly fallback?: { readonly move: number } | undefined }): ZoneUpdatePlanSummary => ({
+  borderFallback,
+}: UpdatePlan & {
+  readonly fallback?: { readonly move: number } | undefined;
+  readonly borderFallback?: { readonly machine: string } | undefined;
+}): ZoneUpdatePlanSummary => ({
   domain,
   hash,
   watch,
@@ -545,7 +570,9 @@ export const summarizeUpdatePlan = ({
   changesSettings: settings && true,
   changesOutside: outside && true,
   checksEarlierWave: uncheckedWave && true,
+  missingBorders,
   fallbackMove: fallback?.move,
+  fallbackBorder: borderFallback?.machine,
   // Skip the backup if the director has no instance: it has no data to lose, and etcd might be down until it is
   // replaced.
   backsUp: moves.some(({ remove }) => remove?.role === 'director' && remove.instanceId !== ''),

@@ -49,6 +49,21 @@ export function withSettingsOfInstance(
   return formerSettings === undefined ? manifest : { ...manifest, formerSettings };
 }
 
+/** Stands for an instance in `formerSettings` and `settingsOf`: the settings that a running update has yet to record. */
+export const REQUESTED_SETTINGS = 'requested';
+
+/** Lets machines launch with `spec` before it becomes the zone's. The next `withSettings` ends that. */
+export function withRequestedSettings(manifest: ZoneManifest, spec: MachineSettings['spec']): ZoneManifest {
+  const { formerSettings = [], facts, ...rest } = withSettings(manifest, {});
+  if (facts === undefined) return manifest;
+  const requested = {
+    spec: withKubernetesDefaults(spec, manifest.spec.kubernetes),
+    temporal: facts.temporal,
+    instances: [REQUESTED_SETTINGS],
+  };
+  return { ...rest, facts, formerSettings: [...formerSettings, requested] };
+}
+
 const previousInstances = ({ unprovenSlots = {} }: ZoneManifest): ManifestEntry[] =>
   Object.values(unprovenSlots).flatMap(({ previous }) => previous ?? []);
 

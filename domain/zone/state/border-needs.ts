@@ -71,7 +71,7 @@ const APPLYING_MANIFESTS = [
 
 /**
  * What replacing a border needs: no required activities, because replacement is how old borders get upgraded.
- * `cluster.watch` is only called where it has already succeeded, and `restored.*` run on the new border.
+ * `cluster.watch` is only called where it has already succeeded or where any answer will do, and `restored.*` run on the new border.
  */
 const REPLACING_BORDER: BorderRequirements = {
   optional: ['cluster.watch', 'restored.add', 'restored.forget', 'router.reconnect'],
@@ -98,7 +98,7 @@ export const BORDER_REQUIREMENTS: Readonly<Partial<Record<OperationType, BorderR
       ...GUARDING_WAVES,
       'resources.apply',
       'resources.ready',
-      'router.reconnect',
+      ...(REPLACING_BORDER.optional ?? []),
     ],
   },
   // An upgrade lists the old zone's volumes, and checks its health before a rollback. Other calls go to the new zone.

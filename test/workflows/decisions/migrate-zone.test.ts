@@ -51,10 +51,10 @@ decisionTable({ type: 'MigrateZone', world, input }, [
     check: (run) => assert.equal(run.cloud.world.manifest?.imageId, zoneFacts().imageId),
   },
   {
-    when: 'the new border cannot be started',
+    when: 'the new border cannot be started, nor one with the previous image',
     answers: { 'instance.create': fails('MachineFailed') },
-    asks: { 'failure-1': 'roll-back' },
     then: 'MachineFailed',
+    message: /previous settings either.*\nborder-0 serves no requests/,
     left: NEW_CAS,
     gone: [`${BORDER}certificates`, `${BORDER}elastic-ip`, `${BORDER}instance`],
   },

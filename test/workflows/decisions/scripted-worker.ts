@@ -49,6 +49,7 @@ export function scriptedActivities(runOf: (workflowId: string, runId: string) =>
       scaleUps.areAllowed = false;
       return scaleUps.haveRun;
     },
+    'keeper.waitForRepair': async () => true,
     'keeper.settle': async () => HELD,
     'keeper.watch': async () => {
       throw ApplicationFailure.create({ type: 'NotYet', message: 'held', nextRetryDelay: '30 days' });

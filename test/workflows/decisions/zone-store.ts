@@ -22,7 +22,7 @@ import { withUpgradedKubernetes } from '../../../domain/zone/state/kubernetes-ve
 import type { ZonePlan } from '../../../domain/plans/zone/create.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
-import { withSettings } from '../../../domain/zone/layout/former-settings.ts';
+import { withRequestedSettings, withSettings } from '../../../domain/zone/layout/former-settings.ts';
 import {
   withForgottenEntries,
   withNotedEntry,
@@ -81,6 +81,8 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
       made: entriesWithPools(manifest, spec),
       imageId,
     })),
+  'manifest.request': ({ spec, operation }, world) =>
+    change(world, operation, (manifest) => withRequestedSettings(manifest, spec)),
   'manifest.settings': ({ record, operation }, world) =>
     change(world, operation, (manifest) =>
       record ? withSettingsRecord(manifest, record) : withSettingsFinished(manifest),
