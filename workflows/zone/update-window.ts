@@ -1,6 +1,12 @@
 /** Makes an update wait for its maintenance window, and decides afterwards whether its plan still holds. */
 import type { InputOf } from '../../domain/operations.ts';
-import { cannotContinueUpdate, REPLANNED_ASSUMPTIONS } from '../../domain/plans/zone/update-assumptions.ts';
+import {
+  cannotContinueUpdate,
+  changedAssumptions,
+  describeChangedAssumptions,
+  REPLANNED_ASSUMPTIONS,
+  RESTORES,
+} from '../../domain/plans/zone/update-assumptions.ts';
 import type { ZoneUpdatePlanSummary } from '../../domain/plans/zone/update.ts';
 import { isPatched } from '../patches.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
@@ -24,6 +30,9 @@ export async function beginInWindow(
   if (opensMs === undefined) return undefined;
   const before = isPatched('update-replans-before-start') ? await readAssumptions(operation, 0) : undefined;
   await waitForWindow(operation, window, opensMs);
+  // A restore need not change the plan.
+  if (before !== undefined && isPatched('first-window-checks-restores'))
+    refuseChanges((await changedSince(operation, before, 0)).filter((what) => what === RESTORES));
   try {
     await confirmPlan(operation, 'UpdateZone', input);
     return undefined;
@@ -57,15 +66,14 @@ const readAssumptions = (operation: Operation, done: number): Promise<Assumption
   operation.read['update.assumptions']({ operation: operation.id, done }, 'reading what the plan relies on');
 
 async function changedSince(operation: Operation, before: Assumptions, done: number): Promise<string[]> {
-  const now = await readAssumptions(operation, done);
-  return Object.keys(before).filter((what) => before[what] !== now[what]);
+  return changedAssumptions(before, await readAssumptions(operation, done));
 }
 
 const isFixed = (what: string): boolean => !REPLANNED_ASSUMPTIONS.includes(what);
 
 function refuseChanges(changed: readonly string[]): void {
   if (changed.length > 0)
-    throw createDeclinedFailure(cannotContinueUpdate(`${changed.join(' and ')} changed`));
+    throw createDeclinedFailure(cannotContinueUpdate(describeChangedAssumptions(changed)));
 }
 
 /** Like all planning, a failure ends the update without a question. */

@@ -7,6 +7,9 @@ import type { UpdatePlan } from './update.ts';
 const MACHINES = 'the machines that it has yet to add or remove';
 const USED_RESOURCES = 'the resources that it uses';
 
+/** It has a key of its own, because an open update of an earlier release compares the other hashes. */
+export const RESTORES = 'the last restore of etcd';
+
 /** A repair or scaling can change these. The update then plans its machine changes again, while any other change stops it. */
 export const REPLANNED_ASSUMPTIONS: readonly string[] = [MACHINES, USED_RESOURCES];
 
@@ -40,6 +43,7 @@ export function assumptionsOfUpdate(
       rotatedAt,
       settingsUpdate,
     },
+    [RESTORES]: manifest.restoredAt ?? null,
     'the number of machines': [machineNames(manifest), workerNodeNames(manifest)].map(
       ({ length }) => length - scaled.length,
     ),
@@ -53,6 +57,15 @@ export function assumptionsOfUpdate(
     Object.entries(assumptions).map(([what, value]) => [what, sha256Hex(canonicalJson(value))]),
   );
 }
+
+/** Compares only what both workers know, which may be of different releases. */
+export const changedAssumptions = (
+  before: Readonly<Record<string, string>>,
+  now: Readonly<Record<string, string>>,
+): string[] => Object.keys(before).filter((what) => what in now && before[what] !== now[what]);
+
+export const describeChangedAssumptions = (changed: readonly string[]): string =>
+  changed.includes(RESTORES) ? 'etcd was restored from a backup' : `${changed.join(' and ')} changed`;
 
 export const cannotContinueUpdate = (why: string): string =>
   `Cannot continue the update: ${why} while it waited without the zone lock; run "zonewright zone update" again to plan the rest`;

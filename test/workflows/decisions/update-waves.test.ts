@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { UNREGISTERED_ACTIVITY } from '../../../domain/failures/failure.ts';
 import { workerNodeNames } from '../../../domain/zone/layout/pools.ts';
+import { changedAssumptions, RESTORES } from '../../../domain/plans/zone/update-assumptions.ts';
 import { planMachineReplacement } from '../../../domain/plans/node/replace.ts';
 import { nodeUserData } from '../../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../../domain/zone-fixtures.ts';
@@ -173,10 +174,11 @@ const editInstance = (machine, edit) => (world) => {
 test('changes nothing before its window, and then checks its plan again', async () => {
   const { type, run } = await updateInWindows(1);
   assert.equal(type, 'done');
-  assert.deepEqual(run.cloud.calls.slice(2, 7), [
+  assert.deepEqual(run.cloud.calls.slice(2, 8), [
     'window.opens',
     'update.assumptions',
     'window.opens',
+    'update.assumptions',
     'plan.make',
     'manifest.hold',
   ]);
@@ -231,6 +233,38 @@ for (const closedAt of [1, 3])
     });
     assert.equal(type, 'Declined');
     assert.match(message, /the zone's settings or keys changed/);
+  });
+
+/** Runs the real restore, of which the world then shows no trace but the zone manifest's record. */
+async function recordOfRestore() {
+  const world = activeZone();
+  const input = { zone: 'zone03', bucket: 'store', backup: 'latest' };
+  const run = await server.start({ type: 'EtcdRestore', world, input, choices: { approve: 'approve' } });
+  const { type, message } = await run.end();
+  assert.equal(type, 'done', message);
+  assert.equal(world.manifest.unprovenSlots, undefined);
+  return { restoredAt: world.manifest.restoredAt };
+}
+
+for (const [closedAt, before] of [
+  [1, ''],
+  [3, '+-?'],
+] as const)
+  test(`stops if etcd was restored while it waited at check ${closedAt}`, async () => {
+    const record = await recordOfRestore();
+    const { type, message, order } = await updateInWindows(closedAt, (world) => {
+      world.manifest = { ...world.manifest, ...record };
+    });
+    assert.deepEqual([type, order], ['Declined', before]);
+    assert.match(message, /etcd was restored from a backup while it waited/);
+  });
+
+for (const olderCall of [1, 2])
+  test(`continues if a worker of an earlier release answers read ${olderCall} of its assumptions`, () => {
+    const ofEarlier = { 'the number of machines': 'a' };
+    const ofThis = { ...ofEarlier, [RESTORES]: 'b' };
+    const [before, now] = olderCall === 1 ? [ofEarlier, ofThis] : [ofThis, ofEarlier];
+    assert.deepEqual(changedAssumptions(before, now), []);
   });
 
 for (const [closedAt, what, meanwhile, size] of [
