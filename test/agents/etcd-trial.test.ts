@@ -36,7 +36,7 @@ if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
   test('a director that works serves the volume, and no client has reached the copy', async (context) => {
     const director = await directorOnOlderData(context, {});
     const commands = [];
-    const { restart } = director.systemd;
+    const restart = director.systemd.restart.bind(director.systemd);
     director.systemd.restart = async (units) => {
       await restart(units);
       commands.push(units.flatMap((unit) => director.running.get(unit)?.spawnargs ?? []).join(' '));

@@ -49,7 +49,7 @@ const repair = (manifest, machine) => replacement(manifest, machine, { provenSet
 const launched = ({ join }) =>
   join.steps
     .filter(({ kind }) => ['instance', 'machine-certificates'].includes(kind))
-    .map(({ plan: { settingsOf: _, ...plan } }) => plan);
+    .map(({ plan }) => ({ ...plan, settingsOf: undefined }));
 
 const emptied = (manifest, machine) =>
   withForgottenEntries(
