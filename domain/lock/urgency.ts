@@ -7,7 +7,7 @@ import { MINUTE } from '../durations.ts';
 import type { Explanation } from '../explain.ts';
 import type { AutomaticRepair } from '../operations/repair.ts';
 import type { LockRequest, OperationLiveness } from './leases.ts';
-import { lockRule, requestKindOf, type ClassifiedRequest } from './precedence.ts';
+import { holderKindOf, lockRule, requestKindOf, type ClassifiedRequest } from './precedence.ts';
 
 export const PREEMPTION_REASON = 'urgent work needs the zone lock';
 
@@ -24,6 +24,9 @@ export type UrgentWaits = typeof URGENT_WAITS;
 
 /** How long a holder gets to let a repair pass. An operation that an earlier release has started never does. */
 const LET_PASS_MS = MINUTE;
+
+/** A machine boots and joins in less time than this. */
+const STUCK_MS = 5 * MINUTE;
 
 /** True for the input of an operation that SpotInterruption starts. */
 export const isForSpotInterruption = (input: object): boolean =>
@@ -70,7 +73,10 @@ export function shouldPreempt(
     question,
     paused,
     interrupts,
-  }: Pick<Explanation, 'type' | 'state' | 'question' | 'paused'> & Pick<LockRequest, 'interrupts'>,
+    waits: open = [],
+  }: Pick<Explanation, 'type' | 'state' | 'question' | 'paused'> &
+    Partial<Pick<Explanation, 'waits'>> &
+    Pick<LockRequest, 'interrupts'>,
   request: ClassifiedRequest,
   { waitedMs, nowMs }: { readonly waitedMs: number; readonly nowMs: number },
   waits: UrgentWaits = URGENT_WAITS,
@@ -85,6 +91,12 @@ export function shouldPreempt(
   if (preempts === 'if stopped') return false;
   // The holder is urgent too.
   if (interrupts) return state === 'blocked' && waitedMs >= waits.othersMs;
+  // A join that waits for a machine does not become `blocked`, however long that takes.
+  const stuckMs = request.repairs?.isNeeded ? STUCK_MS : 2 * STUCK_MS;
+  const isStuck = open.some(
+    ({ since, until, child }) => until && !child && nowMs - Date.parse(since) >= stuckMs,
+  );
+  if (isStuck && holderKindOf(type) === 'machine change') return true;
   return state === 'blocked' || (preempts !== 'if blocked' && waitedMs >= waits.othersMs);
 }
 

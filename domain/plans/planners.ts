@@ -199,7 +199,8 @@ export const planners = {
   ): Promise<JoinsPlan> => {
     const manifest = await sources.manifest(zone);
     if (request.scaleUp) return planScaleUp(manifest, request, request.scaleUp, userData.node);
-    if (request.interrupted) return planReplacementJoins(manifest, request.interrupted, userData.node);
+    if (request.interrupted)
+      return planReplacementJoins(manifest, request.interrupted, userData.node, request.provenSettings);
     return planForApproval(request, (client) => planJoin(manifest, request, userData.node, client));
   },
 

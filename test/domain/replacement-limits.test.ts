@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DAY, HOUR } from '../../domain/durations.ts';
 import { predictQuorumAfterChange, whyMemberOutageLosesQuorum } from '../../domain/etcd/quorum.ts';
-import { decideReplacement } from '../../domain/zone/automation/watch.ts';
-import { findDownMachines, outageReason } from '../../domain/zone/state/witnesses.ts';
+import { decideReplacement, findDownMachines } from '../../domain/compat/watch-by-events.ts';
+import { outageReason } from '../../domain/zone/state/witnesses.ts';
 
 const NOW = Date.parse('2026-01-05');
 const ago = (ms) => new Date(NOW - ms).toISOString();

@@ -1,8 +1,13 @@
+/** The rules with which the open runs of a zone watch from before 0.7.0 replay. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
-import { decideReplacement, mergeDownMachineObservations } from '../../domain/zone/automation/watch.ts';
-import { NO_INSTANCE_STATE, findDownMachines, type DownMachine } from '../../domain/zone/state/witnesses.ts';
+import {
+  decideReplacement,
+  findDownMachines,
+  mergeDownMachineObservations,
+} from '../../domain/compat/watch-by-events.ts';
+import { NO_INSTANCE_STATE, type DownMachine } from '../../domain/zone/state/witnesses.ts';
 
 const NOW = Date.parse('2026-01-02T12:00:00Z');
 const before = (ms: number) => new Date(NOW - ms).toISOString();

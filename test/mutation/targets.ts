@@ -192,11 +192,11 @@ export const TARGETS: readonly Target[] = [
     except: ['unhealthySuffix', 'memberLabel', 'projectLearner', 'projectPromotion', 'unfinished'],
     reasons: { "obstacles: 'id' in change → true": 'Narrows a type: a missing id reads as undefined.' },
   },
-  { file: 'domain/zone/automation/watch.ts', tests: ['domain/zone-watch', 'domain/replacement-limits'] },
+  { file: 'domain/compat/watch-by-events.ts', tests: ['domain/zone-watch', 'domain/replacement-limits'] },
   {
     file: 'domain/zone/state/witnesses.ts',
     tests: ['domain/zone-watch', 'domain/replacement-limits'],
-    only: ['findDownMachines', 'isConfirmedDown', 'isSoleAndImpaired', 'outageReason'],
+    only: ['outageReason'],
   },
   {
     file: 'domain/zone/state/control-plane.ts',

@@ -7,12 +7,12 @@
  * - A worker node's successor is recorded once it has joined, so that a later attempt only removes the old node.
  */
 import { CancelledFailure } from '@temporalio/workflow';
-import { MINUTE } from '../../domain/durations.ts';
 import type { InputOf } from '../../domain/operations.ts';
 import type { NodeJoinResult, NodeReplaceResult } from '../../domain/operations/node.ts';
 import { WITHDRAWAL_REASON, type AutomaticRepair } from '../../domain/operations/repair.ts';
 import type { NodeReplacePlan } from '../../domain/plans/node/regain-quorum.ts';
 import type { RemovePlan } from '../../domain/plans/node/remove.ts';
+import { machineGiveUpMs } from '../../domain/zone/automation/repair-attempts.ts';
 import {
   findSuspects,
   isDown,
@@ -38,9 +38,6 @@ import { replaceMachineInPlace, replaceWithoutHealthCheck } from './replace-in-s
 import { restartMachine, sameMachineResult } from './restart-machine.ts';
 
 export type RepairInput = InputOf<'NodeReplace'> & { readonly repair: AutomaticRepair };
-
-/** A new machine that hangs must not hold up the next attempt for long. A slow one gets more time at each attempt. */
-const JOIN_MS = { first: 6 * MINUTE, most: 30 * MINUTE };
 
 /** Checks that the repair is still needed and safe, and describes the machine. */
 export async function checkRepair(
@@ -111,7 +108,7 @@ export async function repairMachine(
   old: StateOfMachineToRemove,
 ): Promise<NodeReplaceResult> {
   const { isRetirement, isUnchecked, onlyRegisters, misses = 0 } = input.repair;
-  operation.machineGiveUpMs = Math.min(JOIN_MS.most, JOIN_MS.first * 1.5 ** Math.max(0, misses - 1));
+  operation.machineGiveUpMs = machineGiveUpMs(misses);
   operation.stops.isRetriedByWatch = true;
   if (plan.restart) return restartMachine(operation, input, plan.remove, old);
   if (onlyRegisters) {

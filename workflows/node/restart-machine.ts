@@ -74,11 +74,12 @@ async function stopAndStart(
     ).catch((error: unknown) => {
       throw isTimeout(error) ? notBack(machine, reasonOf(error)) : error;
     });
-  await operation.passCommitPoint(`${machine} is stopped`, async () => {
-    // A machine that works gets the time to shut down its pods.
-    const stop = { instanceId, ...(repair.isRetirement && { isGraceful: true }) };
-    if (alive) await operation.mutate['instance.switch-off'](stop, `stopping ${machine}`);
-  });
+  // A machine that works gets the time to shut down its pods.
+  const stop = { instanceId, ...(repair.isRetirement && { isGraceful: true }) };
+  if (alive)
+    await operation.passCommitPoint(`${machine} was stopped for its restart`, () =>
+      operation.mutate['instance.switch-off'](stop, `stopping ${machine}`),
+    );
   await waitUntil('stopped', `${machine} to stop`);
   await operation.mutate['instance.switch-on']({ instanceId }, `starting ${machine}`);
   await waitUntil('running', `${machine} to start`);

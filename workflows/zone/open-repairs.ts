@@ -12,6 +12,7 @@ import type { StartInput } from '../../domain/operations.ts';
 import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
 import { WITHDRAWAL_REASON } from '../../domain/operations/repair.ts';
 import {
+  launchSettings,
   QUESTION_MS,
   type Repair,
   type RepairOutcome,
@@ -135,12 +136,12 @@ function operationFor(place: Place, repair: Repair, lostDirector: string | undef
       staticSummary: `Restore etcd, because ${machine} is lost`,
     };
   }
-  // A failure asks no question, because the watch tries again. The image that has worked may be gone, so other failures take turns.
+  // A failure asks no question, because the watch tries again.
   const launch = {
     ...common,
     machine,
     onFailure: 'roll-back',
-    ...((facts.misses ?? 0) % 3 < 2 && { provenSettings: true as const }),
+    ...launchSettings(facts.misses ?? 0),
   } as const;
   if (step === 'rejoin') {
     const input: StartInput<'NodeJoin'> = { ...launch, role: 'director' };

@@ -21,7 +21,7 @@ import { HOUR } from '../../domain/durations.ts';
 import type { StartInput } from '../../domain/operations.ts';
 import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { repairBackoffMs } from '../../domain/zone/automation/repair-attempts.ts';
+import { launchSettings, repairBackoffMs } from '../../domain/zone/automation/repair-attempts.ts';
 import { SPOT_BATCH_SIZE, type InterruptedNode } from '../../domain/zone/automation/spot.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
@@ -52,7 +52,7 @@ export async function spotInterruption(raw: unknown): Promise<void> {
   const withVolume = interrupted.filter(({ hasDataVolume }) => hasDataVolume).map(({ machine }) => machine);
   progress.slots = [...new Set([...progress.slots, ...withVolume])];
   for (let [nodes, empty = []] = [interrupted, emptySlots]; nodes.length + empty.length > 0;) {
-    for (const machine of empty) await fillSlot(place, machine);
+    for (const machine of empty) await fillSlot(place, machine, progress.round);
     await joinReplacements(place, nodes, progress);
     const removable = nodes.filter(
       (node) => node.hasDataVolume || progress.replaced.includes(node.instanceId),
@@ -101,6 +101,7 @@ async function joinReplacements(
       role: 'worker',
       interrupted,
       onFailure: 'roll-back',
+      ...launchSettings(round),
     } as const;
     const result = await runChild('NodeJoin', input);
     if (result)
@@ -115,17 +116,17 @@ function remove(place: SpotZone, node: InterruptedNode): Promise<unknown> {
   const input = { ...commonInput(place, [node]), instanceId, terminatesAt, force: true };
   // A rollback of the removal would make the node schedulable again.
   return hasDataVolume
-    ? runChild('NodeReplace', { ...input, onFailure: 'roll-back' })
+    ? runChild('NodeReplace', { ...input, onFailure: 'roll-back', ...launchSettings(0) })
     : runChild('NodeRemove', { ...input, onFailure: 'keep' });
 }
 
-const fillSlot = (place: SpotZone, machine: string): Promise<unknown> =>
+const fillSlot = (place: SpotZone, machine: string, round: number): Promise<unknown> =>
   runChild('NodeReplace', {
     ...commonInput(place, [{ machine }]),
     terminatesAt: new Date().toISOString(),
     force: true,
     onFailure: 'roll-back',
-    provenSettings: true,
+    ...launchSettings(round),
   });
 
 const commonInput = (place: SpotZone, nodes: readonly Pick<InterruptedNode, 'machine'>[]) => ({

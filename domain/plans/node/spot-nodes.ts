@@ -30,12 +30,13 @@ export function planReplacementJoins(
   manifest: ZoneManifest,
   interrupted: readonly NodeToReplace[],
   userDataOf: RenderUserData,
+  provenSettings?: true,
 ): JoinsPlan {
   let { made } = manifest;
   const nodes = interrupted.map(({ machine, instanceId, instanceType, hasNoVolumes }): BatchNode => {
     const before = { ...manifest, made };
     const planAs = (joining?: string): JoinPlan => {
-      const request = { machine, instanceId, joining, force: true };
+      const request = { machine, instanceId, joining, force: true, provenSettings };
       return withReclaimedType(planMachineReplacement(before, request, userDataOf).join, instanceType);
     };
     const join = planAs();

@@ -44,6 +44,14 @@ export type RepairMemory = z.output<typeof repairMemorySchema>;
 /** How long both watches wait after `failures` earlier failures of the same repair. */
 export const repairBackoffMs = (failures: number): number => Math.min(5 * MINUTE, 5_000 * 3 ** failures);
 
+/** A repair launches what has worked before. That image may be gone, so every third attempt takes the recorded settings. */
+export const launchSettings = (misses: number): { readonly provenSettings?: true } =>
+  misses % 3 < 2 ? { provenSettings: true } : {};
+
+/** A new machine that hangs must not hold up the next attempt for long. A slow one gets more time at each attempt. */
+export const machineGiveUpMs = (misses: number): number =>
+  Math.min(30 * MINUTE, 6 * MINUTE * 1.5 ** Math.max(0, misses - 1));
+
 export const QUESTION_MS = HOUR;
 
 /** How long the result of a restart decides the next step. After that, the machine is restarted again. */

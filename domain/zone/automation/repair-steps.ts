@@ -126,7 +126,14 @@ function stepFor(zone: ZoneNow, off: DownMachine, facts: AutomaticRepair): Repai
   const lost = dataLostWithNode(data, hasVolume(zone, off));
   if ((isFirstStep || (mayRestart && data.length > 0)) && isWorthRestarting(zone, off, lost.length > 0))
     return restart;
-  return replacement(zone, off, facts, lost, doubt);
+  // The machine may come back with its availability zone, and the zone works without it.
+  return replacement(
+    zone,
+    off,
+    facts,
+    lost,
+    doubt ?? (hasDisks(off) && !facts.isNeeded ? outage : undefined),
+  );
 }
 
 /** Returns `undefined` if it is not known yet. */

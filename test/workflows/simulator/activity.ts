@@ -123,7 +123,10 @@ export class Activity {
     const timeOut = () => {
       const cause = toFailure(new TimeoutFailure(`activity ${type} timeout`, undefined, type));
       if (type === 'START_TO_CLOSE') this.#retryOrFail(cause);
-      else this.#close('activityTaskTimedOut', { failed: this.#failure('Activity task timed out', cause, 'TIMEOUT') });
+      else
+        this.#close('activityTaskTimedOut', {
+          failed: this.#failure('Activity task timed out', cause, 'TIMEOUT'),
+        });
     };
     const stop = clock.after(Math.min(at - clock.now, 2 ** 40), () => (type ? timeOut() : this.#schedule()));
     this.#waiting = { scheduledAt, startedAt, stop };

@@ -33,10 +33,24 @@ const START = Date.parse('2027-01-04T09:00:00Z');
 const localActivities = workflowWorkerActivities().activities;
 const createWorkflow = await loadWorkflows((await workflowBundle()).codePath, Object.keys(localActivities));
 
-const settingsOf = ({ borders, directors, workers, hasEtcdVolume, pool, selfReplace }, instanceType = 't3.small') => ({
+const settingsOf = (
+  { borders, directors, workers, hasEtcdVolume, pool, selfReplace },
+  instanceType = 't3.small',
+) => ({
   border: { ...zoneSpec().border, count: borders },
-  director: { instanceType: 't3.small', count: directors, ...(hasEtcdVolume && { etcdVolume: { sizeGib: 20 } }) },
-  workers: [{ name: 'general', instanceType, count: workers, ...{ plain: {}, spot: { spot: true }, 'data volumes': { dataVolume: { sizeGib: 20 } } }[pool] }],
+  director: {
+    instanceType: 't3.small',
+    count: directors,
+    ...(hasEtcdVolume && { etcdVolume: { sizeGib: 20 } }),
+  },
+  workers: [
+    {
+      name: 'general',
+      instanceType,
+      count: workers,
+      ...{ plain: {}, spot: { spot: true }, 'data volumes': { dataVolume: { sizeGib: 20 } } }[pool],
+    },
+  ],
   selfReplace,
 });
 
@@ -67,20 +81,35 @@ class Days {
   constructor(story) {
     this.story = story;
     this.world = withServices(activeZone(settingsOf(story.zone)), servicesOf({ web: 'web:1' }));
-    this.world.stateOf = (id) => ({ pending: 'running', stopping: 'stopped' })[this.ec2.instances.get(id)?.state] ?? this.ec2.instances.get(id)?.state ?? 'terminated';
+    this.world.stateOf = (id) =>
+      ({ pending: 'running', stopping: 'stopped' })[this.ec2.instances.get(id)?.state] ??
+      this.ec2.instances.get(id)?.state ??
+      'terminated';
     this.ec2 = new Ec2(this);
     for (const { kind, owner, ref, plan } of this.world.things)
       if (kind === 'instance') this.ec2.add(owner.step.split('/')[1], ref.id, plan, false).hasNode = true;
     this.ec2.living('worker')[0].holdsData = story.zone.holdsData;
     const { most = 3 } = story.zone.selfReplace;
-    this.watch = { ...PLACE, approvedBy: 'alice', afterMs: 5 * MINUTE, most, createdAt: this.world.manifest.createdAt };
+    this.watch = {
+      ...PLACE,
+      approvedBy: 'alice',
+      afterMs: 5 * MINUTE,
+      most,
+      createdAt: this.world.manifest.createdAt,
+    };
     const s3 = memoryStore((key) => this.#textOf(key));
     this.cluster = new Cluster(this, s3);
     this.judge = new Judge(this);
     let runs = 0;
     const newRunId = () => sha256Hex(`${story.seed} ${runs++}`).slice(0, 32);
     const activities = this.#activities(s3);
-    this.simulator = new Simulator({ createWorkflow, localActivities, taskQueues: activityQueues([PLACE.zone]), activities, newRunId });
+    this.simulator = new Simulator({
+      createWorkflow,
+      localActivities,
+      taskQueues: activityQueues([PLACE.zone]),
+      activities,
+      newRunId,
+    });
   }
 
   get now() {
@@ -91,7 +120,9 @@ class Days {
   }
 
   log(text) {
-    this.timeline.push(`${((this.now - START) / MINUTE).toFixed(1).padStart(7)}  ${text.replaceAll(/\s+/g, ' ').slice(0, 260)}`);
+    this.timeline.push(
+      `${((this.now - START) / MINUTE).toFixed(1).padStart(7)}  ${text.replaceAll(/\s+/g, ' ').slice(0, 260)}`,
+    );
   }
 
   /** Changes the model later, and lets the long polls see that. */
@@ -103,25 +134,37 @@ class Days {
   #textOf(key) {
     if (key === zoneWatchStoreKey(PLACE.zone)) return serializeZoneWatch(this.watch);
     if (key !== manifestKey(PLACE.zone)) return undefined;
-    if (this.#manifestText?.of !== this.world.manifest) this.#manifestText = { of: this.world.manifest, text: JSON.stringify(this.world.manifest) };
+    if (this.#manifestText?.of !== this.world.manifest)
+      this.#manifestText = { of: this.world.manifest, text: JSON.stringify(this.world.manifest) };
     return this.#manifestText.text;
   }
 
   #activities(s3) {
     const [cloud, modelled, plans] = [new Cloud(this.world, {}), this.cluster.activities(), new Map()];
     const perform = async (name, input) => {
-      const { taskQueue, workflowExecution: { workflowId } } = Context.current().info;
-      if (taskQueue === zoneQueue(PLACE.zone) && !this.cluster.hasBorderWorker) throw new Unanswered({ isStarted: false });
+      const {
+        taskQueue,
+        workflowExecution: { workflowId },
+      } = Context.current().info;
+      if (taskQueue === zoneQueue(PLACE.zone) && !this.cluster.hasBorderWorker)
+        throw new Unanswered({ isStarted: false });
       if (taskQueue === zoneQueue(PLACE.zone) && name !== 'cluster.watch' && !this.cluster.hasApi)
         throw new ZonewrightError('CloudUnavailable', 'neither etcd nor an API server answers');
-      if (input?.lease?.zone && !holdsLease(s3, input.lease)) throw new ZonewrightError('Fenced', 'the lease has ended');
+      if (input?.lease?.zone && !holdsLease(s3, input.lease))
+        throw new ZonewrightError('Fenced', 'the lease has ended');
       // The world keeps one plan, and several operations run here.
       const hasPlan = /^(plan\.|update\.)/.test(name);
       const usual = () => cloud.perform(name, input);
       if (hasPlan) Object.assign(this.world, plans.get(workflowId) ?? { plan: '', plannedBy: '' });
       const result = await (modelled[name] ? modelled[name](input, usual) : usual());
       if (hasPlan) plans.set(workflowId, { plan: this.world.plan, plannedBy: this.world.plannedBy });
-      if (input?.lease?.zone && /^(instance|manifest\.(note|forget|proven|specify)|restored|machine-cert|etcd|discovery-m|node\.)/.test(name)) this.simulator.wake();
+      if (
+        input?.lease?.zone &&
+        /^(instance|manifest\.(note|forget|proven|specify)|restored|machine-cert|etcd|discovery-m|node\.)/.test(
+          name,
+        )
+      )
+        this.simulator.wake();
       return result;
     };
     let last = Promise.resolve();
@@ -132,11 +175,15 @@ class Days {
       return result;
     };
     const all = {
-      ...Object.fromEntries([...Cloud.activities, ...Object.keys(modelled)].map((name) => [name, asActivity(name, inTurn(name))])),
+      ...Object.fromEntries(
+        [...Cloud.activities, ...Object.keys(modelled)].map((name) => [name, asActivity(name, inTurn(name))]),
+      ),
       ...lockActivities(s3, () => this.simulator),
     };
     const atSimulatedTime = (activity) => (input) => (mock.timers.setTime(this.now), activity(input));
-    return Object.fromEntries(Object.entries(all).map(([name, activity]) => [name, atSimulatedTime(activity)]));
+    return Object.fromEntries(
+      Object.entries(all).map(([name, activity]) => [name, atSimulatedTime(activity)]),
+    );
   }
 
   async run() {
@@ -147,7 +194,8 @@ class Days {
     const over = Promise.withResolvers();
     // The simulator lets time pass for as long as this returns.
     simulator.start('ZoneWatch', start, () => (this.isOver ? new Promise(() => {}) : this.#approve()));
-    if (story.zone.pool === 'spot') this.#start('SpotWatch', `spot-watch-${PLACE.zone}`, { zone: PLACE.zone });
+    if (story.zone.pool === 'spot')
+      this.#start('SpotWatch', `spot-watch-${PLACE.zone}`, { zone: PLACE.zone });
     const at = (minute, act) => {
       this.#endsAt = Math.max(this.#endsAt, START + minute * MINUTE + 3 * HOUR);
       this.after(minute * MINUTE, act);
@@ -157,15 +205,21 @@ class Days {
       for (const fault of faults) at(fault.at, () => this.#strike(fault));
     }
     const look = (minute) =>
-      simulator.clock.after(START + minute * MINUTE - this.now, () => {
-        this.judge.look();
-        if (this.now < this.#endsAt) return void look(minute + 1);
-        this.judge.atEnd();
-        this.isOver = true;
-        over.resolve();
-      }, true);
+      simulator.clock.after(
+        START + minute * MINUTE - this.now,
+        () => {
+          this.judge.look();
+          if (this.now < this.#endsAt) return void look(minute + 1);
+          this.judge.atEnd();
+          this.isOver = true;
+          over.resolve();
+        },
+        true,
+      );
     look(1);
-    await simulator.unlessBroken(over.promise).catch((error) => this.judge.problems.add(`the simulator: ${error.stack}`));
+    await simulator
+      .unlessBroken(over.promise)
+      .catch((error) => this.judge.problems.add(`the simulator: ${error.stack}`));
   }
 
   #follow(run, { input }) {
@@ -173,7 +227,9 @@ class Days {
     if (/Watch|Keeper|Drift/.test(workflowType)) return run;
     if (continuedFromExecutionRunId === undefined) {
       const [{ restart, doubt, reason = '' }] = input.map(fromPayload);
-      this.log(`${workflowId} begins${restart ? ' a restart' : ''}${doubt ? ' with a question' : ''}: ${reason}`);
+      this.log(
+        `${workflowId} begins${restart ? ' a restart' : ''}${doubt ? ' with a question' : ''}: ${reason}`,
+      );
       if (root?.workflowId.startsWith('watch-')) this.judge.begins(workflowType, fromPayload(input[0]));
     }
     void run.outcome.promise.then(({ failure }) => {
@@ -188,7 +244,10 @@ class Days {
 
   #start(workflowType, workflowId, input) {
     if (this.simulator.findRun(workflowId)?.isOpen) return;
-    this.simulator.addRun({ info: { workflowId, workflowType, taskQueue: TASK_QUEUES.workflows }, input: [toPayload(input)] });
+    this.simulator.addRun({
+      info: { workflowId, workflowType, taskQueue: TASK_QUEUES.workflows },
+      input: [toPayload(input)],
+    });
   }
 
   /** A user approves the plan of their own operation as they start it, and then leaves. */
@@ -217,7 +276,9 @@ class Days {
     if (kind === 'soak') roll({ soakSeconds: 1_800 });
     else if (kind === 'canary') roll({}, { strategy: { canary: { instances: 1, pause_seconds: 3_600 } } });
     else if (kind === 'unapproved replacement') {
-      const [{ machine, id }] = [...this.ec2.instances.values()].filter(({ role }) => role === 'border').toReversed();
+      const [{ machine, id }] = [...this.ec2.instances.values()]
+        .filter(({ role }) => role === 'border')
+        .toReversed();
       start('NodeReplace', `replace-zone03-${machine}`, { machine, instanceId: id });
     } else if (kind === 'asking join') {
       this.joinedByUsers += 1;
@@ -236,7 +297,9 @@ class Days {
     const { ec2 } = this;
     const { kind, lasts, role, nth = 0, place, leavesStopped, days } = fault;
     const machines = ec2.living(role).filter(({ hasJoined }) => hasJoined);
-    const one = fault.machine ? ec2.living().find(({ machine }) => machine === fault.machine) : machines[nth % machines.length];
+    const one = fault.machine
+      ? ec2.living().find(({ machine }) => machine === fault.machine)
+      : machines[nth % machines.length];
     const lasting = (end, isFault = true) => {
       if (lasts === Infinity) return;
       this.openFaults += Number(isFault);
@@ -256,7 +319,7 @@ class Days {
         for (const other of lost) ec2.afflict(other, 'is cut off');
         lasting(() => {
           ec2.lostPlaces.splice(ec2.lostPlaces.indexOf(place), 1);
-          for (const other of lost) other.faults.delete('is cut off'), leavesStopped && ec2.stop(other);
+          for (const other of lost) (other.faults.delete('is cut off'), leavesStopped && ec2.stop(other));
         });
       },
       'the control plane is down': () => {
@@ -267,7 +330,13 @@ class Days {
       'a bad image': () => ((ec2.badRole ??= role), this.#operate('bad update', 0, BAD_IMAGE)),
     };
     this.judge.disturbed();
-    if (kind in wide) return this.log(`** ${kind} (${kind === 'a bad image' ? (ec2.badRole ?? role) : `${lasts} minutes, place ${place}`})`), wide[kind]();
+    if (kind in wide)
+      return (
+        this.log(
+          `** ${kind} (${kind === 'a bad image' ? (ec2.badRole ?? role) : `${lasts} minutes, place ${place}`})`,
+        ),
+        wide[kind]()
+      );
     if (one === undefined) return;
     this.log(`** ${one.machine} ${kind}`);
     if (kind === 'is stopped') ec2.stop(one);
@@ -278,7 +347,13 @@ class Days {
     } else if (kind === 'is to be retired') {
       one.retiresAt ??= this.now + days * DAY;
       this.#endsAt = Math.max(this.#endsAt, one.retiresAt + 3 * HOUR);
-      this.after(one.retiresAt - this.now, () => one.retiresAt && one.state === 'running' && (this.log(`** EC2 retires ${one.machine}`), this.judge.disturbed(), ec2.stop(one)));
+      this.after(
+        one.retiresAt - this.now,
+        () =>
+          one.retiresAt &&
+          one.state === 'running' &&
+          (this.log(`** EC2 retires ${one.machine}`), this.judge.disturbed(), ec2.stop(one)),
+      );
     } else {
       ec2.afflict(one, kind);
       // A machine that a restart cures, or that can be replaced, must not be waited for.

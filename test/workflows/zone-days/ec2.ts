@@ -7,7 +7,13 @@ import { MINUTE } from '../../../domain/durations.ts';
 import { availabilityZoneIndex } from '../../../domain/zone/layout/machine-names.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
 
-const TIMES = { pending: MINUTE / 4, stopping: MINUTE, boot: 1.5 * MINUTE, firstCheck: 2.5 * MINUTE, failedCheck: 1.5 * MINUTE };
+const TIMES = {
+  pending: MINUTE / 4,
+  stopping: MINUTE,
+  boot: 1.5 * MINUTE,
+  firstCheck: 2.5 * MINUTE,
+  failedCheck: 1.5 * MINUTE,
+};
 
 export const BAD_IMAGE = 'ami-0fedcba9876543210';
 
@@ -31,14 +37,31 @@ export class Ec2 {
   }
 
   add(machine, id, { imageId, spot }, isNew) {
-    const instance = { id, machine, role: machine.split('-')[0], place: availabilityZoneIndex(machine), imageId, isSpot: Boolean(spot) };
-    this.instances.set(id, Object.assign(instance, { state: 'running', startedAt: -Infinity, faults: new Map(), hasJoined: !isNew }));
+    const instance = {
+      id,
+      machine,
+      role: machine.split('-')[0],
+      place: availabilityZoneIndex(machine),
+      imageId,
+      isSpot: Boolean(spot),
+    };
+    this.instances.set(
+      id,
+      Object.assign(instance, {
+        state: 'running',
+        startedAt: -Infinity,
+        faults: new Map(),
+        hasJoined: !isNew,
+      }),
+    );
     if (isNew) this.#boot(instance);
     return instance;
   }
 
   living(role) {
-    return [...this.instances.values()].filter((one) => one.role === (role ?? one.role) && one.state !== 'terminated');
+    return [...this.instances.values()].filter(
+      (one) => one.role === (role ?? one.role) && one.state !== 'terminated',
+    );
   }
 
   #boot(instance) {
@@ -55,7 +78,8 @@ export class Ec2 {
 
   start(instance) {
     if (instance.state === 'running' || instance.state === 'pending') return;
-    if (instance.state !== 'stopped') throw new ZonewrightError('CloudRefused', `IncorrectInstanceState: it is ${instance.state}`);
+    if (instance.state !== 'stopped')
+      throw new ZonewrightError('CloudRefused', `IncorrectInstanceState: it is ${instance.state}`);
     this.requireCapacity(instance.place);
     delete instance.retiresAt;
     this.reboot(instance);
@@ -89,7 +113,12 @@ export class Ec2 {
   /** True if it accepts connections. A machine with a stalled disk still does. */
   answers(instance) {
     const { state, startedAt, faults, imageId, role } = instance ?? {};
-    if (state !== 'running' || this.#now < startedAt + TIMES.boot || (imageId === BAD_IMAGE && role === this.badRole)) return false;
+    if (
+      state !== 'running' ||
+      this.#now < startedAt + TIMES.boot ||
+      (imageId === BAD_IMAGE && role === this.badRole)
+    )
+      return false;
     return !['hangs', 'breaks', 'is cut off'].some((kind) => faults.has(kind));
   }
 
@@ -100,14 +129,18 @@ export class Ec2 {
   #statusOf({ id, faults, startedAt, retiresAt }) {
     const check = (...kinds) => {
       if (this.#now < startedAt + TIMES.firstCheck) return { Status: 'initializing' };
-      return { Status: kinds.some((kind) => this.#now >= faults.get(kind) + TIMES.failedCheck) ? 'impaired' : 'ok' };
+      return {
+        Status: kinds.some((kind) => this.#now >= faults.get(kind) + TIMES.failedCheck) ? 'impaired' : 'ok',
+      };
     };
     return {
       InstanceId: id,
       InstanceStatus: check('hangs', 'breaks'),
       SystemStatus: check('is cut off', 'has a false alarm'),
       AttachedEbsStatus: check('has a stalled disk'),
-      Events: retiresAt ? [{ Code: 'instance-retirement', Description: 'degraded hardware', NotBefore: new Date(retiresAt) }] : [],
+      Events: retiresAt
+        ? [{ Code: 'instance-retirement', Description: 'degraded hardware', NotBefore: new Date(retiresAt) }]
+        : [],
     };
   }
 
@@ -115,8 +148,12 @@ export class Ec2 {
   client() {
     const named = (ids) => ids.flatMap((id) => this.instances.get(id) ?? []);
     const answers = {
-      DescribeInstanceStatusCommand: ({ InstanceIds }) => ({ InstanceStatuses: named(InstanceIds).map((one) => this.#statusOf(one)) }),
-      DescribeVolumesCommand: ({ Filters }) => ({ Volumes: Filters[0].Values.map((VolumeId) => ({ VolumeId, State: 'available' })) }),
+      DescribeInstanceStatusCommand: ({ InstanceIds }) => ({
+        InstanceStatuses: named(InstanceIds).map((one) => this.#statusOf(one)),
+      }),
+      DescribeVolumesCommand: ({ Filters }) => ({
+        Volumes: Filters[0].Values.map((VolumeId) => ({ VolumeId, State: 'available' })),
+      }),
       DescribeSpotInstanceRequestsCommand: () => ({
         SpotInstanceRequests: this.living()
           .filter(({ noticeAt }) => noticeAt)
@@ -124,7 +161,8 @@ export class Ec2 {
       }),
       DescribeInstancesCommand: ({ Filters }) => ({
         Reservations: named(Filters[0].Values).map(({ id, state, noticeAt }) => {
-          const StateReason = noticeAt && state === 'terminated' ? { Code: 'Server.SpotInstanceTermination' } : undefined;
+          const StateReason =
+            noticeAt && state === 'terminated' ? { Code: 'Server.SpotInstanceTermination' } : undefined;
           return { Instances: [{ InstanceId: id, State: { Name: state }, StateReason }] };
         }),
       }),

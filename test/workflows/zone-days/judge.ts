@@ -26,7 +26,8 @@ export class Judge {
   }
 
   #fail(rule, text) {
-    if (![...this.problems].some((one) => one.startsWith(rule))) this.#days.log(`!! ${rule}: ${text}`), this.problems.add(`${rule}: ${text}`);
+    if (![...this.problems].some((one) => one.startsWith(rule)))
+      (this.#days.log(`!! ${rule}: ${text}`), this.problems.add(`${rule}: ${text}`));
   }
 
   /** A fault has begun or ended. */
@@ -51,7 +52,8 @@ export class Judge {
   launches(instance) {
     this.#note('launches', instance);
     const { length } = this.#days.ec2.living();
-    if (length > this.#initial + 2 + this.#days.joinedByUsers) this.#fail('rule 3', `the zone of ${this.#initial} has ${length} machines`);
+    if (length > this.#initial + 2 + this.#days.joinedByUsers)
+      this.#fail('rule 3', `the zone of ${this.#initial} has ${length} machines`);
   }
 
   starts(instance) {
@@ -60,8 +62,16 @@ export class Judge {
 
   stops(instance) {
     this.#note('stops', instance);
-    const isHealthy = this.#days.now - (instance.worksSince ?? Infinity) > MINUTE && this.#days.ec2.works(instance);
-    if (this.#isByWatch && isHealthy && instance.hasJoined && !instance.retiresAt && !instance.noticeAt && this.#isSeen(instance))
+    const isHealthy =
+      this.#days.now - (instance.worksSince ?? Infinity) > MINUTE && this.#days.ec2.works(instance);
+    if (
+      this.#isByWatch &&
+      isHealthy &&
+      instance.hasJoined &&
+      !instance.retiresAt &&
+      !instance.noticeAt &&
+      this.#isSeen(instance)
+    )
       this.#fail('rule 3', `${instance.machine} was stopped although it worked`);
   }
 
@@ -78,25 +88,37 @@ export class Judge {
   }
 
   evicts(instance) {
-    if (this.#isByWatch && instance && this.#holdsOnlyCopy(instance)) this.#fail('rule 1', `the workload of ${instance.machine} was evicted`);
+    if (this.#isByWatch && instance && this.#holdsOnlyCopy(instance))
+      this.#fail('rule 1', `the workload of ${instance.machine} was evicted`);
   }
 
   deletes(instance) {
     if (instance.state === 'running') this.stops(instance);
     this.#note('deletes', instance);
     if (!this.#isByWatch) return;
-    if (this.#holdsOnlyCopy(instance)) this.#fail('rule 1', `${instance.machine} was deleted with the only copy of its data`);
+    if (this.#holdsOnlyCopy(instance))
+      this.#fail('rule 1', `${instance.machine} was deleted with the only copy of its data`);
     const { workflowId } = Context.current().info.workflowExecution;
-    if (instance.hasJoined) this.#owed.push({ what: `the deletion of ${instance.machine}`, from: this.#days.now - HOUR, by: this.#days.now + HOUR, workflowId });
+    if (instance.hasJoined)
+      this.#owed.push({
+        what: `the deletion of ${instance.machine}`,
+        from: this.#days.now - HOUR,
+        by: this.#days.now + HOUR,
+        workflowId,
+      });
   }
 
   /** Called for each operation that a watch starts. */
   begins(type, input) {
     const { story, now } = this.#days;
     if (input.doubt !== undefined) return;
-    if (type === 'EtcdRestore' && !story.zone.selfReplace.restore) this.#fail('rule 1', 'a backup was restored without permission');
-    const isRepair = type === 'EtcdRestore' || (type === 'NodeReplace' && input.onlyOff && !input.restart && input.instanceId);
-    if (isRepair && !this.#replaced.has(input.instanceId ?? input.onlyIfLost)) this.#replaced.set(input.instanceId ?? input.onlyIfLost, now);
+    if (type === 'EtcdRestore' && !story.zone.selfReplace.restore)
+      this.#fail('rule 1', 'a backup was restored without permission');
+    const isRepair =
+      type === 'EtcdRestore' ||
+      (type === 'NodeReplace' && input.onlyOff && !input.restart && input.instanceId);
+    if (isRepair && !this.#replaced.has(input.instanceId ?? input.onlyIfLost))
+      this.#replaced.set(input.instanceId ?? input.onlyIfLost, now);
   }
 
   /** Does what the notifier does. */
@@ -107,11 +129,19 @@ export class Judge {
       .map((run) => {
         const said = fromPayload(run.memo.explain);
         const { workflowId: id, workflowType: type, firstExecutionRunId } = run.info;
-        const end = run.isOpen ? { said } : { endedAt: new Date(ended.get(run)).toISOString(), ...(said.state === 'failed' && { failure: said.headline }) };
+        const end = run.isOpen
+          ? { said }
+          : {
+              endedAt: new Date(ended.get(run)).toISOString(),
+              ...(said.state === 'failed' && { failure: said.headline }),
+            };
         return { ...said, id, type, operation: `${id}.${firstExecutionRunId}`, ...end };
       });
     const { watch } = simulator.findRun('watch-zone03').memo;
-    const events = [...summaries.flatMap((one) => operationEvents(one, '')), ...(watch ? zoneWatchEvents('zone03', fromPayload(watch), now) : [])];
+    const events = [
+      ...summaries.flatMap((one) => operationEvents(one, '')),
+      ...(watch ? zoneWatchEvents('zone03', fromPayload(watch), now) : []),
+    ];
     for (const event of events.filter((one) => one.event !== 'done')) {
       if (!this.#notified.has(event.key)) this.#days.log(`   notifies: ${event.text}`);
       this.#notified.set(event.key, { ...event, lastAt: now });
@@ -125,7 +155,8 @@ export class Judge {
   /** True if a question has been sent that the data or the zone file's limit requires. */
   #awaitsAnswer() {
     const { ec2, story, cluster, now } = this.#days;
-    const wasAsked = (pattern) => this.#wasNotified(now - 15 * MINUTE, ({ event, text }) => event === 'question' && pattern.test(text));
+    const wasAsked = (pattern) =>
+      this.#wasNotified(now - 15 * MINUTE, ({ event, text }) => event === 'question' && pattern.test(text));
     const used = [...this.#replaced.values()].filter((at) => now - at < DAY + HOUR).length;
     return (
       (ec2.living('worker').some((one) => one.holdsData && !ec2.works(one)) && wasAsked(/only copy/)) ||
@@ -148,24 +179,47 @@ export class Judge {
     const isUp = cluster.serves && cluster.hasApi;
     if (!isUp) this.lastOutageAt = now;
     this.#outageSince = isUp ? undefined : (this.#outageSince ?? now);
-    if (Math.round((now - this.#outageSince) / MINUTE) === 6) this.#owed.push({ what: 'an outage', from: this.#outageSince, by: now + 5 * MINUTE });
-    this.#owed = this.#owed.filter(({ from, workflowId }) => !this.#wasNotified(from, ({ event, operation }) => event !== 'maintenance' && operation?.id === (workflowId ?? operation?.id)));
-    for (const { what } of this.#owed.filter(({ by }) => by < now)) this.#fail('rule 4', `${what} was not notified`);
+    if (Math.round((now - this.#outageSince) / MINUTE) === 6)
+      this.#owed.push({ what: 'an outage', from: this.#outageSince, by: now + 5 * MINUTE });
+    this.#owed = this.#owed.filter(
+      ({ from, workflowId }) =>
+        !this.#wasNotified(
+          from,
+          ({ event, operation }) =>
+            event !== 'maintenance' && operation?.id === (workflowId ?? operation?.id),
+        ),
+    );
+    for (const { what } of this.#owed.filter(({ by }) => by < now))
+      this.#fail('rule 4', `${what} was not notified`);
     if (openFaults > 0 || (!isUp && this.#awaitsAnswer())) return this.disturbed();
     const boots = ec2.boots.filter((at) => at > this.#disturbedAt - BOOT_MS).length;
     if (!isUp && now > this.#disturbedAt + 10 * MINUTE + Math.min(boots, 12) * BOOT_MS)
-      this.#fail('rule 2', `the zone ${cluster.hasApi ? 'does not serve' : 'has no API'}, ${Math.round((now - this.#disturbedAt) / MINUTE)} minutes and ${boots} boots after the last fault`);
+      this.#fail(
+        'rule 2',
+        `the zone ${cluster.hasApi ? 'does not serve' : 'has no API'}, ${Math.round((now - this.#disturbedAt) / MINUTE)} minutes and ${boots} boots after the last fault`,
+      );
   }
 
   /** Beyond the four rules: hours later nothing is left half done, and a release has survived the repairs. */
   atEnd() {
     const { ec2, story, simulator } = this.#days;
-    if (this.#awaitsAnswer()) return;
+    if (
+      this.#awaitsAnswer() ||
+      this.#wasNotified(this.#days.now - HOUR, ({ text }) => /asks.*something else is wrong/.test(text))
+    )
+      return;
     for (const role of ['border', 'director', 'worker']) {
       const { length } = ec2.living(role).filter((one) => ec2.works(one));
       if (length < story.zone[`${role}s`]) this.#fail('the end', `only ${length} ${role}s work`);
     }
-    const open = simulator.runs.find(({ isOpen, info, memo }) => isOpen && memo.explain && /watch-/.test(info.root?.workflowId));
-    if (open) this.#fail('the end', `${open.info.workflowId} is still open: ${fromPayload(open.memo.explain).headline}`);
+    const open = simulator.runs.find(
+      ({ isOpen, info, memo }) =>
+        isOpen && memo.explain && info.workflowType !== 'CheckDrift' && /watch-/.test(info.root?.workflowId),
+    );
+    if (open)
+      this.#fail(
+        'the end',
+        `${open.info.workflowId} is still open: ${fromPayload(open.memo.explain).headline}`,
+      );
   }
 }

@@ -17,7 +17,10 @@ export function memoryStore(textOf) {
       const { text = textOf(Key), ETag } = objects.get(Key) ?? {};
       if (name === 'PutObjectCommand') {
         if ((IfMatch && IfMatch !== ETag) || (IfNoneMatch && ETag))
-          throw Object.assign(new Error('changed'), { name: 'PreconditionFailed', $metadata: { httpStatusCode: 412 } });
+          throw Object.assign(new Error('changed'), {
+            name: 'PreconditionFailed',
+            $metadata: { httpStatusCode: 412 },
+          });
         objects.set(Key, { text: String(Body), ETag: String(++version) });
         return { ETag: String(version) };
       }
@@ -43,7 +46,12 @@ function temporalClient(simulator) {
       return { ...(await handle.describe()), raw: { workflowExecutionInfo } };
     };
     // No attempt outlives its operation here, so the lock has nothing to find in a history.
-    return { describe, signal: handle.signal.bind(handle), query: handle.query.bind(handle), fetchHistory: async () => ({ events: [] }) };
+    return {
+      describe,
+      signal: handle.signal.bind(handle),
+      query: handle.query.bind(handle),
+      fetchHistory: async () => ({ events: [] }),
+    };
   };
   async function signalWithStart(workflowType, { workflowId, taskQueue, args, signal, signalArgs }) {
     if (!simulator().findRun(workflowId)?.isOpen)
@@ -56,7 +64,9 @@ function temporalClient(simulator) {
     workflowService: {
       describeNamespace: async () => ({ namespaceInfo: { id: 'namespace' } }),
       async getWorkflowExecutionHistory({ execution }) {
-        const next = simulator().runs.find(({ info }) => info.continuedFromExecutionRunId === execution.runId);
+        const next = simulator().runs.find(
+          ({ info }) => info.continuedFromExecutionRunId === execution.runId,
+        );
         const attributes = { newExecutionRunId: next?.info.runId };
         return { history: { events: [{ workflowExecutionContinuedAsNewEventAttributes: attributes }] } };
       },
@@ -65,6 +75,12 @@ function temporalClient(simulator) {
 }
 
 export function lockActivities(s3, simulator) {
-  const [temporal, settings] = [temporalClient(simulator), { bucket: 'store', pollMs: 2_000, quietMs: 65_000 }];
-  return { ...lockManagerMutations({ s3 }, temporal, settings), ...lockRequestMutations({ s3 }, temporal, settings) };
+  const [temporal, settings] = [
+    temporalClient(simulator),
+    { bucket: 'store', pollMs: 2_000, quietMs: 65_000 },
+  ];
+  return {
+    ...lockManagerMutations({ s3 }, temporal, settings),
+    ...lockRequestMutations({ s3 }, temporal, settings),
+  };
 }
