@@ -269,7 +269,11 @@ decisionTable({ type: 'UpdateZone', world: both.zone, input: { spec, imageId: GO
     answers: { 'discovery.loaded': (_, cloud) => (hasDirector(cloud) ? DEFAULT_REPLY : fails('NotYet')) },
     then: 'done',
     left: [...missing.steps, ...both.steps].toSorted(),
-    check: ({ cloud: { world: after } }) => {
+    check: ({ cloud: { world: after, calls } }) => {
+      assert.equal(
+        calls.find((call) => call.startsWith('instance.create')),
+        `instance.create ${INSTANCE}`,
+      );
       const { plan, former } = entryOf(after, 'machines/border-0/discovery');
       assert.deepEqual([plan.instanceId, former], [after.idOf(INSTANCE), undefined]);
       assert.equal(after.manifest.unprovenSlots, undefined);
@@ -306,21 +310,24 @@ decisionTable({ type: 'NodeReplace', world: recorded, input: target('border-0') 
 const withDeadBorder = recorded.copy();
 withDeadBorder.terminated = [world.idOf(INSTANCE)];
 
-decisionTable({ type: 'EtcdRestore', world: withDeadBorder, input: { backup: 'latest' }, isAlone: true }, [
-  {
-    when: 'the dead border has worked only with earlier settings',
-    answers: neverBoots,
-    then: 'done',
-    left: [
-      'folder',
-      ...['certificates', 'etcd-volume', 'instance', 'interface'].map(
-        (step) => `machines/director-1/${step}`,
-      ),
-    ],
-    gone: 'some',
-    check: assertWentBack,
-  },
-]);
+decisionTable(
+  { type: 'EtcdRestore', world: withDeadBorder, input: { backup: 'latest', recover: true }, isAlone: true },
+  [
+    {
+      when: 'the dead border has worked only with earlier settings',
+      answers: neverBoots,
+      then: 'done',
+      left: [
+        'folder',
+        ...['certificates', 'etcd-volume', 'instance', 'interface'].map(
+          (step) => `machines/director-1/${step}`,
+        ),
+      ],
+      gone: 'some',
+      check: assertWentBack,
+    },
+  ],
+);
 
 const proxy = { address: 'proxy.example.com:7234', namespace: 'dev' };
 const opensPort = (after, port) =>
