@@ -315,7 +315,6 @@ decisionTable(
   [
     {
       when: 'the dead border has worked only with earlier settings',
-      answers: neverBoots,
       then: 'done',
       left: [
         'folder',
@@ -324,7 +323,12 @@ decisionTable(
         ),
       ],
       gone: 'some',
-      check: assertWentBack,
+      check: ({ cloud: { world: after } }) => {
+        assert.equal(after.manifest.unprovenSlots, undefined);
+        assert.notEqual(after.idOf(INSTANCE), world.idOf(INSTANCE));
+        assert.equal(planOf(after).imageId, GOOD);
+        assert.deepEqual(formerSettingsOfInstance(after.manifest, after.idOf(INSTANCE)).spec, spec);
+      },
     },
   ],
 );
