@@ -6,7 +6,7 @@ receivers:
     events: [question, failed, no-worker]
   team: # all events, but only during the day
     slack: { secret: TEAM_SLACK_URL }
-    events: [blocked, question, failed, done, no-worker]
+    events: [blocked, question, failed, done, no-worker, maintenance]
     quietHours: { from: '19:00', to: '08:00', timeZone: Europe/Berlin }
   images:
     command: [/usr/local/bin/announce-image, --channel, builds]

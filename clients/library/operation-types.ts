@@ -686,10 +686,10 @@ export interface ZoneFile<C extends Checking = 'compatible'> {
     | null
     | false
     | undefined;
-  /** Replaces stopped or unresponsive machines automatically. Approving the plan that creates the zone also approves these replacements in advance. Default: off. */
+  /** Restarts or replaces stopped and unresponsive machines automatically. Approving the plan that creates the zone also approves these replacements in advance. Default: off. */
   readonly selfReplace?:
     | {
-        /** How long a machine must be down before it is replaced, in seconds. Default: 300. */
+        /** How long a machine must be down before it is repaired, in seconds. Default: 300. */
         readonly afterSeconds?: number | `${number}` | undefined;
         /** Maximum number of automatic replacements in 24 hours. Default: 3. */
         readonly most?: number | `${number}` | undefined;

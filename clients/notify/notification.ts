@@ -20,7 +20,7 @@ export interface Notification {
   /** Identifies the notification. The id stays the same when the notification is redelivered. */
   readonly id: string;
   /**
-   * `blocked`: an operation has waited too long, pods get no node, or a zone stays unhealthy; `question`: an operation needs a decision; `failed`, `done`: it has ended;
+   * `blocked`: an operation has waited too long, pods get no node, or a zone stays unhealthy; `question`: an operation needs a decision; `failed`, `done`: it has ended, or with `failed` a zone is down;
    * `no-worker`: no Temporal worker polls a task queue; `outdated`: a zone's software is due for an update;
    * `repaired`: a watch has restarted, replaced or removed a failed machine; `maintenance`: EC2 has scheduled an event for a machine; `test`: a test notification.
    */

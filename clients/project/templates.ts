@@ -183,7 +183,7 @@ border: # edge nodes
 
 ${small ? SMALL_NODES : STANDARD_NODES}
 
-selfReplace: {} # replace a machine that fails or that EC2 retires, without asking; its root volume is lost
+selfReplace: {} # restart or replace a machine that fails or that EC2 retires; asks before it deletes data
 
 backups: # scheduled etcd backups
   every: 1h # or "cron", with an optional "timeZone"

@@ -1,7 +1,16 @@
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { format } from 'node:util';
-import { initialLockState, nextLockState } from '../../domain/lock/leases.ts';
+import { lockCoversKey } from '../../domain/lock/fence.ts';
+import {
+  fencingTokenOf,
+  initialLockState,
+  isFenceValid,
+  nextLockState,
+  withScaleUps,
+} from '../../domain/lock/leases.ts';
+import { LOCK_RULES } from '../../domain/lock/precedence.ts';
 import { requestsToCheck, WaitingList } from '../../domain/lock/waiting-list.ts';
 import { shouldPreempt, urgencyOf, losesLease } from '../../domain/lock/urgency.ts';
 
@@ -95,3 +104,97 @@ for (const [holder, state, request, minutes, loses] of [
 ])
   test(`${holder} (${state}) ${loses ? 'loses' : 'keeps'} its lease after ${request} has waited ${minutes} minutes`, () =>
     assert.equal(losesLease({ type: holder, state }, { type: request }, minutes * 60_000), loses));
+
+const repairOf = (machine, repair, restart) => ({
+  type: 'NodeReplace',
+  ...urgencyOf('NodeReplace', { machine, repair, restart }),
+});
+const REQUESTS = {
+  'etcd restore': { type: 'EtcdRestore', ...urgencyOf('EtcdRestore', {}) },
+  'urgent command': { type: 'RestoreObjects', ...urgencyOf('RestoreObjects', {}) },
+  'dead border or director': {
+    type: 'NodeReplace',
+    ...urgencyOf('NodeReplace', { machine: 'border-0', urgent: true }),
+  },
+  restart: repairOf('worker-0', {}, true),
+  'needed border or director': repairOf('director-0', { isNeeded: true }),
+  'needed worker node': repairOf('worker-0', { isNeeded: true }),
+  'other repair': repairOf('border-1', {}),
+  'spot removal': { type: 'NodeRemove', ...urgencyOf('NodeRemove', { terminatesAt: '' }) },
+  'scale-up': { type: 'NodeJoin', part: 'joins', isScaleUp: true },
+  'join of worker nodes': { type: 'NodeJoin', part: 'joins' },
+  routine: repairOf('border-0', { isRetirement: true }, true),
+};
+const HOLDERS = ['RollingServiceUpdate', 'UpdateZone', 'RotateKeys', 'EtcdRestore', 'DestroyZone'];
+
+/** What the lock does, in the words of the manual. */
+function observed(asking, type) {
+  const held = settle(FREE, [request('holder', { type, ...(type === HOLDERS[0] && { services: ['web'] }) })]);
+  const allowing = type === 'UpdateZone' ? withScaleUps(held, 'holder', { allowed: true, at: 'now' }) : held;
+  const isBeside = holders(settle(allowing, [request('asking', { ...asking, passes: ['holder'] })])).includes(
+    'asking',
+  );
+  const when = [
+    ['after 1 min', {}, 1],
+    ['after 10 min', {}, 10],
+    ['if blocked', { state: 'blocked' }, 1],
+    ['if stopped', { paused: {} }, 1],
+  ].find(([, status, minutes]) =>
+    shouldPreempt({ type, ...status }, asking, { waitedMs: minutes * 60_000, nowMs: 0 }),
+  );
+  const steps = [isBeside && (asking.repairs ? 'passes' : 'shares'), when && `preempts ${when[0]}`].filter(
+    Boolean,
+  );
+  return steps.join(', or ') || 'waits';
+}
+
+test("the lock does what the manual's table says", () => {
+  const page = readFileSync(new URL('../../docs/operate/troubleshooting.md', import.meta.url), 'utf8');
+  const rows = page.slice(page.indexOf('| Request ')).split('\n\n')[0].split('\n').slice(2);
+  assert.deepEqual(Object.keys(REQUESTS), Object.keys(LOCK_RULES));
+  assert.deepEqual(
+    Object.values(REQUESTS).map((asking) => HOLDERS.map((type) => observed(asking, type))),
+    rows.map((row) =>
+      row
+        .split('|')
+        .slice(2, -1)
+        .map((cell) => cell.trim()),
+    ),
+  );
+});
+
+test('a repair passes an update only once that has agreed, and both keep a valid fence', () => {
+  const updating = settle(FREE, [request('UpdateZone')]);
+  const repair = request('repair', REQUESTS.restart);
+  assert.deepEqual(holders(settle(updating, [repair])), ['UpdateZone']);
+  for (const before of [updating, settle(FREE, [request('ApplyServices', { services: ['web'] })])]) {
+    const after = settle(before, [{ ...repair, passes: ['UpdateZone'] }]);
+    const fences = after.holders.map(({ turn }) => fencingTokenOf(after, turn));
+    assert.deepEqual(
+      fences.map((fence) => isFenceValid(after, fence)),
+      [true, true],
+    );
+    assert.ok(lockCoversKey(fences[1], 'zones/zone03/manifest.json'));
+    assert.deepEqual(holders(settle(after, [request('other', { services: ['api'] })])), holders(after));
+  }
+});
+
+for (const [input, minutes, expected] of [
+  [repairOf('worker-0', { isNeeded: true }), 4, false],
+  [repairOf('worker-0', { isNeeded: true }), 5, true],
+  [repairOf('worker-0', {}), 9, false],
+  [repairOf('worker-0', {}), 10, true],
+])
+  test(
+    format('%j preempts a join that has waited %d min for its machine: %s', input.repairs, minutes, expected),
+    () => {
+      const waits = [{ since: new Date(0).toISOString(), until: 'later' }];
+      assert.equal(
+        shouldPreempt({ type: 'NodeJoin', state: 'waiting', waits }, input, {
+          waitedMs: 0,
+          nowMs: minutes * 60_000,
+        }),
+        expected,
+      );
+    },
+  );

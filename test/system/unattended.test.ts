@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { assertRequests } from '../request-loss.ts';
 import { until } from '../waiting.ts';
 import { BUCKET, DOMAIN, setInYaml } from './account.ts';
@@ -20,9 +21,11 @@ const KUBECTL = 'zonewright zone tunnel zone01 -- kubectl get pods';
 const status = () => alice.json('zonewright control-plane status');
 const eventually = (what, check) => until(what, 420, check, 3_000);
 const answer = () => alice.run(`curl -fsS --max-time 5 https://${HOST}/`);
-const emailAbout = (pattern) =>
+const emailAbout = (pattern, text = /./) =>
   eventually(`an email about ${pattern}`, async () =>
-    (await sandboxCall('email')).find(({ to, subject }) => to === EMAIL && pattern.test(subject)),
+    (await sandboxCall('email')).find(
+      ({ to, subject, body }) => to === EMAIL && pattern.test(subject) && text.test(body),
+    ),
   );
 
 async function instancesOf(step) {
@@ -39,7 +42,14 @@ const FAULTS = {
   'is stopped': (id) => ec2.stopInstances({ InstanceIds: [id], Force: true }),
   'is terminated': (id) => ec2.terminateInstances({ InstanceIds: [id] }),
   'stops answering': (id) => sandboxCall('links', { instances: [id], up: false }),
-  'is to be retired': (id) => sandboxCall('retirements', id),
+  // A start brings the link up again.
+  async 'stays cut off'(id) {
+    while ((await instancesOf('machines/*/instance')).includes(id)) {
+      await FAULTS['stops answering'](id).catch(() => {});
+      await sleep(500);
+    }
+  },
+  'is to be retired': (id) => sandboxCall('retirements', { instanceId: id, inHours: 12 }),
 };
 
 /**
@@ -153,20 +163,45 @@ test('while EC2 has no capacity, the alarm fires and an administrator still has 
   await assertRecovers(t, () => sandboxCall('capacity', { exhausted: [] }), status);
 });
 
+const hasNoRepair = async () => !/NodeReplace/.test(await alice.run('zonewright op list'));
+const repairsSince = async (since) =>
+  (await alice.json(`zonewright op list --actor watch:zone01 --since ${since}`)).operations.filter(
+    ({ startedAt }) => startedAt >= since,
+  );
+
 for (const fault of Object.keys(FAULTS))
   for (const role of ['director', 'border', 'worker'])
     test(`the zone recovers when its ${role} ${fault}`, async (t) => {
       const step = `machines/${role}-*/instance`;
-      const [id] = await instancesOf(step);
-      async function isReplaced() {
-        const now = await instancesOf(step);
-        return (
-          now.length === 1 && now[0] !== id && !/NodeReplace/.test(await alice.run('zonewright op list'))
-        );
-      }
-      const interrupts = role === 'border' || (role === 'worker' && fault !== 'is to be retired');
-      await assertRecovers(t, () => FAULTS[fault](id), isReplaced, interrupts);
+      const [[id], since] = [await instancesOf(step), new Date().toISOString()];
+      const isRepaired = async () =>
+        (await repairsSince(since)).some(({ state }) => state === 'done') && hasNoRepair();
+      const isDrained = role === 'worker' && fault === 'is to be retired';
+      await assertRecovers(t, () => FAULTS[fault](id), isRepaired, role !== 'director' && !isDrained);
+      const isReplaced = isDrained || ['is terminated', 'stays cut off'].includes(fault);
+      assert.deepEqual(
+        (await instancesOf(step)).map((one) => one !== id),
+        [isReplaced],
+      );
     });
+
+test('the zone recovers when its border hangs and its director is lost while EC2 has no capacity', async (t) => {
+  const [[border], [director]] = await Promise.all(
+    ['border', 'director'].map((role) => instancesOf(`machines/${role}-*/instance`)),
+  );
+  t.after(() => sandboxCall('capacity', { exhausted: [] }));
+  async function strike() {
+    await sandboxCall('capacity', { exhausted: [{}] });
+    await Promise.all([FAULTS['stops answering'](border), FAULTS['is terminated'](director)]);
+    await emailAbout(/NodeReplace of zone01 has ended: failed/, /InsufficientInstanceCapacity/);
+    await sandboxCall('capacity', { exhausted: [] });
+  }
+  const isRepaired = async () =>
+    (await instancesOf('machines/director-*/instance')).length === 1 && hasNoRepair();
+  await assertRecovers(t, strike, isRepaired, true);
+  assert.deepEqual(await instancesOf('machines/border-*/instance'), [border]);
+  await emailAbout(/replace-zone01-director-0 has repaired a machine/);
+});
 
 test("a mistake in the only director's settings is taken back", async () => {
   const file = join(alice.folder, 'zone.yaml');

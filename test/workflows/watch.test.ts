@@ -1,3 +1,4 @@
+/** The zone watch on a Temporal server, with the patch watch-follows-state. `zone-days.test.ts` tests its rules. */
 import { Context } from '@temporalio/activity';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
@@ -49,6 +50,7 @@ interface Reported {
   deaths?: number;
   off: string[];
   lostDirector?: string;
+  stored?: string[];
   more?: Partial<MachineStates>;
   silent: ClusterHealth['silent'];
 }
@@ -57,6 +59,7 @@ suite('the zone watch', () => {
   let env: TestWorkflowEnvironment;
   let working: Promise<void>;
   const over = Promise.withResolvers<void>();
+  const onEarlierRelease = new Set();
   const zones = new Map<string, Reported>();
   const machines = async ({ zone, known, limitMs }: MachineStatusPollInput): Promise<MachineStates> => {
     for (const initialDeaths = zones.get(zone)?.deaths; ;) {
@@ -65,9 +68,9 @@ suite('the zone watch', () => {
         active: active && approved,
         names,
         machines: 4,
-        off: off.map(stopped),
+        off: off.map((machine) => ({ ...stopped(machine), ...(lostDirector && { state: 'terminated' }) })),
         ...more,
-        ...(lostDirector && { lostDirector }),
+        ...(lostDirector && { lostDirector, mayRestore: true }),
       };
       const isNews = deaths === initialDeaths && unhealthyInstanceKeys(seen).join() !== known.join();
       if (!active || limitMs === 0 || isNews) return seen;
@@ -96,6 +99,10 @@ suite('the zone watch', () => {
       workflowBundle,
       activities: { ...workflowWorkerActivities().activities, 'machines.watch': machines },
       workerDeploymentOptions: pinnedDeploymentOptions(version),
+      // Every workflow task replays, as the first one after an upgrade does.
+      maxCachedWorkflows: 0,
+      patchActivationCallback: ({ workflowInfo, patchId }) =>
+        patchId !== 'watch-follows-state' || !onEarlierRelease.has(workflowInfo.workflowId),
     });
     working = worker.runUntil(over.promise);
     await registerTemporalWorkerVersion(env.client, version);
@@ -114,7 +121,10 @@ suite('the zone watch', () => {
     const border = await Worker.create({
       connection,
       taskQueue: zoneQueue(zone),
-      activities: { 'cluster.watch': cluster(reported) },
+      activities: {
+        'cluster.watch': cluster(reported),
+        'node.look': async () => ({ stored: reported.stored }),
+      },
     });
     const options = {
       taskQueue: TASK_QUEUES.aws,
@@ -163,64 +173,58 @@ suite('the zone watch', () => {
     await says(({ off }) => off.length === 0);
   });
 
-  test('does not retry a failed replacement until the machine has run again', async (t) => {
-    const { said: reported, says } = await watch(t, 'zone02', { most: 3 });
+  test('tries a failed repair again, and forgets the failure once the machine runs', async (t) => {
+    const { said: reported, says } = await watch(t, 'zone02');
     reported.off = ['border-0'];
-    const { done, failed } = await says((watched) => 'i-border-0' in watched.failed);
-    assert.equal(done.length, 1);
-    assert.match(failed['i-border-0'] ?? '', /no capacity/);
+    const { failed } = await says((watched) => 'i-border-0' in watched.failed);
+    assert.match(failed['i-border-0'] ?? '', /InsufficientInstanceCapacity/);
+    const isRepeated = async () => (await inputOf('replace-zone02-border-0')).repair?.shortages === 1;
+    await until('a second attempt', 60, isRepeated, 200);
+    assert.equal((await inputOf('replace-zone02-border-0')).restart, true);
     reported.off = [];
-    assert.deepEqual((await says((watched) => !('i-border-0' in watched.failed))).done, done);
-  });
-
-  test('asks about a machine whose replacement failed over an hour ago', async (t) => {
-    const { said: reported } = await watch(
-      t,
-      'zone15',
-      { failed: { 'i-worker-0': 'no capacity' } },
-      { off: ['worker-0'] },
-    );
-    assert.equal((await inputOf('replace-zone15-worker-0')).doubt, 'its last replacement failed');
-    reported.off = [];
+    assert.deepEqual((await says((watched) => !('i-border-0' in watched.failed))).done, []);
   });
 
   test('reports a machine that one source finds unresponsive, and replaces it once two do', async (t) => {
     const { said: reported, says } = await watch(t, 'zone03');
     reported.silent = { border: ['i-worker-1'] };
-    const { done, unhealthy } = await says(({ because = '' }) => because.includes('two witnesses'));
+    const { done, unhealthy } = await says(({ because = '' }) => because.includes('two sources'));
     assert.deepEqual([done, unhealthy], [[], 'kubelets: border']);
     reported.silent = { ...reported.silent, Kubernetes: ['i-worker-1'] };
-    const { reason, orSilent } = await inputOf('replace-zone03-worker-1');
-    assert.equal(orSilent, true);
+    const { reason } = await inputOf('replace-zone03-worker-1');
     assert.match(reason ?? '', /^silent according to Kubernetes and border since/);
   });
 
-  test('asks before replacing if too many machines are down, and does not count that as a replacement', async (t) => {
-    const { said: reported, says } = await watch(t, 'zone04');
-    reported.off = ['worker-0', 'worker-1'];
-    assert.match((await inputOf('replace-zone04-worker-0')).doubt ?? '', /^2 of 4 machines are off/);
-    assert.deepEqual((await says(({ off }) => off.length === 2)).done, []);
+  test('asks beyond the daily limit, and withdraws the question once the machine is back', async (t) => {
+    const { said: reported, says } = await watch(t, 'zone04', { done: [new Date().toISOString()] });
+    reported.off = ['worker-0'];
+    assert.equal((await inputOf('replace-zone04-worker-0')).doubt, '1 machine was replaced within a day');
+    reported.off = [];
+    assert.equal(await env.client.workflow.getHandle('replace-zone04-worker-0').result(), 'withdrawn');
+    assert.equal((await says(({ off }) => off.length === 0)).done.length, 1);
   });
 
-  test('asks again once its question has expired', async (t) => {
-    const asked = { asked: 'i-worker-0', askedAt: Date.now() - HOUR - 117_000 };
-    await watch(t, 'zone13', asked, { off: ['worker-0', 'worker-1'] });
-    assert.match((await inputOf('replace-zone13-worker-0')).doubt ?? '', /^2 of 4 machines are off/);
+  test('restarts a node that holds data', async (t) => {
+    const { said: reported } = await watch(
+      t,
+      'zone13',
+      {},
+      { off: ['worker-0'], stored: ['PersistentVolume pv-1'] },
+    );
+    assert.equal((await inputOf('replace-zone13-worker-0')).restart, true);
+    reported.off = [];
   });
 
-  test('reports a second machine while the first is replaced, and replaces one at a time', async (t) => {
-    const { said: reported, says } = await watch(t, 'zone06', { most: 3 });
-    reported.off = ['director-0'];
-    await inputOf('replace-zone06-director-0');
-    reported.off = ['director-0', 'worker-1'];
-    const during = await says(({ off }) => off.length === 2);
-    assert.deepEqual([during.because, during.done], ['director-0 is being replaced', []]);
-    reported.off = ['worker-1'];
-    await says(({ off }) => off.length === 1);
-    await assert.rejects(env.client.workflow.getHandle('replace-zone06-worker-1').describe(), /not found/);
-    await env.client.workflow.getHandle('replace-zone06-director-0').signal('end');
-    const { reason = '' } = await inputOf('replace-zone06-worker-1');
-    assert.ok(reason.includes(`since ${during.off[1]?.since}`), reason);
+  test('takes a second workflow id if another operation has the first', async (t) => {
+    const args = [{ machine: 'director-0' }];
+    const other = await env.client.workflow.start('NodeReplace', {
+      workflowId: 'replace-zone06-director-0',
+      taskQueue: TASK_QUEUES.aws,
+      args,
+    });
+    await watch(t, 'zone06', {}, { off: ['director-0'] });
+    assert.equal((await inputOf('replace-zone06-director-0-by-watch')).restart, true);
+    await other.terminate();
   });
 
   test('queries EC2 again when a border reports a machine missing, in case the earlier query has hung', async (t) => {
@@ -243,35 +247,10 @@ suite('the zone watch', () => {
     await assert.rejects(env.client.workflow.getHandle('replace-zone07-worker-1').describe(), /not found/);
   });
 
-  test('starts a stopped director that cannot be replaced', async (t) => {
-    await watch(
-      t,
-      'zone14',
-      {},
-      { off: ['director-0'], more: { soleRepairs: { 'i-director-0': 'restart' } } },
-    );
-    assert.equal((await inputOf('replace-zone14-director-0')).restart, true);
-    await env.client.workflow.getHandle('replace-zone14-director-0').signal('end');
-  });
-
-  test('drains a machine that is to be retired, and after a failure tries again once it has stopped', async (t) => {
-    const retiring = [{ ...stopped('border-0'), state: RETIRING_STATE }];
-    const { said: reported, says } = await watch(t, 'zone00', { most: 3 }, { more: { retiring } });
-    await says(({ failed }) => 'i-border-0' in failed);
-    assert.partialDeepStrictEqual(await inputOf('replace-zone00-border-0'), { force: false, onlyOff: false });
-    Object.assign(reported, { off: ['border-0'], more: {} });
-    await says(({ done }) => done.length === 2);
-  });
-
   const LOST = { off: ['director-0'], lostDirector: 'i-director-0' };
 
-  test('restores the zone instead of replacing a lost director, even if a replacement has failed', async (t) => {
-    const { said: reported } = await watch(
-      t,
-      'zone09',
-      { failed: { 'i-director-0': 'no API server' } },
-      LOST,
-    );
+  test('restores the zone instead of replacing a lost director', async (t) => {
+    const { said: reported } = await watch(t, 'zone09', {}, LOST);
     const { actor, backup, onlyIfLost, doubt } = await inputOf('restore-zone09');
     assert.deepEqual(
       [actor, backup, onlyIfLost, doubt],
@@ -281,19 +260,37 @@ suite('the zone watch', () => {
     await assert.rejects(env.client.workflow.getHandle('replace-zone09-director-0').describe(), /not found/);
   });
 
-  test('does not retry a failed restore', async (t) => {
-    const { said: reported, says } = await watch(t, 'zone10', { most: 3 }, LOST);
+  test('asks before it repeats a failed restore', async (t) => {
+    const { says } = await watch(t, 'zone10', { most: 3 }, LOST);
     await says(({ failed }) => /no proven backup/.test(failed['i-director-0'] ?? ''));
-    reported.silent = { border: ['i-worker-1'] };
-    assert.equal((await says(({ off }) => off.length === 2)).done.length, 1);
+    assert.equal(
+      (await says(({ because = '' }) => because.includes('a restore was already started'))).done.length,
+      1,
+    );
   });
 
   test('asks before a second restore within a day, and before a restore during a wider outage', async (t) => {
     const restored = { instanceId: 'i-earlier', at: new Date(Date.now() - HOUR).toISOString() };
     await watch(t, 'zone11', { restored }, LOST);
     assert.match((await inputOf('restore-zone11')).doubt ?? '', /^a restore was already started at/);
-    await watch(t, 'zone12', {}, { ...LOST, off: ['border-0', 'director-0'] });
+    await watch(t, 'zone12', {}, { ...LOST, off: ['director-0', 'worker-0'] });
     assert.match((await inputOf('restore-zone12')).doubt ?? '', /^2 of 4 machines are off/);
+  });
+
+  test('an open watch of an earlier release takes over the new rules, and repairs what it had given up', async (t) => {
+    onEarlierRelease.add(zoneWatchWorkflowId('zone14'));
+    const { said: reported, says } = await watch(t, 'zone14', { most: 3 }, { off: ['border-0'] });
+    const { done } = await says(({ failed }) => 'i-border-0' in failed);
+    assert.equal((await inputOf('replace-zone14-border-0')).repair, undefined);
+    onEarlierRelease.clear();
+    reported.silent = { border: ['i-worker-1'] };
+    await until(
+      'a restart',
+      60,
+      async () => (await inputOf('replace-zone14-border-0')).repair?.isNeeded,
+      200,
+    );
+    assert.deepEqual((await says(({ troubleSince }) => troubleSince !== undefined)).done, done);
   });
 
   test('starts a drift check once a day', async (t) => {

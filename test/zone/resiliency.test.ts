@@ -126,31 +126,32 @@ suite('a zone that loses machines', { timeout: 4_800_000 }, () => {
   });
 
   test(
-    'when an availability zone is cut off, the watch asks instead of replacing machines',
+    'when an availability zone is cut off, the watch restarts its machines, and asks before it replaces them',
     ifSampled('partition'),
     async (t) => {
       const ids = await Promise.all(
         ['director-1', 'worker-1'].map(async (name) => (await zone.machine(name)).id),
       );
-      await awsProxy().links(ids, false);
-      t.after(() => awsProxy().links(ids, true));
-      await zone.waitForWatch('the partition', ({ because = '' }) =>
-        because.includes('one availability zone'),
-      );
-      await zone.waitForWatch('that EC2 agrees', ({ off }) =>
-        off.every((one) => one.witnesses?.includes('EC2')),
+      // A start brings the link up again.
+      const cutting = setInterval(() => void awsProxy().links(ids, false), 500);
+      t.after(() => (clearInterval(cutting), awsProxy().links(ids, true)));
+      await zone.waitForWatch(
+        'that EC2 agrees',
+        ({ off }) => off.length === 2 && off.every((one) => one.witnesses?.includes('EC2')),
       );
       await killAndRestart('workers');
-      const asks = async () => {
-        const id =
-          /"(replace-[\w-]+)"/.exec((await good('op', 'list', '--json')).stdout)?.[1] ??
-          assert.fail('no replacement is waiting for approval');
-        const { question } = (await json<{ explanation: Explanation }>('op', 'explain', id)).explanation;
-        assert.match(question?.text ?? '', /although all 2 machines of one availability zone are off/);
-        return id;
+      const asks = async (machine) => {
+        const { question } = (
+          await json<{ explanation: Explanation }>('op', 'explain', `replace-${zone.name}-${machine}`)
+        ).explanation;
+        return /although all 2 machines of one availability zone are off/.test(question?.text ?? '');
       };
-      await good('op', 'reject', await until('a question', 400, asks, 5_000));
+      for (const machine of ['director-1', 'worker-1'])
+        await until(`a question about ${machine}`, 400, () => asks(machine), 5_000);
+      await good('op', 'reject', `replace-${zone.name}-director-1`);
       await withoutLoss(t, () => sleep(5_000));
+      clearInterval(cutting);
+      await sleep(1_000);
       await awsProxy().links(ids, true);
       await zone.waitForWatch('that all are back', ({ off, done }) => off.length === 0 && done.length === 2);
       await zone.waitUntilHealthy();

@@ -13,7 +13,7 @@ const PROBLEM_MS = 5 * MINUTE;
 export interface WatchAlert {
   /** The same for as long as the cause lasts. */
   readonly key: string;
-  readonly event: 'blocked' | 'maintenance';
+  readonly event: 'failed' | 'blocked' | 'maintenance';
   readonly text: string;
 }
 
@@ -58,5 +58,5 @@ export function watchAlerts(status: ZoneWatchStatus, now: number): WatchAlert[] 
   const alert = isOutage
     ? { key: `outage ${outageSince}`, text: `down since ${utc(outageSince!)}: ${details}` }
     : { key: `trouble ${troubleSince}`, text: `unhealthy since ${utc(troubleSince!)}: ${details}` };
-  return [{ ...alert, event: 'blocked' }, ...maintenanceAlerts(status)];
+  return [{ ...alert, event: isOutage ? 'failed' : 'blocked' }, ...maintenanceAlerts(status)];
 }

@@ -211,7 +211,7 @@ export const workerPoolsSchema = z
 export const autoReplaceSettingsSchema = z
   .strictObject({
     afterSeconds: wholeNumber(1, 86_400).default(300).meta({
-      description: 'How long a machine must be down before it is replaced, in seconds. Default: 300.',
+      description: 'How long a machine must be down before it is repaired, in seconds. Default: 300.',
     }),
     most: wholeNumber(1, 100)
       .default(3)
@@ -235,7 +235,7 @@ export const autoReplaceSettingsSchema = z
   .optional()
   .meta({
     description:
-      'Replaces stopped or unresponsive machines automatically. Approving the plan that creates the zone also approves these replacements in advance. Default: off.',
+      'Restarts or replaces stopped and unresponsive machines automatically. Approving the plan that creates the zone also approves these replacements in advance. Default: off.',
   });
 
 const RESTORE_TEXT = '; if the only director and its disk are lost, the newest proven backup is restored';

@@ -98,7 +98,10 @@ function witnessesOf(
     ) === true;
   // Without a quorum no API server is ready, which says nothing about a director that passes EC2's checks.
   const others = machinesOfRole(seen, 'director').filter((name) => name !== machine);
-  const isOwnFault = isImpaired || others.length === 0 || others.some((name) => !isUnreadyIn('API server', name));
+  const isOwnFault =
+    isImpaired || others.length === 0 || others.some((name) => !isUnreadyIn('API server', name));
+  // Kubernetes may never have heard of a new node that takes over a data volume.
+  const isUnadmitted = roleOf({ machine }) === 'worker' && seen.unproven?.includes(machine) === true;
   // A machine whose disk has stalled still answers from memory. It only stops being ready.
   const confirms: Partial<Record<FailureDetector, boolean>> = {
     border: {
@@ -106,7 +109,8 @@ function witnessesOf(
       director: isUnreadyIn('API server', machine) && isOwnFault,
       worker: false,
     }[roleOf({ machine })],
-    Kubernetes: isUnreadyIn('kubelets', machine) && !health?.silent.border?.includes(instanceId),
+    Kubernetes:
+      isUnadmitted || (isUnreadyIn('kubelets', machine) && !health?.silent.border?.includes(instanceId)),
   };
   return FAILURE_DETECTORS.filter((source) =>
     source === 'EC2'

@@ -58,7 +58,7 @@ export interface MachineStates {
   readonly reboots?: readonly ScheduledMachine[];
   /** The names of the machines that have an etcd volume or a data volume. */
   readonly withVolume?: readonly string[];
-  /** The names of the directors and borders whose new machine has not passed its health check. */
+  /** The names of the slots whose new machine has not passed its health check. */
   readonly unproven?: readonly string[];
   /** The names of the borders whose new machine is not in service discovery. */
   readonly unregistered?: readonly string[];

@@ -35,8 +35,7 @@ export interface ProxyControlApiDependencies {
   readonly plan: AccountPlan;
   readonly email: EmailEmulation;
   readonly alarms: AlarmEmulation;
-  /** Schedules an instance's retirement, two weeks ahead. */
-  readonly retire: (instanceId: string) => void;
+  readonly retire: (instanceId: string, inHours: number) => void;
   readonly capacity: Capacity;
 }
 
@@ -56,6 +55,18 @@ const quotasSchema = z
 
 const planSchema = z.strictObject({ type: z.enum(['FREE', 'PAID']) });
 const hollowSchema = z.strictObject({ instanceType: z.string().optional() });
+
+/** EC2 usually gives two weeks' notice. */
+const retirementSchema = z.preprocess(
+  (body) => (typeof body === 'string' ? { instanceId: body } : body),
+  z.strictObject({
+    instanceId: z.string(),
+    inHours: z
+      .number()
+      .positive()
+      .default(14 * 24),
+  }),
+);
 
 const linksSchema = z.strictObject({ instances: z.array(z.string()), up: z.boolean() });
 
@@ -96,7 +107,8 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return { ok: true };
   },
   'POST /_sandbox/retirements': async ({ retire }, request) => {
-    retire(z.string().parse(await json(request)));
+    const { instanceId, inHours } = retirementSchema.parse(await json(request));
+    retire(instanceId, inHours);
     return { ok: true };
   },
   'GET /_sandbox/email': ({ email }) => email.sent,

@@ -32,7 +32,7 @@ import { EventualConsistencySimulator } from './stale-reads.ts';
 import type { SimulatedAccount } from './world.ts';
 import { xmlItems, xmlText } from './xml.ts';
 import { interruptSpotInstances } from '../rules/spot-interruptions.ts';
-import { DAY } from '../../../domain/durations.ts';
+import { HOUR } from '../../../domain/durations.ts';
 import { EmailEmulation } from '../rules/email.ts';
 import { AlarmEmulation } from '../rules/alarms.ts';
 
@@ -91,7 +91,7 @@ export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> 
     faults,
     email,
     alarms,
-    retire: (id) => void (requireInstance(world, id).retiresAt = Date.now() + 14 * DAY),
+    retire: (id, inHours) => void (requireInstance(world, id).retiresAt = Date.now() + inHours * HOUR),
     computer: addresses.computer,
     quotas: world.quotas,
     plan: world.plan,

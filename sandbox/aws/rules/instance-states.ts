@@ -38,6 +38,8 @@ const TRANSITIONS: Readonly<Record<string, Transition>> = {
       await world.emulator.ec2('StartInstances', { 'InstanceId.1': record.id });
       // The instance starts on other hardware.
       delete record.retiresAt;
+      if (record.isCutOff && !record.isHollow) await world.network.setLink(record.interfaceId, true);
+      record.isCutOff = false;
       world.instances.start(record);
     },
   },

@@ -131,8 +131,8 @@ async function nextRepair({ model, zoneFile }) {
   ]);
   const count = (role) => machines.filter((one) => one.role === role).length;
   const down = machines.filter(({ state, kubernetes }) => state !== 'running' || kubernetes?.unready);
-  const failed = down.length === 0 ? {} : ((await read(`zone show ${ZONE} --json`)).watched?.failed ?? {});
-  const givenUp = down.find(({ instanceId }) => !instanceId || instanceId in failed);
+  const isWatched = down.length > 0 && (await read(`zone show ${ZONE} --json`)).watched;
+  const givenUp = isWatched ? undefined : down.find(({ instanceId }) => !instanceId);
   if (givenUp) return { command: `node replace ${ZONE} ${givenUp.machine}` };
   if (down.length > 0) return { waitsFor: down };
   const lost = machines.filter(({ instanceId }) => model.lost.includes(instanceId));

@@ -51,7 +51,8 @@ async function repairNode(client: Client, zone: OwnZone): Promise<void> {
   await zone.update({ selfReplace: { afterSeconds: 1 } });
   const [node] = (await machinesOf(zone.name, 'worker-*')).values();
   await powerCut(node!);
-  await zone.waitForWatch('one replacement', ({ done }) => done.length === 1);
+  await zone.waitForWatch('the stopped node', ({ off }) => off.length === 1);
+  await zone.waitForWatch('its repair', ({ off, because }) => off.length === 0 && because === undefined);
   const [repair] = await runsOf(client, `WorkflowType = 'NodeReplace'`);
   console.log(await recordHistory('NodeReplace-repaired', repair!));
   const { workflowId, runId } = (await repair!.describe()).parentExecution!;

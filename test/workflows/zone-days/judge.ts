@@ -205,7 +205,9 @@ export class Judge {
     const { ec2, story, simulator } = this.#days;
     if (
       this.#awaitsAnswer() ||
-      this.#wasNotified(this.#days.now - HOUR, ({ text }) => /asks.*something else is wrong/.test(text))
+      this.#wasNotified(this.#days.now - HOUR, ({ text }) =>
+        /asks.*something else is wrong|^UpdateZone of zone03 asks/.test(text),
+      )
     )
       return;
     for (const role of ['border', 'director', 'worker']) {
