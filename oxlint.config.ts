@@ -83,7 +83,7 @@ const SCOPES: readonly Scope[] = [
   },
   {
     files:
-      'workflows/{zone/create-zone,zone/update-zone,zone/migrate-zone,etcd/etcd-restore,etcd/restore-directors}.ts',
+      'workflows/{zone/create-zone,zone/update-zone,zone/update-borders,zone/migrate-zone,etcd/etcd-restore,etcd/restore-directors}.ts',
     deny: [
       /^\.\.\/(environment|etcd|image|lock|pki|recovery|service|zone)\//,
       'These workflows join or replace machines, so they may import node/, but no other workflow folder.',
