@@ -177,7 +177,7 @@ export function createZoneQueries({
     ...clusterKeyQueries(kubernetes),
     ...clusterResourceQueries(kubernetes),
     ...demandQueries(kubernetes),
-    ...healthQueries(kubernetes, healthChecks),
+    ...healthQueries({ kubernetes, discovery, servesIngresses: ingress !== undefined }, healthChecks),
     ...ingressQueries({ kubernetes, discovery, ingress }),
     ...kubernetesObjectQueries(kubernetes),
     ...manifestDryRunQueries({ kubernetes, readDelivered }),

@@ -17,6 +17,7 @@ import {
   runUntilStopped,
   requiredEnv,
 } from './host/settings.ts';
+import { feedWatchdog, findFailingUnits } from './host/supervision.ts';
 import { HaproxyProcess } from './router/haproxy-process.ts';
 import type { HttpsOptions } from './router/https.ts';
 import { RouterMetrics } from './router/metrics.ts';
@@ -45,6 +46,7 @@ function metricsOf(machineConfig: MachineConfig, signal: AbortSignal): RouterMet
   return metrics;
 }
 
+feedWatchdog();
 await runUntilStopped((signal) =>
   Promise.all([
     runRoutingTableController({
@@ -69,6 +71,8 @@ await runUntilStopped((signal) =>
       ingress: hasAgentSettings(config, INGRESS_SETTINGS) ? { folder: ROUTER_INGRESS_FOLDER } : undefined,
       servicesAuthority: `${HTTPS_FOLDER}/services-ca.crt`,
       metrics: metricsOf(config, signal),
+      findFailingUnits: () =>
+        findFailingUnits(['zonewright-haproxy', 'zonewright-border-agent', 'zonewright-ingress']),
     }),
   ]),
 );

@@ -10,12 +10,14 @@ import {
   requiredEnv,
   runUntilStopped,
 } from './host/settings.ts';
+import { feedWatchdog } from './host/supervision.ts';
 import { runIngressController } from './ingress/controller.ts';
 
 const config = readMachineConfig();
 const settings = readAgentSettings(config, INGRESS_SETTINGS);
 const { hostname } = settings;
 
+feedWatchdog();
 await runUntilStopped((signal) =>
   runIngressController({
     signal,

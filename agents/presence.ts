@@ -17,12 +17,14 @@ import {
   requiredEnv,
 } from './host/settings.ts';
 import { KubernetesApi } from './host/kubernetes.ts';
+import { feedWatchdog } from './host/supervision.ts';
 import { runRegistrationAgent } from './presence/presence.ts';
 import { runNodeRouter } from './router/node-router.ts';
 
 const config = readMachineConfig();
 const node = requiredEnv('ZW_NODE_NAME');
 
+feedWatchdog();
 await runUntilStopped((signal) =>
   Promise.all([
     presence(signal),

@@ -16,6 +16,7 @@ import { dnsServerAgent } from './machines/names.ts';
 import { networkPolicyAgent } from './machines/network-policy.ts';
 import { signInAgent } from './machines/sign-in.ts';
 import { sshdAgent } from './machines/ssh.ts';
+import { SUPERVISED } from './machines/supervision.ts';
 import { zoneWorker } from './machines/zone-worker.ts';
 import { nodeUser, routingTableWriterEtcdUser, routerUser, type DiscoveryUser } from './discovery/access.ts';
 import { nodeName } from './pki/facts.ts';
@@ -83,6 +84,7 @@ export const AGENTS = {
         'EnvironmentFile=/etc/zonewright/node.env',
         'Environment=NODE_OPTIONS=--max-old-space-size=128',
         nodeJsAgentExecStartLine('presence'),
+        ...SUPERVISED,
         'Restart=always',
         'RestartSec=1',
         'OOMScoreAdjust=-900',
@@ -108,6 +110,7 @@ export const AGENTS = {
         'EnvironmentFile=/etc/zonewright/node.env',
         'Environment=NODE_OPTIONS=--max-old-space-size=128',
         nodeJsAgentExecStartLine('border'),
+        ...SUPERVISED,
         'Restart=always',
         'RestartSec=1',
         'NoNewPrivileges=yes',

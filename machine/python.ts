@@ -3,7 +3,8 @@ import { readFileSync } from 'node:fs';
 import { CLEANED_PATHS, INSTALL_FOLDER } from '../domain/image/cleanup-paths.ts';
 
 /** The files do not import each other. Each one uses the names that the files before it define. */
-type PythonFile = 'store' | 'session' | 'install' | 'bake' | 'boot-test' | 'probe' | 'join-host';
+type PythonFile =
+  'store' | 'session' | 'install' | 'bake' | 'boot-test' | 'probe' | 'join-host' | 'haproxy-watchdog';
 
 /**
  * Concatenates the files and fills in their placeholders. They are read only when this is called, so a bundle that imports

@@ -25,6 +25,10 @@ import type { etcdUpkeepQueries } from '../etcd/upkeep-queries.ts';
 import { ETCD_CLUSTERS } from '../../domain/etcd/clusters.ts';
 import { alarmLines } from '../../domain/etcd/upkeep.ts';
 import { SLOT_LABEL } from '../../domain/zone/spec/node-labels.ts';
+import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
+import type { EtcdAccess } from '../cloud/etcd/client.ts';
+import { withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
+import { findDeadRoutingProcesses, type ReadyNode } from './routing-processes.ts';
 
 export interface ClusterHealthPollInput {
   readonly directors: readonly Director[];
@@ -40,13 +44,19 @@ type HealthChecks = ReturnType<typeof discoveryQueries> &
   ReturnType<typeof etcdUpkeepQueries> &
   ReturnType<typeof controlPlaneQueries>;
 
+interface HealthAccess {
+  readonly kubernetes: KubernetesAccess;
+  readonly discovery: EtcdAccess;
+  readonly servesIngresses: boolean;
+}
+
 const EVERY_MS = 15_000;
 /** A heartbeat interval longer than the activity runs, so it never heartbeats: Temporal persists every heartbeat. */
 const HEARTBEAT_MS = 3_600_000;
 const CLUSTER_NAME = 'kubernetes.default.svc.cluster.local';
 const ZONE_NAME = 'border.zone.local';
 
-export const healthQueries = (access: KubernetesAccess, checks: HealthChecks) => ({
+export const healthQueries = (access: HealthAccess, checks: HealthChecks) => ({
   /** Checks the zone's health periodically, and returns when it differs from `known` or `limitMs` has passed. */
   'cluster.watch': asActivity(
     "check the zone's health",
@@ -63,11 +73,11 @@ export const healthQueries = (access: KubernetesAccess, checks: HealthChecks) =>
 });
 
 async function healthOf(
-  access: KubernetesAccess,
+  access: HealthAccess,
   checks: HealthChecks,
   directors: readonly Director[],
 ): Promise<ClusterHealth> {
-  const { core } = connectKubernetes(access, AbortSignal.timeout(PROBE_MS));
+  const { core } = connectKubernetes(access.kubernetes, AbortSignal.timeout(PROBE_MS));
   const servers = { namespace: 'kube-system', labelSelector: 'k8s-app=kube-dns' };
   const [etcd, apis, unreachable, leaders, listed, routing, sizes] = await Promise.all([
     runProbe(checks['etcd.answers']()),
@@ -82,7 +92,10 @@ async function healthOf(
   const usages = sizes.flatMap(({ found }) => found ?? []);
   // `*.zone.local` is served from the discovery etcd. While that is down, reporting DNS first would hide the cause.
   const hostnames = routing.found ? [CLUSTER_NAME, ZONE_NAME] : [CLUSTER_NAME];
-  const workers = listed.found && (await workersOf(listed.found[0].items, listed.found[1].items, hostnames));
+  const [workers, dead = []] = await Promise.all([
+    listed.found && workersOf(listed.found[0].items, listed.found[1].items, hostnames),
+    routing.found && deadProcessesOf(access, listed.found?.[0].items),
+  ]);
   const { routers = {} } = routing.found ?? {};
   return {
     layers: [
@@ -94,7 +107,7 @@ async function healthOf(
       ),
       componentHealthFromProblems(
         'routers',
-        routing.found ? routingProblems(routing.found) : routing.problems,
+        routing.found ? [...dead, ...routingProblems(routing.found)] : routing.problems,
       ),
     ],
     silent: {
@@ -108,14 +121,34 @@ async function healthOf(
   };
 }
 
+function namesOf({ metadata }: V1Node): ReadyNode {
+  const { name = '', labels = {} } = metadata ?? {};
+  const slot = labels[SLOT_LABEL];
+  return { name, machine: slot === undefined ? name : `worker-${slot}` };
+}
+
+/** A node that is not ready is a problem of an earlier layer, and the agents of a joining node may not have started. */
+async function deadProcessesOf(
+  { discovery, servesIngresses }: HealthAccess,
+  nodes: readonly V1Node[] | undefined,
+): Promise<string[]> {
+  const ready = nodes
+    ?.filter((node) => nodeNotReadyReason(node) === undefined)
+    .filter(({ spec }) => spec?.taints?.some(({ key }) => key === JOINING_TAINT) !== true)
+    .map(namesOf);
+  const { found, problems } = await runProbe(
+    withDiscoveryEtcd(discovery, (client) => findDeadRoutingProcesses(client, ready, servesIngresses)),
+  );
+  return found ?? problems;
+}
+
 /** Probes every worker node. Each runs a DNS pod, which also serves to test the pod network. */
 async function workersOf(nodes: readonly V1Node[], servers: readonly V1Pod[], hostnames: readonly string[]) {
   const workers = nodes.map((node) => {
-    const { name = '', labels = {} } = node.metadata ?? {};
-    const slot = labels[SLOT_LABEL];
+    const { name, machine } = namesOf(node);
     return {
       node,
-      machine: slot === undefined ? name : `worker-${slot}`,
+      machine,
       instanceId: instanceIdOfNode(node) ?? '',
       address: node.status?.addresses?.find(({ type }) => type === 'InternalIP')?.address ?? name,
       pod: servers.find(({ spec, status }) => spec?.nodeName === name && status?.podIP)?.status?.podIP,

@@ -5,7 +5,11 @@ import {
   type IngressBackend,
   type IngressTable,
 } from '../../domain/discovery/ingress-table.ts';
-import { DEFINITIONS_PREFIX, INGRESS_LOCK_KEY } from '../../domain/discovery/keys.ts';
+import {
+  DEFINITIONS_PREFIX,
+  INGRESS_CONTROLLERS_PREFIX,
+  INGRESS_LOCK_KEY,
+} from '../../domain/discovery/keys.ts';
 import { parseEtcdEntries } from '../../domain/discovery/projection.ts';
 import { definitionSchema } from '../../domain/discovery/values.ts';
 import { INGRESS_SOURCES, type IngressObjects } from '../../domain/ingress/objects.ts';
@@ -80,12 +84,9 @@ class IngressController {
 
   async #runSession(session: EtcdSession, hasSynced: () => boolean): Promise<void> {
     const [{ client, signal }, { instanceId }, trigger] = [session, this.#options, this.#trigger];
-    const lock = new BorderLock(
-      client,
-      await grantAndKeepAliveEtcdLease(session, LEASE_SECONDS),
-      INGRESS_LOCK_KEY,
-      instanceId,
-    );
+    const lease = await grantAndKeepAliveEtcdLease(session, LEASE_SECONDS);
+    await lease.put(`${INGRESS_CONTROLLERS_PREFIX}${instanceId}`).value('{}').exec();
+    const lock = new BorderLock(client, lease, INGRESS_LOCK_KEY, instanceId);
     await watchPrefixes(session, [DEFINITIONS_PREFIX, INGRESS_LOCK_KEY], trigger.fire);
     let writer: TableWriter | undefined;
     await runReconcileLoop({ trigger, signal, everyMs: INTERVAL_MS, isPaced: true }, async () => {

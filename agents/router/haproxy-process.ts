@@ -96,6 +96,14 @@ export class HaproxyProcess {
     };
   }
 
+  /** Whether the master and its workers respond. It waits out a reload. */
+  isResponding(): Promise<boolean> {
+    return this.loadedWithin(TIMEOUT_MS, ({ current }) => current !== undefined).then(
+      ({ current }) => current !== undefined,
+      () => false,
+    );
+  }
+
   /** Sends runtime API commands to a process, in order. Use `loaded` to check their effect. */
   async command({ pid }: Pick<RouterProcess, 'pid'>, commands: readonly string[]): Promise<void> {
     let line = '';

@@ -8,6 +8,7 @@ import { ROUTER_CONFIG_PATH, ROUTER_SOCKET_DIR } from '../../domain/machines/hap
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { connectToDiscoveryEtcd } from '../discovery/client.ts';
 import { discoveryEtcdConnectionSettings } from '../host/settings.ts';
+import { findFailingUnits } from '../host/supervision.ts';
 import { HaproxyProcess } from './haproxy-process.ts';
 import { runRouter } from './router.ts';
 
@@ -42,5 +43,6 @@ export async function runNodeRouter({ signal, config, node, privateIp }: NodeRou
     haproxy: new HaproxyProcess('/usr/sbin/haproxy', `${ROUTER_SOCKET_DIR}/master.sock`),
     settings: { ...options.settings, statsSocket: `${ROUTER_SOCKET_DIR}/stats.sock` },
     servicesAuthority: authorityProfile('services', config.domain).path,
+    findFailingUnits: () => findFailingUnits(['zonewright-node-router', 'zonewright-presence']),
   });
 }

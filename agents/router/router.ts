@@ -44,6 +44,8 @@ export interface RouterOptions extends Omit<EtcdSessionOptions, 'name'> {
   readonly ingress?: IngressOptions | undefined;
   /** The router's Prometheus metrics; absent if the zone is not monitored. */
   readonly metrics?: RouterMetrics | undefined;
+  /** Returns a sentence for each of the machine's routing units that keeps failing. */
+  readonly findFailingUnits?: () => Promise<readonly string[]>;
   /** Resync interval. */
   readonly everyMs?: number;
 }
@@ -250,11 +252,19 @@ class Router {
     }
   }
 
+  /** @param refused why the round has loaded no config, which can have other causes than a dead HAProxy */
+  async #findFailing(refused: string | undefined): Promise<string[]> {
+    const { haproxy, findFailingUnits } = this.#options;
+    const isDead = refused !== undefined && !(await haproxy.isResponding());
+    return [...((await findFailingUnits?.()) ?? []), ...(isDead ? ['HAProxy is not responding'] : [])];
+  }
+
   async #report(refused: string | undefined): Promise<void> {
     const taken = this.#portsInUse.map((port) => `port ${port} is taken by another program`).join('; ');
     const error = refused ?? (taken || undefined);
     const { revision, drained, draining } = this.#drained;
     const { unreached } = this.#checks;
+    const failing = await this.#findFailing(refused);
     const status = JSON.stringify([
       revision,
       this.#ingressRevision,
@@ -263,6 +273,7 @@ class Router {
       unreached,
       this.#counts,
       error,
+      failing,
     ]);
     if (status === this.#reported) return;
     const report: RouterReport = {
@@ -275,6 +286,8 @@ class Router {
       at: new Date().toISOString(),
       ...(error === undefined ? {} : { error: error.slice(0, 1_000) }),
       ...(this.#portsInUse.length === 0 ? {} : { taken: this.#portsInUse }),
+      ...(failing.length === 0 ? {} : { failing }),
+      ...(this.#ingress === undefined ? {} : { hasIngressController: true }),
     };
     await this.#lease.put(this.#options.key).value(JSON.stringify(report)).exec();
     this.#reported = status;

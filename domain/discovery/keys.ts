@@ -44,6 +44,8 @@ export const INGRESS_CERTIFICATES_PREFIX = `${INGRESS_PREFIX}certificates/`;
 export const INGRESS_CHANGED_KEY = `${INGRESS_PREFIX}changed`;
 /** The lock of the border whose ingress controller writes. */
 export const INGRESS_LOCK_KEY = `${INGRESS_PREFIX}lock`;
+/** Each border's ingress controller keeps a key here, named after its instance id, under its lease. */
+export const INGRESS_CONTROLLERS_PREFIX = `${INGRESS_PREFIX}controllers/`;
 
 /** The exclusive `range_end` for a prefix that ends with a slash. */
 export const prefixRangeEnd = (prefix: string): string => `${prefix.slice(0, -1)}0`;

@@ -159,6 +159,10 @@ export const routerReportSchema = z.object({
    * check. Routers before 0.5.0 omit this.
    */
   unreached: z.record(z.string(), z.record(z.string(), unreachedInstanceSchema)).optional(),
+  /** What is wrong with the machine's HAProxy, router agent or ingress controller. Routers before 0.7.0 omit this. */
+  failing: z.array(z.string()).optional(),
+  /** Set if the border runs an ingress controller that reports that it is alive. */
+  hasIngressController: z.literal(true).optional(),
   /** Set by an operation, not by the router: asks it to close each keep-alive connection after its next response. */
   reconnect: z.literal(true).optional(),
 });

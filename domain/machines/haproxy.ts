@@ -3,12 +3,15 @@ import { z } from 'zod';
 import type { Agent, AgentSettings } from './agent.ts';
 import { SHUTDOWN_TIMEOUT_SECONDS } from './shutdown.ts';
 import { signInAgent } from './sign-in.ts';
+import { SUPERVISED } from './supervision.ts';
 
 const FOLDER = '/var/lib/zonewright-router';
 /** The path of HAProxy's configuration file, which the agent that manages the router writes. */
 export const ROUTER_CONFIG_PATH = `${FOLDER}/haproxy.cfg`;
 export const ROUTER_INGRESS_FOLDER = `${FOLDER}/ingress`;
 export const ROUTER_SOCKET_DIR = '/run/zonewright-haproxy';
+/** The program in the agents' bundle that feeds systemd's watchdog while HAProxy responds. */
+export const HAPROXY_WATCHDOG = 'haproxy-watchdog.py';
 
 const user = { name: 'zonewright-haproxy', description: 'Router' } as const;
 
@@ -23,6 +26,8 @@ const RUN = [
   '# The agent writes one before it does anything else.',
   `ExecStartPre=/bin/sh -c 'until test -s ${ROUTER_CONFIG_PATH}; do sleep 0.1; done'`,
   `ExecStart=/usr/sbin/haproxy -Ws -f ${ROUTER_CONFIG_PATH} \\\n  -S ${ROUTER_SOCKET_DIR}/master.sock,mode,660`,
+  `ExecStartPost=/usr/bin/python3 -I -S /usr/local/lib/zonewright/agents/${HAPROXY_WATCHDOG} ${ROUTER_SOCKET_DIR}/master.sock 5`,
+  ...SUPERVISED,
   'KillMode=mixed',
   'SuccessExitStatus=143',
   'Restart=always',

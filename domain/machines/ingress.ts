@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { ingressControllerUser } from '../discovery/access.ts';
 import { nodeJsAgentExecStartLine, type Agent, type AgentSettings } from './agent.ts';
+import { SUPERVISED } from './supervision.ts';
 
 export const INGRESS_CLASS = 'zonewright';
 export const INGRESS_CONTROLLER = 'zonewright.dev/ingress-controller';
@@ -60,6 +61,7 @@ export const ingressAgent = {
       'EnvironmentFile=/etc/zonewright/node.env',
       'Environment=NODE_OPTIONS=--max-old-space-size=256',
       nodeJsAgentExecStartLine('ingress'),
+      ...SUPERVISED,
       'Restart=always',
       'RestartSec=1',
       'NoNewPrivileges=yes',

@@ -13,6 +13,8 @@ import { dirname, join } from 'node:path';
 import { CODE_ROOT, installedDependencies, modulePath, listModulesIn } from '../../bin/installation.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import type { Agents } from '../../domain/machines/agent.ts';
+import { HAPROXY_WATCHDOG } from '../../domain/machines/haproxy.ts';
+import { pythonProgram } from '../../machine/python.ts';
 import { renderAgentUnitFiles, renderAgentSysusersFile } from '../../machine/agent-files.ts';
 import { cacheRoot, writableCacheFolder } from '../../toolchain/cache-folder.ts';
 import { bundlePrograms, ETCD_PROTO_FOLDER } from './bundle-programs.ts';
@@ -74,6 +76,7 @@ const unitFiles = (): readonly { readonly name: string; readonly contents: strin
     contents,
   })),
   { name: 'users.conf', contents: renderAgentSysusersFile(AGENTS) },
+  { name: HAPROXY_WATCHDOG, contents: pythonProgram('haproxy-watchdog') },
 ];
 
 /** Hashes every source that could be bundled, as the cache key. Hashing is fast, while bundling takes seconds. */
@@ -81,6 +84,7 @@ function sourcesHash(programs: Readonly<Record<string, string>>, architecture: s
   const own = listModulesIn(['agents', 'activities', 'connections', 'domain', 'machine', 'workers']);
   const files = [...own, ...Object.values(programs), ...BUNDLERS];
   const hash = createHash('sha256').update(JSON.stringify([architecture, programs, installedDependencies()]));
+  hash.update(pythonProgram('haproxy-watchdog'));
   for (const file of files) {
     const text = readFileSync(modulePath(file));
     hash.update(`${file.replace(CODE_ROOT, '')}:${text.length}:`).update(text);

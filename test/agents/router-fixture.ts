@@ -11,6 +11,7 @@ import type { Duplex } from 'node:stream';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { connectToDiscoveryEtcd } from '../../agents/discovery/client.ts';
 import { runRoutingTableController } from '../../agents/discovery/projector.ts';
+import { findFailingUnits } from '../../agents/host/supervision.ts';
 import { HaproxyProcess } from '../../agents/router/haproxy-process.ts';
 import type { HttpsOptions } from '../../agents/router/https.ts';
 import { RouterMetrics } from '../../agents/router/metrics.ts';
@@ -107,6 +108,7 @@ export class TestBorder {
         https,
         ingress: https && { folder: join(this.folder, 'ingress') },
         metrics,
+        findFailingUnits: () => findFailingUnits(['zonewright-haproxy'], this.folder),
       }),
     ]);
   }

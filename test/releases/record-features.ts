@@ -393,6 +393,8 @@ async function applyServiceSettings(recording: Recording): Promise<void> {
       draining: { [service]: [1] },
       counts: { roll: { earlier: count, old: count, next: count } },
       unreached: { [service]: { 2: { failure: 'Connection refused', isRefused: true, wasReached: true } } },
+      failing: ['HAProxy is not responding'],
+      hasIngressController: true,
       reconnect: true,
     }),
   });

@@ -42,6 +42,7 @@ export const GATE_FILES = {
     'test/agents/secrets-encryption.test.ts': 1.4,
     'test/agents/rotation.test.ts': 1.2,
     'test/agents/sign-in.test.ts': 0.3,
+    'test/agents/supervision.test.ts': 1.3,
     'test/clients/cli/etcd-open.test.ts': 1.5,
     'test/clients/cli/etcd-open-sources.test.ts': 1.5,
     'test/attached/existing-cluster.test.ts': 4.3,
@@ -156,7 +157,7 @@ export const GATE_FILES = {
   },
   'story: optional settings': {
     'test/zone/hosts.test.ts': 7.1,
-    'test/zone/node-router.test.ts': 1.6,
+    'test/zone/node-router.test.ts': 9,
     'test/zone/changes.test.ts': 4.5,
   },
   'story: three directors': {

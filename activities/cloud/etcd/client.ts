@@ -210,6 +210,7 @@ function acceptsConnections(endpoint: string): Promise<boolean> {
 const READ_ONLY_METHODS = new Set([
   'KV.range',
   'Cluster.memberList',
+  'Auth.roleGet',
   'Watch.watch',
   ...['status', 'hash', 'hashKV', 'snapshot'].map((method) => `Maintenance.${method}`),
 ]);
