@@ -37,6 +37,7 @@ export async function passOrPreemptHolders(
   if (request.interrupts === undefined || !request.wait || holdsLock(holding, request)) return found;
   const holders = holding.holders.filter((one) => holdsLock(holding, one) && scopesConflict(one, request));
   if (holders.some(({ workflowId }) => workflowId === request.under)) return found;
+  const isByWatch = request.interrupts === 'idle' && request.repairs?.isNeeded;
   const details = lastHeartbeatDetails() as { readonly holders?: Record<string, HolderState> } | undefined;
   const [seen, nowMs]: [Record<string, HolderState>, number] = [{}, temporalNow()];
   for (const holder of holders) {
@@ -59,7 +60,7 @@ export async function passOrPreemptHolders(
       if (!status || !shouldPreempt({ ...status, interrupts }, request, times, waits)) continue;
       const toldDuring = status.question?.id ?? status.paused?.since ?? '';
       if (toldDuring !== before.toldDuring)
-        await send({ operation, kind: 'make way', to: request.workflowId });
+        await send({ operation, kind: 'make way', to: request.workflowId, ...(isByWatch && { isByWatch }) });
       seen[operation] = { toldAt: nowMs, ...seen[operation], toldDuring };
       if (losesLease(status, request, nowMs - (before.toldAt ?? nowMs), waits)) found.revokes.push(operation);
     } catch (error) {

@@ -27,26 +27,28 @@ const FAILED: readonly string[] = ['failed', 'terminated', 'timed out'];
  * @param began when notifications were first enabled; operations that ended earlier are ignored
  */
 export function operationEvents(operation: OperationSummary, began: string): DetectedEvent[] {
-  const one = operationEvent(operation, began);
+  const { failure, ...summary } = operation;
+  const one = operationEvent(summary, began);
   if (one === undefined || !isRepair(operation)) return one ? [one] : [];
   // A repair is tried again every few minutes. Each kind of failure is reported once an hour.
-  if (one.event === 'failed' && operation.failure !== undefined) {
-    const kind = operation.failure.replaceAll(/[\w-]*\d[\w-]*/g, '#');
+  if (one.event === 'failed' && failure !== undefined) {
+    const kind = failure.replaceAll(/[\w-]*\d[\w-]*/g, '#');
     return [{ ...one, key: `${operation.id} failed ${operation.endedAt?.slice(0, 13)} ${kind}` }];
   }
   if (one.event !== 'done') return [one];
-  const text = `${operation.zone}: ${operation.id} has repaired a machine (${operation.reason})`;
+  const what = operation.type === 'EtcdRestore' ? 'restored etcd from a backup' : 'repaired a machine';
+  const text = `${operation.zone}: ${operation.id} has ${what} (${operation.reason})`;
   return [one, { ...one, key: `${one.key} repaired`, event: 'repaired', text }];
 }
 
 /** The pool watch has the same actor, but its scale-downs are routine. */
 const isRepair = ({ id, type, actor = '' }: OperationSummary): boolean =>
   isStartedByZoneWatch(actor) &&
-  ['NodeReplace', 'NodeRemove', 'NodeJoin'].includes(type) &&
+  ['NodeReplace', 'NodeRemove', 'NodeJoin', 'EtcdRestore'].includes(type) &&
   !/^(scale-|spot-join-)/.test(id);
 
 function operationEvent(
-  { said: reported, failure: _, ...operation }: OperationSummary,
+  { said: reported, ...operation }: Omit<OperationSummary, 'failure'>,
   began: string,
 ): DetectedEvent | undefined {
   const { operation: id, zone, state, endedAt } = operation;

@@ -48,8 +48,8 @@ export type LockReply =
     }
   | { readonly operation: string; readonly kind: 'refused'; readonly by: LockBlocker }
   | { readonly operation: string; readonly kind: 'in line'; readonly by: LockBlocker }
-  /** Preempts a holder. `to` is the workflow id of the urgent operation. */
-  | { readonly operation: string; readonly kind: 'make way'; readonly to: string }
+  /** Preempts a holder. `to` is the workflow id of the urgent operation. `isByWatch`: it is a repair that the zone cannot work without. */
+  | { readonly operation: string; readonly kind: 'make way'; readonly to: string; readonly isByWatch?: true }
   /** Asks a holder to wait while a repair runs. */
   | { readonly operation: string; readonly kind: 'let pass'; readonly repair: PassingRepair };
 

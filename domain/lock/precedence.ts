@@ -2,7 +2,6 @@
  * What a request for the zone lock does about an operation that holds the lock. Every rule for sharing, passing and
  * preempting is in one table, and docs/operate/troubleshooting.md shows that table.
  */
-import type { LockRequest } from './leases.ts';
 
 export const HOLDER_KINDS = [
   'release',
@@ -81,7 +80,20 @@ export const LOCK_RULES = {
 } as const satisfies Record<string, readonly [LockRule, LockRule, LockRule, LockRule, LockRule]>;
 export type RequestKind = keyof typeof LOCK_RULES;
 
-export type ClassifiedRequest = Pick<LockRequest, 'type' | 'interrupts' | 'repairs' | 'isScaleUp' | 'part'>;
+/** The fields of a `LockRequest` that decide its row of the table. */
+export interface ClassifiedRequest {
+  readonly type: string;
+  readonly interrupts?: 'idle' | 'any' | undefined;
+  readonly repairs?:
+    | {
+        readonly machine: string;
+        readonly isRestart?: true | undefined;
+        readonly isNeeded?: true | undefined;
+      }
+    | undefined;
+  readonly isScaleUp?: true | undefined;
+  readonly part?: unknown;
+}
 
 export function requestKindOf({
   type,

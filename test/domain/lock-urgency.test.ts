@@ -142,9 +142,10 @@ function observed(asking, type) {
   ].find(([, status, minutes]) =>
     shouldPreempt({ type, ...status }, asking, { waitedMs: minutes * 60_000, nowMs: 0 }),
   );
-  const steps = [isBeside && (asking.repairs ? 'passes' : 'shares'), when && `preempts ${when[0]}`].filter(
-    Boolean,
-  );
+  const steps = [
+    isBeside && (asking.repairs ? 'passes' : 'shares'),
+    when && `preempts ${when[0] as string}`,
+  ].filter(Boolean);
   return steps.join(', or ') || 'waits';
 }
 

@@ -20,11 +20,7 @@ import {
   zoneWatchWorkflowId,
   type ZoneWatchStatus,
 } from '../../domain/zone/automation/watch.ts';
-import {
-  unhealthyInstanceKeys,
-  type MachineStates,
-  RETIRING_STATE,
-} from '../../domain/zone/state/witnesses.ts';
+import { unhealthyInstanceKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { until } from '../waiting.ts';
 import {
   pinnedDeploymentOptions,

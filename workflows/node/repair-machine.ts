@@ -6,10 +6,9 @@
  * - A border is registered in service discovery last, and only if etcd answers. Otherwise a later repair does that.
  * - A worker node's successor is recorded once it has joined, so that a later attempt only removes the old node.
  */
-import { CancelledFailure } from '@temporalio/workflow';
 import type { InputOf } from '../../domain/operations.ts';
 import type { NodeJoinResult, NodeReplaceResult } from '../../domain/operations/node.ts';
-import { WITHDRAWAL_REASON, type AutomaticRepair } from '../../domain/operations/repair.ts';
+import type { AutomaticRepair } from '../../domain/operations/repair.ts';
 import type { NodeReplacePlan } from '../../domain/plans/node/regain-quorum.ts';
 import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import { machineGiveUpMs } from '../../domain/zone/automation/repair-attempts.ts';
@@ -24,6 +23,7 @@ import { dataLostWithNode, dataOfNode } from '../../domain/zone/state/node-data.
 import { resourceRefsByStep } from '../../domain/zone/state/zone-manifest.ts';
 import { discoveryMemberStepId, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
+import { withdrawnFailure } from '../runtime/admission.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
@@ -47,15 +47,7 @@ export async function checkRepair(
 ): Promise<StateOfMachineToRemove> {
   const { remove, restart } = plan;
   const { repair } = input;
-  if (!(await isStillNeeded(operation, input))) {
-    operation.status.decided({
-      question: 'abort',
-      choice: 'abort',
-      actor: input.actor,
-      reason: WITHDRAWAL_REASON,
-    });
-    throw new CancelledFailure('Aborted');
-  }
+  if (!(await isStillNeeded(operation, input))) throw withdrawnFailure(operation);
   // A restart must work while the API is down, so it does not list the pods.
   const old = restart
     ? {

@@ -1,3 +1,4 @@
+import { MINUTE } from '../../domain/durations.ts';
 import { requireOutput, type StepOutputs } from '../../domain/plan.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
@@ -59,10 +60,16 @@ export async function replaceMachineInPlace(
   return result;
 }
 
+/** Nothing can interrupt a wait while the slot is empty, not even a repair. A wait that ends is repeated twice by default. */
+const EMPTY_SLOT_WAIT_MS = 10 * MINUTE;
+
 /** Like `replaceMachineInPlace`, but leaves a director's health check to the caller. */
 export const replaceWithoutHealthCheck: typeof deleteAndRecreate = (operation, input, plan, found) =>
   operation.stops.replaceWithoutStop(hasNewMachine(plan.remove.machine), () =>
-    deleteAndRecreate(operation, input, plan, found),
+    operation.withMachineGiveUp(
+      operation.stops.isRetriedByWatch ? operation.machineGiveUpMs : EMPTY_SLOT_WAIT_MS,
+      () => deleteAndRecreate(operation, input, plan, found),
+    ),
   );
 
 async function deleteAndRecreate(

@@ -140,7 +140,7 @@ class Slot {
     return this.#failureOf(async () => {
       const bootMs = Math.max(BOOT_MS, this.#input.healthTimeoutMs ?? 0);
       const deadline = Date.now() + bootMs;
-      const made = await this.#within(bootMs, () =>
+      const made = await this.#operation.withMachineGiveUp(bootMs, () =>
         applyPlan(this.#operation, machineSteps(join), {
           ledger: this.#manifest,
           refs: new Map(Object.entries(join.uses)),
@@ -197,17 +197,6 @@ class Slot {
     }
   }
 
-  /** Limits each wait for the machine. */
-  async #within<T>(giveUpMs: number, body: () => Promise<T>): Promise<T> {
-    const usual = this.#operation.machineGiveUpMs;
-    this.#operation.machineGiveUpMs = giveUpMs;
-    try {
-      return await body();
-    } finally {
-      this.#operation.machineGiveUpMs = usual;
-    }
-  }
-
   /** If the border's check fails, the machine's own report decides: a dead border must not cost a working director. */
   async #waitForDirector({ machine, steps }: JoinPlan, made: StepOutputs): Promise<void> {
     const { zone, healthTimeoutMs = 0 } = this.#input;
@@ -253,7 +242,9 @@ class Slot {
     }
     if (this.#input.directorsDown) return;
     const instanceId = requireOutput(made, instanceStep(place.machine));
-    await this.#within(BORDER_CHECK_MS, () => checkRouterHealth(operation, place, instanceId));
+    await this.#operation.withMachineGiveUp(BORDER_CHECK_MS, () =>
+      checkRouterHealth(operation, place, instanceId),
+    );
   }
 
   /** Any answer will do, even that a border of an earlier release lacks the activity. */

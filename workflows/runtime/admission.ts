@@ -4,6 +4,7 @@
 import {
   ApplicationFailure,
   CancellationScope,
+  CancelledFailure,
   condition,
   isCancellation,
   log,
@@ -64,7 +65,7 @@ export function createZoneLockClient(operation: Operation, abort: () => void): Z
     else if (answer.kind !== 'make way' && answer.kind !== 'let pass') end ??= answer;
     else if (fence === undefined || isReleased) return;
     else if (answer.kind === 'let pass') letRepairPass(operation, answer.repair);
-    else handlePreemption(operation, truncate(String(answer.to), 200), abort);
+    else handlePreemption(operation, answer, abort);
   });
   if (isStartedByZoneWatch(operation.input.actor))
     setHandler(withdrawSignal, () => {
@@ -210,6 +211,12 @@ function letRepairPass(operation: Operation, repair: PassingRepair | undefined):
   void repairs.letPass(repair);
 }
 
+/** Returns the failure that ends a repair whose reason has ended. It counts as withdrawn, and not as failed. */
+export function withdrawnFailure({ status, input }: Operation): CancelledFailure {
+  status.decided({ question: 'abort', choice: 'abort', actor: input.actor, reason: WITHDRAWAL_REASON });
+  return new CancelledFailure('Aborted');
+}
+
 /** Ends an operation that its watch no longer wants, unless a user has approved it meanwhile. */
 function handleWithdrawal({ status, input }: Operation, abort: () => void): void {
   if (status.phase !== 'running' || status.decisions.length > 0) return;
@@ -218,12 +225,17 @@ function handleWithdrawal({ status, input }: Operation, abort: () => void): void
 }
 
 /** Ends the operation as soon as that is safe, so that an urgent operation gets the lock. */
-function handlePreemption(operation: Operation, to: string, abort: () => void): void {
+function handlePreemption(
+  operation: Operation,
+  { to, isByWatch }: Extract<LockReply, { readonly kind: 'make way' }>,
+  abort: () => void,
+): void {
   const { status } = operation;
   const { question, phase, noReturn } = status;
   if (operation.keepsLock || hasEnded(phase)) return;
   operation.isPreempted = true;
-  const sender = { actor: to, reason: PREEMPTION_REASON };
+  if (isByWatch) operation.stops.isRetriedByWatch = true;
+  const sender = { actor: truncate(String(to), 200), reason: PREEMPTION_REASON };
   // Answer the open question instead: an abort would undo what the default answer keeps, and has no effect on a rollback.
   if (
     question &&

@@ -157,6 +157,17 @@ export class Operation<Checkpoint = unknown> extends RunControl {
     return this.#failureCallbacks;
   }
 
+  /** Runs `body` with another limit for each wait for a machine. */
+  async withMachineGiveUp<T>(giveUpMs: number, body: () => Promise<T>): Promise<T> {
+    const usual = this.machineGiveUpMs;
+    this.machineGiveUpMs = giveUpMs;
+    try {
+      return await body();
+    } finally {
+      this.machineGiveUpMs = usual;
+    }
+  }
+
   /** Lets other operations have the zone lock while `wait` runs. Nothing may be left to undo. */
   withoutLock(wait: () => Promise<void>): Promise<void> {
     return this.#lockOf().whileReleased(wait);

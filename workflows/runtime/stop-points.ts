@@ -22,7 +22,7 @@ export class StopPoints {
   #isAtCommitPoint = false;
   #isReplacing = false;
   #isAbortDeferred = false;
-  /** Set if a watch starts the operation again after a failure. A retry would then only keep the zone lock for longer. */
+  /** Set if a watch repairs what a failure leaves behind. A retry would then only keep the zone lock for longer. */
   isRetriedByWatch = false;
 
   constructor(operation: StoppableOperation) {

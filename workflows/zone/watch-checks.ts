@@ -24,7 +24,6 @@ import {
 } from '../../domain/zone/state/witnesses.ts';
 import { isPatched } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
-import type { ZoneWatchState } from './watch-state.ts';
 
 /** Exponential backoff after failed checks. It starts short, so that one failure does not stop monitoring for minutes. */
 export const zoneWatchRetryDelayMs = (failures: number): number =>
@@ -32,7 +31,7 @@ export const zoneWatchRetryDelayMs = (failures: number): number =>
 /** Maximum duration of each long poll. The cluster poll sends no heartbeats, so a dead border goes unnoticed this long. */
 const POLL_MS = { machines: HOUR, cluster: 5 * MINUTE, clusterInDoubt: MINUTE };
 
-type Place = Pick<ZoneWatchState, 'zone' | 'bucket'> & AutoReplaceApproval;
+type Place = { readonly zone: string; readonly bucket: string } & AutoReplaceApproval;
 
 /**
  * Returns an activity failure's reason as text, and rethrows cancellations and other errors. This lets the ZoneWatch

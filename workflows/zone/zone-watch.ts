@@ -146,11 +146,11 @@ class Watch {
       this.#monitor.health,
       notBack.map(({ instanceId }) => instanceId),
     );
-    const sinceOf = (machine: string): string | undefined =>
-      before.find((one) => one.machine === machine)?.since;
-    const now = found.map((one) => ({ ...one, since: sinceOf(one.machine) ?? new Date().toISOString() }));
-    const off =
-      how === 'replaces' ? now : [...before, ...now.filter(({ machine }) => sinceOf(machine) === undefined)];
+    const sinceOf = (instanceId: string): string =>
+      before.find((one) => one.instanceId === instanceId)?.since ?? new Date().toISOString();
+    const now = found.map((one) => ({ ...one, since: sinceOf(one.instanceId) }));
+    const added = now.filter(({ machine }) => !before.some((one) => one.machine === machine));
+    const off = how === 'replaces' ? now : [...before, ...added];
     this.#state = { ...this.#state, createdAt: seen.createdAt, off };
     return off;
   }

@@ -127,7 +127,7 @@ function attemptsAfter(
   // A user who aborts a repair gets time for another plan. A retirement has days, and its drain disturbs workloads.
   if (result === 'aborted by a user' || (facts.isRetirement && !isRestart))
     return { ...failed, nextAt: now + HOUR };
-  if (isRestart && result === 'no help') return { ...failed, restart: { at: now, result } };
+  if (isRestart && result === 'no help') return { ...failed, nextAt: now, restart: { at: now, result } };
   if (isRestart && result === 'no capacity') return { ...failed, restart: { at: now, result } };
   if (isRestart || result === 'not run') return { ...failed, nextAt: now + MINUTE };
   // If neither finds capacity, a start and a replacement take turns.

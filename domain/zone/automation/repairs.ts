@@ -1,6 +1,6 @@
 /** Decides from the whole zone, as it is now, which operations the zone watch starts and which it withdraws. */
-import { DAY, formatDuration } from '../../durations.ts';
-import { isDown, roleOf } from '../state/down-machines.ts';
+import { DAY, formatDuration, MINUTE } from '../../durations.ts';
+import { isDown, roleOf, UNREGISTERED_STATE } from '../state/down-machines.ts';
 import { NO_INSTANCE_STATE, VACANT_STATE, type DownMachine } from '../state/witnesses.ts';
 import { attemptsOf, RESTART_MEMORY_MS, withinADay, type Repair } from './repair-attempts.ts';
 import { hasApi, nextRepairStep, nextRetirementStep, type Wait, type ZoneNow } from './repair-steps.ts';
@@ -31,6 +31,10 @@ const isRepair = (next: Repair | Wait): next is Repair => 'step' in next;
 const rankOf = (off: DownMachine): number =>
   2 * ROLE_ORDER.indexOf(roleOf(off)) + Number([NO_INSTANCE_STATE, VACANT_STATE].includes(off.state));
 
+/** A new border that only lacks its registration does not recover by itself, and registering it can do no harm. */
+const patienceFor = ({ state }: DownMachine, afterMs: number): number =>
+  state === UNREGISTERED_STATE ? Math.min(afterMs, MINUTE) : afterMs;
+
 const keyOf = ({ off, step, doubt, facts }: Repair): string =>
   JSON.stringify([
     off.instanceId,
@@ -46,14 +50,16 @@ export function decideRepairs(zone: ZoneNow): RepairDecision {
   const down = zone.suspects
     .filter(isDown)
     .toSorted((a, b) => rankOf(a) - rankOf(b) || a.since.localeCompare(b.since));
-  const dueAt = ({ since }: DownMachine): number => Date.parse(since) + rules.afterMs;
+  // A machine may seem to be up for a moment during a repair that then fails. It does not get the full time again.
+  const dueAt = (off: DownMachine): number =>
+    attemptsOf(memory, off).error === undefined ? Date.parse(off.since) + patienceFor(off, rules.afterMs) : 0;
   const retirements = planRetirements(zone);
   const next = [
     ...down.map((off): Repair | Wait =>
       dueAt(off) > now
         ? {
             off,
-            because: `${off.machine} is repaired once it has been down for ${formatDuration(rules.afterMs)}`,
+            because: `${off.machine} is repaired once it has been down for ${formatDuration(patienceFor(off, rules.afterMs))}`,
           }
         : nextRepairStep(zone, off),
     ),
@@ -82,11 +88,14 @@ export function decideRepairs(zone: ZoneNow): RepairDecision {
   };
 }
 
-/** One machine of each role is repaired at a time, and one is retired at a time. Questions hold up neither. */
+/**
+ * One machine of each role is replaced at a time, one is restarted, and one machine of the zone is retired. A restart does
+ * not wait for a replacement, which may need the quorum that the restart brings back. Questions hold up nothing.
+ */
 function hasRoom(repair: Repair, running: readonly Repair[]): boolean {
   if (running.some(({ off }) => off.machine === repair.off.machine)) return false;
-  const queueOf = ({ off, doubt, facts }: Repair): string =>
-    `${facts.isRetirement ? 'retirement' : roleOf(off)} ${doubt !== undefined}`;
+  const queueOf = ({ off, step, doubt, facts }: Repair): string =>
+    JSON.stringify([facts.isRetirement ?? [roleOf(off), step === 'restart'], doubt !== undefined]);
   const { length } = running.filter((one) => queueOf(one) === queueOf(repair));
   return length < (repair.doubt === undefined ? 1 : MAX_AT_ONCE);
 }

@@ -1,5 +1,4 @@
 /** Which worker nodes hold data. No automatic removal deletes such a node without a user's answer. */
-import type { NodeDrainSummary } from '../kubernetes/drain.ts';
 import { isScratchPath, isWithinFolders } from '../spec/host-paths.ts';
 
 /** A local PersistentVolume or a writable host path, of which the node may have the only copy. */
@@ -33,7 +32,11 @@ export function dataOfNode({
   data,
   stored = [],
   stay,
-}: Pick<NodeDrainSummary, 'data' | 'stored' | 'stay'>): readonly NodeData[] {
+}: {
+  readonly data?: readonly NodeData[];
+  readonly stored?: readonly string[];
+  readonly stay: readonly string[];
+}): readonly NodeData[] {
   if (data) return data;
   return stored.flatMap((what) => {
     const [, path, pod = ''] = /^host path (.+) of (\S+)$/.exec(what) ?? [];

@@ -68,7 +68,7 @@ export class Cluster {
         componentHealthFromProblems('kubelets', hasApi ? unready(nodes) : undefined),
         componentHealthFromProblems(
           'routers',
-          routers.map((id) => `routing: "${id}" is not reporting`),
+          routers.map((id) => `routing: "${String(id)}" is not reporting`),
         ),
       ],
       silent: {

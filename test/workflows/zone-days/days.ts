@@ -319,7 +319,10 @@ class Days {
         for (const other of lost) ec2.afflict(other, 'is cut off');
         lasting(() => {
           ec2.lostPlaces.splice(ec2.lostPlaces.indexOf(place), 1);
-          for (const other of lost) (other.faults.delete('is cut off'), leavesStopped && ec2.stop(other));
+          for (const other of lost) {
+            other.faults.delete('is cut off');
+            if (leavesStopped) ec2.stop(other);
+          }
         });
       },
       'the control plane is down': () => {

@@ -13,7 +13,7 @@ export class Judge {
   readonly #days;
   readonly #notified = new Map();
   /** What must be notified, and by when. */
-  #owed = [];
+  #owed: { what: string; from: number; by: number; workflowId?: string }[] = [];
   #disturbedAt = 0;
   #outageSince;
   /** The instances that a watch has begun to replace, with the time. */
@@ -26,8 +26,9 @@ export class Judge {
   }
 
   #fail(rule, text) {
-    if (![...this.problems].some((one) => one.startsWith(rule)))
-      (this.#days.log(`!! ${rule}: ${text}`), this.problems.add(`${rule}: ${text}`));
+    if ([...this.problems].some((one) => one.startsWith(rule))) return;
+    this.#days.log(`!! ${rule}: ${text}`);
+    this.problems.add(`${rule}: ${text}`);
   }
 
   /** A fault has begun or ended. */
@@ -66,6 +67,8 @@ export class Judge {
       this.#days.now - (instance.worksSince ?? Infinity) > MINUTE && this.#days.ec2.works(instance);
     if (
       this.#isByWatch &&
+      // A restore reboots every worker node, so that no kubelet keeps what etcd has forgotten.
+      !Context.current().info.workflowExecution.workflowId.startsWith('restore-') &&
       isHealthy &&
       instance.hasJoined &&
       !instance.retiresAt &&
@@ -116,7 +119,11 @@ export class Judge {
       this.#fail('rule 1', 'a backup was restored without permission');
     const isRepair =
       type === 'EtcdRestore' ||
-      (type === 'NodeReplace' && input.onlyOff && !input.restart && input.instanceId);
+      (type === 'NodeReplace' &&
+        input.onlyOff &&
+        !input.restart &&
+        !input.repair?.onlyRegisters &&
+        input.instanceId);
     if (isRepair && !this.#replaced.has(input.instanceId ?? input.onlyIfLost))
       this.#replaced.set(input.instanceId ?? input.onlyIfLost, now);
   }
