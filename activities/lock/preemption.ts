@@ -40,6 +40,8 @@ export async function passOrPreemptHolders(
   const isByWatch = request.interrupts === 'idle' && request.repairs?.isNeeded;
   const details = lastHeartbeatDetails() as { readonly holders?: Record<string, HolderState> } | undefined;
   const [seen, nowMs]: [Record<string, HolderState>, number] = [{}, temporalNow()];
+  // A holder that waits for a repair which an earlier holder keeps out could be what that holder waits for.
+  let isKeptOut = false;
   for (const holder of holders) {
     const { operation, workflowId, interrupts } = holder;
     const before = (seen[operation] = details?.holders?.[operation] ?? { since: nowMs });
@@ -52,10 +54,13 @@ export async function passOrPreemptHolders(
         found.passes.push(operation);
         continue;
       }
-      if (repair && !before.wasAskedToLetPass) {
+      if (repair && !before.wasAskedToLetPass && !isKeptOut) {
         await send({ operation, kind: 'let pass', repair });
         seen[operation] = { ...before, wasAskedToLetPass: true };
       }
+      // A passing repair has a time limit, and is not to blame while an earlier holder keeps the request out.
+      if (isKeptOut && holder.isPassing) continue;
+      isKeptOut ||= !mayPass(request, holder) || mustAgreeToPass(holder);
       const times = { waitedMs: nowMs - before.since, nowMs };
       if (!status || !shouldPreempt({ ...status, interrupts }, request, times, waits)) continue;
       const toldDuring = status.question?.id ?? status.paused?.since ?? '';
