@@ -149,7 +149,9 @@ export class Judge {
       ...summaries.flatMap((one) => operationEvents(one, '')),
       ...(watch ? zoneWatchEvents('zone03', fromPayload(watch), now) : []),
     ];
-    for (const event of events.filter((one) => one.event !== 'done')) {
+    // The outbox sends an automatic restore to the receivers of failures.
+    const isSent = ({ event, operation }) => event !== 'done' || operation.type === 'EtcdRestore';
+    for (const event of events.filter(isSent)) {
       if (!this.#notified.has(event.key)) this.#days.log(`   notifies: ${event.text}`);
       this.#notified.set(event.key, { ...event, lastAt: now });
     }
@@ -184,6 +186,7 @@ export class Judge {
     }
     this.#poll();
     const isUp = cluster.serves && cluster.hasApi;
+    const hasRecovered = isUp && this.#outageSince !== undefined;
     if (!isUp) this.lastOutageAt = now;
     this.#outageSince = isUp ? undefined : (this.#outageSince ?? now);
     if (Math.round((now - this.#outageSince) / MINUTE) === 6)
@@ -200,10 +203,13 @@ export class Judge {
       this.#fail('rule 4', `${what} was not notified`);
     if (openFaults > 0 || (!isUp && this.#awaitsAnswer())) return this.disturbed();
     const boots = ec2.boots.filter((at) => at > this.#disturbedAt - BOOT_MS).length;
-    if (!isUp && now > this.#disturbedAt + 10 * MINUTE + Math.min(boots, 12) * BOOT_MS)
+    // While the zone is down, the boot that ends the outage may still lie ahead.
+    const allowedMs = 10 * MINUTE + Math.min(boots + Number(!isUp), 12) * BOOT_MS;
+    const tookMs = this.lastOutageAt - this.#disturbedAt;
+    if (tookMs > allowedMs && (!isUp || hasRecovered))
       this.#fail(
         'rule 2',
-        `the zone ${cluster.hasApi ? 'does not serve' : 'has no API'}, ${Math.round((now - this.#disturbedAt) / MINUTE)} minutes and ${boots} boots after the last fault`,
+        `the zone was down ${Math.round(tookMs / MINUTE)} minutes and ${boots} boots after the last fault`,
       );
   }
 
