@@ -9,7 +9,14 @@ import {
 } from '../../domain/lock/messages.ts';
 import { mayPass, mustAgreeToPass } from '../../domain/lock/precedence.ts';
 import { scopesConflict } from '../../domain/lock/scope.ts';
-import { losesLease, shouldPreempt, URGENT_WAITS, type UrgentWaits } from '../../domain/lock/urgency.ts';
+import { hasEnded } from '../../domain/operations/states.ts';
+import {
+  LET_PASS_MS,
+  losesLease,
+  shouldPreempt,
+  URGENT_WAITS,
+  type UrgentWaits,
+} from '../../domain/lock/urgency.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 
@@ -50,7 +57,7 @@ export async function passOrPreemptHolders(
     try {
       const status = (await handle.describe()).memo?.['explain'] as Explanation | undefined;
       const repair = repairThatPasses(request, holder);
-      if (repair && status?.waits.some(({ what }) => what === passingRepairText(repair))) {
+      if (repair && status && letsPass(status, repair, nowMs - before.since)) {
         found.passes.push(operation);
         continue;
       }
@@ -75,6 +82,11 @@ export async function passOrPreemptHolders(
   sendHeartbeat({ ...details, holders: seen });
   return found;
 }
+
+/** A holder that has failed changes no machine any more, but its clean-up may wait for the API that the repair brings back. */
+const letsPass = ({ state, waits }: Explanation, repair: PassingRepair, waitedMs: number): boolean =>
+  waits.some(({ what }) => what === passingRepairText(repair)) ||
+  (hasEnded(state) && waitedMs >= LET_PASS_MS);
 
 /** Returns `undefined` if the holder need not wait: a release goes on beside the restart of a machine that it can do without. */
 function repairThatPasses(request: LockRequest, holder: LockHolder): PassingRepair | undefined {

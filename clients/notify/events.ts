@@ -36,15 +36,14 @@ export function operationEvents(operation: OperationSummary, began: string): Det
     return [{ ...one, key: `${operation.id} failed ${operation.endedAt?.slice(0, 13)} ${kind}` }];
   }
   if (one.event !== 'done') return [one];
-  const what = operation.type === 'EtcdRestore' ? 'restored etcd from a backup' : 'repaired a machine';
-  const text = `${operation.zone}: ${operation.id} has ${what} (${operation.reason})`;
+  const text = `${operation.zone}: ${operation.id} has repaired a machine (${operation.reason})`;
   return [one, { ...one, key: `${one.key} repaired`, event: 'repaired', text }];
 }
 
 /** The pool watch has the same actor, but its scale-downs are routine. */
 const isRepair = ({ id, type, actor = '' }: OperationSummary): boolean =>
   isStartedByZoneWatch(actor) &&
-  ['NodeReplace', 'NodeRemove', 'NodeJoin', 'EtcdRestore'].includes(type) &&
+  ['NodeReplace', 'NodeRemove', 'NodeJoin'].includes(type) &&
   !/^(scale-|spot-join-)/.test(id);
 
 function operationEvent(

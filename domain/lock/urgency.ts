@@ -23,7 +23,7 @@ export const URGENT_WAITS = {
 export type UrgentWaits = typeof URGENT_WAITS;
 
 /** How long a holder gets to let a repair pass. An operation that an earlier release has started never does. */
-const LET_PASS_MS = MINUTE;
+export const LET_PASS_MS = MINUTE;
 
 /** A machine boots and joins in less time than this. */
 const STUCK_MS = 5 * MINUTE;

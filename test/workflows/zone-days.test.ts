@@ -18,7 +18,10 @@ async function assertHolds(story) {
   return { ...played, count: (pattern) => played.timeline.filter((line) => pattern.test(line)).length };
 }
 
-for (const number of numbers)
+/** Each of these has found a fault of its own in the watch or in the lock. */
+const TELLING = chosen || isExhaustive ? [] : [76, 83, 536, 555, 782, 879];
+
+for (const number of new Set([...numbers, ...TELLING]))
   test(`story ${number} keeps the rules`, async () => {
     const { timeline } = await assertHolds(drawStory(number));
     if (chosen) console.log(timeline.join('\n'));
@@ -97,4 +100,17 @@ test('retirements leave the daily limit to repairs', async () => {
   const { count } = await story({ workers: 2 }, [...retired, fault('border-0', 'is lost', 60)]);
   assert.equal(count(/asks:|\*\* EC2 retires/), 0);
   assert.equal(count(/ launches border-0/), 1);
+});
+
+test('a retirement that has failed does not delay the repair of its machine', async () => {
+  const shortage = { kind: 'no capacity', at: 5, lasts: 9 };
+  const { count } = await story({}, [shortage, fault('worker-0', 'is to be retired', 6, { days: 0.02 })]);
+  assert.equal(count(/ starts worker-0/), 1);
+});
+
+test('nodes that a wide outage has left stopped are started as soon as EC2 has capacity', async () => {
+  const hung = [0, 1, 2, 3].map((nth) => fault(`worker-${nth}`, 'hangs'));
+  const { timeline } = await story({ workers: 6 }, [{ kind: 'no capacity', at: 4, lasts: 30 }, ...hung]);
+  const minutes = timeline.filter((line) => / (starts|launches) worker/.test(line)).map(Number.parseFloat);
+  assert.ok(minutes.length === 4 && minutes[0] < 40, timeline.join('\n'));
 });

@@ -51,10 +51,12 @@ export async function removeMachine(
   input: RemoveMachineInput,
   plan: RemovePlan,
   state: StateOfMachineToRemove,
+  successor?: string,
 ): Promise<NodeRemoveResult> {
   const { parts, alive, seen } = state;
   const manifest = createManifestEditor(operation, input);
-  await manifest.hold();
+  // If the director that is to follow does not join, the zone watch sees that one is missing.
+  await manifest.hold(successor?.startsWith('director-') ? { vacantDirector: successor } : undefined);
   const empty = input.scaleDown ? emptyUnderusedMachine : emptyMachine;
   const drain = () => empty(operation, input, plan, state);
   const missingCapacity = await (plan.role === 'worker'

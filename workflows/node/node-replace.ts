@@ -87,7 +87,7 @@ async function replaceMachine(
   if (plan.inSlot) return replaceMachineInPlace(operation, input, plan, before);
   if (plan.goesFirst)
     return operation.stops.replaceWithoutStop(`${join.machine.name} has joined`, async () => {
-      const removed = await removeMachine(operation, input, remove, before);
+      const removed = await removeMachine(operation, input, remove, before, join.machine.name);
       return { zone: input.zone, joined: await joinMachine(operation, input, join), removed };
     });
   const joined = await joinMachine(operation, input, join);

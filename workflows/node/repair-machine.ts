@@ -154,7 +154,7 @@ async function registerBorder(
   await registerDeferredBorders(operation, manifest, input);
 }
 
-/** No address is free for another director. If the join fails, the zone manifest still says that one is missing. */
+/** No address is free for another director. */
 function removeThenJoin(
   operation: Operation,
   input: RepairInput,
@@ -162,8 +162,7 @@ function removeThenJoin(
   old: StateOfMachineToRemove,
 ): Promise<NodeReplaceResult> {
   return operation.stops.replaceWithoutStop(`${join.machine.name} has joined`, async () => {
-    await createManifestEditor(operation, input).hold({ vacantDirector: join.machine.name });
-    const removed = await removeMachine(operation, input, remove, old);
+    const removed = await removeMachine(operation, input, remove, old, join.machine.name);
     return { zone: input.zone, joined: await joinMachine(operation, input, join), removed };
   });
 }

@@ -234,7 +234,10 @@ function handlePreemption(
   const { question, phase, noReturn } = status;
   if (operation.keepsLock || hasEnded(phase)) return;
   operation.isPreempted = true;
-  if (isByWatch) operation.stops.isRetriedByWatch = true;
+  if (isByWatch) {
+    operation.stops.isRetriedByWatch = true;
+    operation.repairs.isInTheWay = true;
+  }
   const sender = { actor: truncate(String(to), 200), reason: PREEMPTION_REASON };
   // Answer the open question instead: an abort would undo what the default answer keeps, and has no effect on a rollback.
   if (

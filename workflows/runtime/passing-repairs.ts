@@ -16,6 +16,8 @@ export class PassingRepairs {
   machineInHand: string | undefined;
   /** The id of the last question about a timeout. */
   timeoutQuestion: string | undefined;
+  /** Set once a repair has preempted the operation. A step that is repeated would only keep that repair waiting. */
+  isInTheWay = false;
   readonly #status: OperationStatus;
   readonly #open = new Set<string>();
   #succeeded = 0;
@@ -62,7 +64,7 @@ export class PassingRepairs {
    */
   noteStart(): (error: unknown) => Promise<boolean> | undefined {
     const before = this.#succeeded;
-    const hasRepaired = (): boolean => this.#succeeded > before;
+    const hasRepaired = (): boolean => this.#succeeded > before && !this.isInTheWay;
     return (error) =>
       (this.isPassing || hasRepaired()) && isTimeout(error) ? this.untilEnded().then(hasRepaired) : undefined;
   }

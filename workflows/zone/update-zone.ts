@@ -470,8 +470,9 @@ async function changeMachine(
     hasUntriedSettings = false;
     operation.commit(`${join.machine.name} has joined`);
   }
-  if (remove !== undefined)
-    await removeMachine(operation, input, remove, await describeMachine(operation, input, remove));
+  if (remove === undefined) return;
+  const successor = !join && remove.role === 'director' ? outline.moves[at + 1]?.join : undefined;
+  await removeMachine(operation, input, remove, await describeMachine(operation, input, remove), successor);
 }
 
 async function replaceOnlyDirector(

@@ -9,22 +9,23 @@
  * The watch itself changes nothing. Each operation that it starts has its own undo.
  */
 import { continueAsNew, setWorkflowOptions, upsertSearchAttributes } from '@temporalio/workflow';
-import { z } from 'zod';
 import { MINUTE } from '../../domain/durations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import {
+  carriedSchema,
   QUESTION_MS,
-  repairMemorySchema,
   withOutcome,
   withoutRecovered,
   withQuestionAsked,
+  type Carried,
   type Repair,
   type RepairMemory,
   type RepairOutcome,
 } from '../../domain/zone/automation/repair-attempts.ts';
 import { decideRepairs, type RepairDecision } from '../../domain/zone/automation/repairs.ts';
-import { findSuspects, isOutage } from '../../domain/zone/state/down-machines.ts';
+import { findSuspectsWithFacts } from '../../domain/zone/automation/lasting-facts.ts';
+import { isOutage } from '../../domain/zone/state/down-machines.ts';
 import { dataOfNode, type NodeData } from '../../domain/zone/state/node-data.ts';
 import type { DownMachine, MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { watchByEvents } from '../compat/zone-watch-by-events.ts';
@@ -43,13 +44,6 @@ import {
   publishZoneWatchStatusIfChanged,
   type ZoneWatchState,
 } from './watch-state.ts';
-
-/** The second argument of a continued run. Earlier releases refuse unknown keys in the first, and run it after a rollback. */
-const carriedSchema = repairMemorySchema.extend({
-  troubleSince: z.string().optional(),
-  outageSince: z.string().optional(),
-});
-type Carried = z.output<typeof carriedSchema>;
 
 export const zoneWatch = async (raw: unknown, carried?: unknown): Promise<void> => {
   const state = parseZoneWatchState(raw);
@@ -141,11 +135,13 @@ class Watch {
     const notBack = Object.values(this.#memory.attempts).filter(
       ({ restart }) => restart?.result === 'no help',
     );
-    const found = findSuspects(
+    const { suspects: found, facts } = findSuspectsWithFacts(this.#memory, {
       seen,
-      this.#monitor.health,
-      notBack.map(({ instanceId }) => instanceId),
-    );
+      health: this.#monitor.health,
+      restarted: notBack.map(({ instanceId }) => instanceId),
+      now: Date.now(),
+    });
+    if (how === 'replaces') this.#memory = { ...this.#memory, ...facts };
     const sinceOf = (instanceId: string): string =>
       before.find((one) => one.instanceId === instanceId)?.since ?? new Date().toISOString();
     const now = found.map((one) => ({ ...one, since: sinceOf(one.instanceId) }));

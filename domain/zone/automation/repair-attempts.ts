@@ -24,7 +24,16 @@ const attemptsSchema = z.object({
   /** No repair starts before this time, and no question before `nextQuestionAt`. */
   nextAt: z.number().default(0),
   nextQuestionAt: z.number().default(0),
-  restart: z.object({ at: z.number(), result: z.enum(['worked', 'no help', 'no capacity']) }).optional(),
+  /** A retirement waits for this time too. It delays no repair. */
+  nextRetirementAt: z.number().default(0),
+  restart: z
+    .object({
+      at: z.number(),
+      result: z.enum(['worked', 'no help', 'no capacity']),
+      /** Set if the restart before it was no help either. */
+      isRepeat: z.boolean().optional(),
+    })
+    .optional(),
   isCounted: z.boolean().optional(),
   error: z.string().optional(),
 });
@@ -38,8 +47,18 @@ export const repairMemorySchema = z.object({
   retired: z.array(z.string()).default([]),
   /** When the watch last started a restore without asking, ISO 8601. */
   restoredAt: z.string().optional(),
+  /** See `lasting-facts.ts`. */
+  worksSince: z.record(z.string(), z.number()).default({}),
+  supersededSince: z.record(z.string(), z.number()).default({}),
 });
 export type RepairMemory = z.output<typeof repairMemorySchema>;
+
+/** The second argument of a continued zone watch. Earlier releases refuse unknown keys in the first, and run it after a rollback. */
+export const carriedSchema = repairMemorySchema.extend({
+  troubleSince: z.string().optional(),
+  outageSince: z.string().optional(),
+});
+export type Carried = z.output<typeof carriedSchema>;
 
 /** How long both watches wait after `failures` earlier failures of the same repair. */
 export const repairBackoffMs = (failures: number): number => Math.min(5 * MINUTE, 5_000 * 3 ** failures);
@@ -124,10 +143,16 @@ function attemptsAfter(
   };
   if (doubt !== undefined)
     return { ...failed, nextQuestionAt: Math.max(before.nextQuestionAt, failed.nextAt) };
-  // A user who aborts a repair gets time for another plan. A retirement has days, and its drain disturbs workloads.
-  if (result === 'aborted by a user' || (facts.isRetirement && !isRestart))
-    return { ...failed, nextAt: now + HOUR };
-  if (isRestart && result === 'no help') return { ...failed, nextAt: now, restart: { at: now, result } };
+  // A retirement has days, and its drain disturbs workloads.
+  if (facts.isRetirement && (!isRestart || result === 'aborted by a user'))
+    return { ...before, shortages: failed.shortages, misses: failed.misses, nextRetirementAt: now + HOUR };
+  // A user who aborts a repair gets time for another plan.
+  if (result === 'aborted by a user') return { ...failed, nextAt: now + HOUR };
+  if (isRestart && result === 'no help') {
+    const isRepeat = before.restart?.result === result && now - before.restart.at < RESTART_MEMORY_MS;
+    // The next step is another one, unless EC2 has refused to start a machine that nothing can replace.
+    return { ...failed, nextAt: isRepeat ? now + 2 * MINUTE : now, restart: { at: now, result, isRepeat } };
+  }
   if (isRestart && result === 'no capacity') return { ...failed, restart: { at: now, result } };
   if (isRestart || result === 'not run') return { ...failed, nextAt: now + MINUTE };
   // If neither finds capacity, a start and a replacement take turns.

@@ -127,13 +127,15 @@ function stepFor(zone: ZoneNow, off: DownMachine, facts: AutomaticRepair): Repai
   if ((isFirstStep || (mayRestart && data.length > 0)) && isWorthRestarting(zone, off, lost.length > 0))
     return restart;
   // The machine may come back with its availability zone, and the zone works without it.
-  return replacement(
+  const next = replacement(
     zone,
     off,
     facts,
     lost,
     doubt ?? (hasDisks(off) && !facts.isNeeded ? outage : undefined),
   );
+  // A start needs no answer, and capacity may be back at any time.
+  return next.doubt && isStopped(off) && lastRestart(zone, off)?.result === 'no capacity' ? restart : next;
 }
 
 /** Returns `undefined` if it is not known yet. */
@@ -148,8 +150,9 @@ const waitForData = (off: DownMachine): Wait => ({
 
 /** @param isIrreplaceable true if only a user may take the next step */
 function isWorthRestarting(zone: ZoneNow, off: DownMachine, isIrreplaceable: boolean): boolean {
-  const { result } = lastRestart(zone, off) ?? {};
-  if (result === undefined || (isIrreplaceable && (isStopped(off) || result !== 'no help'))) return true;
+  const { result, isRepeat } = lastRestart(zone, off) ?? {};
+  if (result === undefined) return true;
+  if (isIrreplaceable && (result !== 'no help' || (isStopped(off) && !isRepeat))) return true;
   // A replacement in the same slot needs the same capacity, and would give up the machine first.
   if (result === 'no capacity') return roleOf(off) !== 'worker' || hasVolume(zone, off);
   return result === 'worked' && isStopped(off);
@@ -201,7 +204,11 @@ function restoreOrWait(
     !hasVolume(zone, one) &&
     (!hasDisks(one) || (isDown(one) && !isWorthRestarting(zone, one, true)));
   const lost = suspects.filter(isLost);
-  if (shortfallOf(seen, lost, 'director') <= 0 || lost[0] !== off)
+  // A director that was still joining has no vote.
+  const joining = (seen.unproven ?? []).filter(
+    (machine) => roleOf({ machine }) === 'director' && !lost.some((one) => one.machine === machine),
+  );
+  if (shortfallOf(seen, lost, 'director') + joining.length <= 0 || lost[0] !== off)
     return { off, because: `${off.machine} is replaced once etcd has a quorum` };
   const isAllowed = seen.mayRestore === true && seen.lostDirector === off.instanceId;
   const isRepeated = memory.restoredAt !== undefined && now - Date.parse(memory.restoredAt) < DAY;

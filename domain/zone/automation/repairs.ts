@@ -66,8 +66,10 @@ export function decideRepairs(zone: ZoneNow): RepairDecision {
     ...(down.length === 0 ? dueRetirements(zone, retirements) : []),
   ];
   const wanted = next.filter(isRepair);
-  const readyAt = ({ off, doubt }: Repair): number =>
-    attemptsOf(memory, off)[doubt ? 'nextQuestionAt' : 'nextAt'];
+  const readyAt = ({ off, doubt, facts }: Repair): number => {
+    const { nextAt, nextQuestionAt, nextRetirementAt } = attemptsOf(memory, off);
+    return doubt ? nextQuestionAt : Math.max(nextAt, facts.isRetirement ? nextRetirementAt : 0);
+  };
   const start: Repair[] = [];
   for (const repair of wanted)
     if (readyAt(repair) <= now && hasRoom(repair, [...open, ...start])) start.push(repair);
