@@ -28,7 +28,12 @@ interface HolderState {
   readonly toldDuring?: string;
   /** Set once the holder has been asked to let a repair pass. */
   readonly wasAskedToLetPass?: true;
+  /** When the holder was first found closed. */
+  readonly closedAt?: number;
 }
+
+/** The API requests of a terminated holder have arrived or failed after this long. */
+const IN_FLIGHT_MS = 65_000;
 
 /** What an urgent request tells the lock manager about the holders. */
 export type HolderFindings = Record<'revokes' | 'passes', string[]>;
@@ -55,7 +60,16 @@ export async function passOrPreemptHolders(
     const handle = temporal.workflow.getHandle(workflowId);
     const send = (message: LockReply): Promise<void> => handle.signal(LOCK_MANAGER_MESSAGES.answer, message);
     try {
-      const status = (await handle.describe()).memo?.['explain'] as Explanation | undefined;
+      const described = await handle.describe();
+      // A holder stays listed after it has closed, and a later repair may have its workflow id by now.
+      const { firstRunId } = described.raw.workflowExecutionInfo ?? {};
+      if (described.status.name !== 'RUNNING' || (firstRunId && firstRunId !== holder.firstRunId)) {
+        const { closedAt = nowMs } = before;
+        seen[operation] = { ...before, closedAt };
+        if (request.repairs && nowMs - closedAt >= IN_FLIGHT_MS) found.passes.push(operation);
+        continue;
+      }
+      const status = described.memo?.['explain'] as Explanation | undefined;
       const repair = repairThatPasses(request, holder);
       if (repair && status && letsPass(status, repair, nowMs - before.since)) {
         found.passes.push(operation);
@@ -65,8 +79,8 @@ export async function passOrPreemptHolders(
         await send({ operation, kind: 'let pass', repair });
         seen[operation] = { ...before, wasAskedToLetPass: true };
       }
-      // A passing repair has a time limit, and is not to blame while an earlier holder keeps the request out.
-      if (isKeptOut && holder.isPassing) continue;
+      // A watch's repair has a time limit, and is not to blame while an earlier holder keeps another one out.
+      if (isKeptOut && holder.isPassing && interrupts === 'idle' && request.interrupts === 'idle') continue;
       isKeptOut ||= !mayPass(request, holder) || mustAgreeToPass(holder);
       const times = { waitedMs: nowMs - before.since, nowMs };
       if (!status || !shouldPreempt({ ...status, interrupts }, request, times, waits)) continue;

@@ -60,7 +60,7 @@ export const lockRequestSchema = participantSchema.extend({
       isNeeded: z.literal(true).optional(),
     })
     .optional(),
-  /** The lock holders that have agreed to wait while this repair runs. */
+  /** The lock holders that have agreed to wait while this repair runs, or have closed a while ago. */
   passes: z.array(z.string()).optional(),
 });
 export type LockRequest = z.output<typeof lockRequestSchema>;
@@ -222,10 +222,12 @@ function admitPassingRepair(
   { lives, at }: LockObservations,
 ): LockState | undefined {
   const hasEnded = ({ operation }: LockHolder): boolean => lives.get(operation) === 'ended';
-  const letsPass = (holder: LockHolder, request: LockRequest): boolean =>
-    lives.get(holder.operation) === 'at work' &&
-    mayPass(request, holder) &&
-    (!mustAgreeToPass(holder) || request.passes?.includes(holder.operation) === true);
+  const letsPass = (holder: LockHolder, request: LockRequest): boolean => {
+    const hasAgreed = request.passes?.includes(holder.operation) === true;
+    // A terminated holder of the whole zone stays listed for as long as another holder runs.
+    if (lives.get(holder.operation) !== 'at work') return hasAgreed && holder.turn === undefined;
+    return mayPass(request, holder) && (hasAgreed || !mustAgreeToPass(holder));
+  };
   const request = requests.find(
     (one) =>
       one.repairs &&

@@ -33,7 +33,7 @@ export const readHealthUnlessSilent = (
       { directors, limitMs: 0 },
       {
         scheduleToCloseTimeout: BORDER_ANSWERS_MS + machines * HEALTH_CHECK_MS_PER_MACHINE,
-        cancellationType: ActivityCancellationType.ABANDON,
+        cancellationType: ActivityCancellationType.TRY_CANCEL,
         summary: 'checking the health of the zone from a border',
       },
       zone,

@@ -34,8 +34,10 @@ type Input = ReplacementInput & { readonly healthTimeoutMs?: number | undefined 
 
 /** The least time for a new machine to boot and get its certificates and, for a border, to connect to Temporal. */
 const BOOT_MS = 10 * MINUTE;
-/** The least time for an API server to be ready once its machine has certificates. The machine's join agent gives up then too. */
+/** The least time for an API server to be ready once its machine has certificates. */
 const API_SERVER_MS = 5 * MINUTE;
+/** How often that time is extended while the machine's join agent has not given up. */
+const MAX_EXTENSIONS = 3;
 /** The time for each check of a border that has booted. A failed check of its router is retried twice. */
 const BORDER_CHECK_MS = 2 * MINUTE;
 
@@ -198,15 +200,20 @@ class Slot {
   }
 
   /** If the border's check fails, the machine's own report decides: a dead border must not cost a working director. */
-  async #waitForDirector({ machine, steps }: JoinPlan, made: StepOutputs): Promise<void> {
+  async #waitForDirector(
+    join: JoinPlan,
+    made: StepOutputs,
+    extensions: readonly number[] = [],
+  ): Promise<void> {
     const { zone, healthTimeoutMs = 0 } = this.#input;
+    const { machine, steps } = join;
     const { name, privateIp } = machine;
     try {
       await this.#operation.waitOrThrow['apiserver.ready'](
         { address: privateIp },
         {
           what: `the API server of ${name} to be ready`,
-          giveUpMs: Math.max(API_SERVER_MS, healthTimeoutMs),
+          giveUpMs: extensions.at(-1) ?? Math.max(API_SERVER_MS, healthTimeoutMs),
           then: 'the operation fails, and the director gets its previous settings',
           zone,
         },
@@ -215,10 +222,17 @@ class Slot {
       if (!(error instanceof TemporalFailure) || isCancellation(error)) throw error;
       const planned = steps.find(({ step }) => step === certificatesStep(name))?.plan;
       const { roleId, storePrefix = '' } = resolveOutputs(planned, made) as PlanOf<'machine-certificates'>;
-      const { isReady, detail = reasonOf(error) } = await this.#operation.read['machine.report'](
+      const {
+        isReady,
+        needsMs,
+        detail = reasonOf(error),
+      } = await this.#operation.read['machine.report'](
         { roleId, storePrefix, instanceId: requireOutput(made, instanceStep(name)) },
         `reading the join report of ${name}`,
       );
+      // A newer etcd may have upgraded the data by now, and the previous image could then not read it.
+      if (needsMs && extensions.length < MAX_EXTENSIONS)
+        return this.#waitForDirector(join, made, [...extensions, needsMs]);
       if (!isReady)
         throw ApplicationFailure.nonRetryable(`The new ${name} did not come up: ${detail}`, 'GateFailed');
     }

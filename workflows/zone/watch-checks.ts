@@ -72,7 +72,7 @@ const pollFromBorder = (
   { zone }: Place,
   { directors = [], machines }: MachineStates,
   known: string | undefined,
-  isInDoubt: boolean,
+  { isInDoubt, isWholeZone }: { readonly isInDoubt: boolean; readonly isWholeZone: boolean },
 ): Promise<ClusterHealth> => {
   const limitMs = isInDoubt ? POLL_MS.clusterInDoubt : POLL_MS.cluster;
   const startToCloseTimeout =
@@ -83,7 +83,8 @@ const pollFromBorder = (
       scheduleToStartTimeout: MINUTE,
       startToCloseTimeout,
       ...(isInDoubt && { scheduleToCloseTimeout: startToCloseTimeout }),
-      cancellationType: ActivityCancellationType.ABANDON,
+      // If an abandoned activity times out, Temporal's SDK fails every later workflow task. Only older runs abandon it.
+      cancellationType: ActivityCancellationType[isWholeZone ? 'TRY_CANCEL' : 'ABANDON'],
       retry: { maximumAttempts: 5 },
       summary: 'checking the health of the zone',
     },
@@ -193,9 +194,10 @@ export class ZoneMonitor {
     const isInDoubt =
       this.#isWholeZone && [seen.off, seen.impaired, seen.unproven].some((some) => some?.length);
     for (let known: string | undefined, failures = 0; ;) {
-      const health: ClusterHealth | string = await pollFromBorder(this.#place, seen, known, isInDoubt).catch(
-        activityFailureReason,
-      );
+      const health: ClusterHealth | string = await pollFromBorder(this.#place, seen, known, {
+        isInDoubt,
+        isWholeZone: this.#isWholeZone,
+      }).catch(activityFailureReason);
       [this.cluster, this.#isNew] = [health, true];
       if (typeof health === 'object') this.#noteSilent(health);
       known = typeof health === 'string' ? undefined : zoneHealthFingerprint(health);

@@ -29,11 +29,11 @@ const NOT_READY = {
   detail: 'kube-apiserver exits with: unrecognized feature gate: Nonsense',
 };
 /** The API servers of the first machines never answer. Each machine's report is read once, after its wait has run out. */
-function failingLaunches(count) {
+function failingLaunches(count, report = NOT_READY) {
   let reports = 0;
   return {
     'apiserver.ready': () => (reports < count ? fails('NotYet') : DEFAULT_REPLY),
-    'machine.report': () => ((reports += 1), NOT_READY),
+    'machine.report': () => ((reports += 1), report),
   };
 }
 
@@ -79,6 +79,13 @@ decisionTable({ type: 'UpdateZone', world, input: { spec, imageId }, isAlone: tr
     ...goesBack(),
     when: 'its API server does not start, and the update asks nothing',
     message: new RegExp(`^The new director-0 did not come up: ${NOT_READY.detail}.*${WENT_BACK.source}`),
+  },
+  {
+    when: 'a long trial of a newer etcd delays its API server, and the machine is kept',
+    answers: failingLaunches(1, { isReady: false, needsMs: 240_000 }),
+    then: 'done',
+    left: ['folder'],
+    check: ({ cloud }) => assert.deepEqual(cloud.world.manifest.spec, spec),
   },
   { ...goesBack(), when: 'the user aborts while it does not start', aborted: 'apiserver.ready' },
   { ...goesBack(), when: 'the user aborts while the update goes back', aborted: 'machine.report' },

@@ -176,6 +176,8 @@ export class Activity {
   #close(event: string, result): void {
     this.#waiting?.stop();
     if (!this.#run.activities.delete(this.#command.seq)) return;
+    if (result.failed && this.#isResolved && !this.#isCancelRequested)
+      throw new Error(`The SDK cannot go on after the abandoned ${this.#command.activityType} has failed`);
     if (this.#environment) this.#run.record('activityTaskStarted');
     this.#run.record(event, result.completed ?? result.failed);
     this.#resolve(result);

@@ -4,6 +4,7 @@
  */
 import { mock } from 'node:test';
 import { Context } from '@temporalio/activity';
+import { TerminatedFailure } from '@temporalio/client';
 import { asActivity } from '../../../activities/runtime/failures.ts';
 import { DAY, HOUR, MINUTE } from '../../../domain/durations.ts';
 import { ZonewrightError } from '../../../domain/errors.ts';
@@ -19,7 +20,7 @@ import { servicesOf, withServices } from '../decisions/running-services.ts';
 import { activityQueues } from '../decisions/scripted-worker.ts';
 import { activeZone } from '../decisions/zones.ts';
 import { Unanswered } from '../simulator/activity.ts';
-import { fromFailure, fromPayload, toPayload } from '../simulator/payloads.ts';
+import { fromFailure, fromPayload, toFailure, toPayload } from '../simulator/payloads.ts';
 import { loadWorkflows } from '../simulator/sdk-internals.ts';
 import { Simulator } from '../simulator/simulator.ts';
 import { Cluster } from './cluster.ts';
@@ -293,6 +294,16 @@ class Days {
     }
   }
 
+  /** Does what the button in the Temporal UI does, to a repair or to a user's change of machines. */
+  #terminate(nth) {
+    const open = this.simulator.runs.filter(
+      ({ isOpen, info }) => isOpen && /^(NodeReplace|UpdateZone)$/.test(info.workflowType),
+    );
+    const run = open[nth % open.length];
+    run?.close('TERMINATED', 'workflowExecutionTerminated', {});
+    run?.outcome.resolve({ failure: toFailure(new TerminatedFailure('terminated')) });
+  }
+
   #strike(fault) {
     const { ec2 } = this;
     const { kind, lasts, role, nth = 0, place, leavesStopped, days } = fault;
@@ -330,13 +341,14 @@ class Days {
         clock.frozenUntil = Math.max(clock.frozenUntil, this.now + lasts * MINUTE);
         lasting(() => {});
       },
+      'a user terminates an operation': () => this.#terminate(nth),
       'a bad image': () => ((ec2.badRole ??= role), this.#operate('bad update', 0, BAD_IMAGE)),
     };
     this.judge.disturbed();
     if (kind in wide)
       return (
         this.log(
-          `** ${kind} (${kind === 'a bad image' ? (ec2.badRole ?? role) : `${lasts} minutes, place ${place}`})`,
+          `** ${kind} (${kind === 'a bad image' ? (ec2.badRole ?? role) : `${lasts ?? 0} minutes, place ${place ?? 0}`})`,
         ),
         wide[kind]()
       );

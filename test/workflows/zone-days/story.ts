@@ -92,5 +92,13 @@ export function drawStory(seed) {
     operation: { kind: pick(OPERATIONS), at: start + between(-3, 6) },
     faults: Array.from({ length: pick([2, 3]) }, (_, at) => drawFault(start + 5, at === 0)),
   });
-  return { seed, zone, episodes: [drawEpisode(10), drawEpisode(pick([240, 1_560]))] };
+  const episodes = [drawEpisode(10), drawEpisode(pick([240, 1_560]))];
+  for (const { faults } of episodes)
+    if (random() < 0.25)
+      faults.push({
+        kind: 'a user terminates an operation',
+        at: faults[0].at + between(5, 9),
+        nth: pick([0, 1]),
+      });
+  return { seed, zone, episodes };
 }
