@@ -38,7 +38,7 @@ const QUICK_REPAIR_ATTEMPTS = 3;
 export const lockRequestMutations = (
   { s3 }: Pick<WorkerAwsClients, 's3'>,
   temporal: Client,
-  { pollMs, bucket }: { readonly pollMs: number; readonly bucket: string },
+  { pollMs, bucket, quietMs }: { readonly pollMs: number; readonly bucket: string; readonly quietMs: number },
   urgentWaits?: UrgentWaits,
 ) => ({
   ...scaleUpMutations({ s3 }, temporal, { pollMs, bucket }),
@@ -54,7 +54,13 @@ export const lockRequestMutations = (
         await notifyHolderChange(temporal, request, requestStatus);
     } else {
       const holding = await rejectStaleOperation({ s3 }, temporal, bucket, request);
-      const { revokes, passes } = await passOrPreemptHolders(temporal, holding, request, urgentWaits);
+      const { revokes, passes } = await passOrPreemptHolders(
+        temporal,
+        holding,
+        request,
+        quietMs,
+        urgentWaits,
+      );
       // The lock manager does not notice by itself that a holder has begun to allow scale-ups.
       const mayShareLease = request.isScaleUp && holderAllowingScaleUps(holding.holders);
       const news = { ...(revokes.length > 0 && { revokes }), ...(passes.length > 0 && { passes }) };

@@ -32,17 +32,19 @@ interface HolderState {
   readonly closedAt?: number;
 }
 
-/** The API requests of a terminated holder have arrived or failed after this long. */
-const IN_FLIGHT_MS = 65_000;
-
 /** What an urgent request tells the lock manager about the holders. */
 export type HolderFindings = Record<'revokes' | 'passes', string[]>;
 
-/** Asks the lock holders to let a repair pass, and signals the holders that an urgent request preempts. */
+/**
+ * Asks the lock holders to let a repair pass, and signals the holders that an urgent request preempts.
+ *
+ * @param quietMs how long the API requests of a terminated holder may be in flight
+ */
 export async function passOrPreemptHolders(
   temporal: Client,
   holding: LockState,
   request: LockRequest,
+  quietMs: number,
   waits: UrgentWaits = URGENT_WAITS,
 ): Promise<HolderFindings> {
   const found: HolderFindings = { revokes: [], passes: [] };
@@ -66,7 +68,7 @@ export async function passOrPreemptHolders(
       if (described.status.name !== 'RUNNING' || (firstRunId && firstRunId !== holder.firstRunId)) {
         const { closedAt = nowMs } = before;
         seen[operation] = { ...before, closedAt };
-        if (request.repairs && nowMs - closedAt >= IN_FLIGHT_MS) found.passes.push(operation);
+        if (request.repairs && nowMs - closedAt >= quietMs) found.passes.push(operation);
         continue;
       }
       const status = described.memo?.['explain'] as Explanation | undefined;

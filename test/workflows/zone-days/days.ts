@@ -299,7 +299,11 @@ class Days {
     const open = this.simulator.runs.filter(
       ({ isOpen, info }) => isOpen && /^(NodeReplace|UpdateZone)$/.test(info.workflowType),
     );
-    const run = open[nth % open.length];
+    // To terminate a request for an approval would be an answer.
+    const working = open.filter(
+      ({ memo }) => !(memo.explain && fromPayload(memo.explain).question?.id.startsWith('approve-')),
+    );
+    const run = working[nth % working.length];
     run?.close('TERMINATED', 'workflowExecutionTerminated', {});
     run?.outcome.resolve({ failure: toFailure(new TerminatedFailure('terminated')) });
   }
