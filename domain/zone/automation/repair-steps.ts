@@ -108,6 +108,13 @@ function stepFor(zone: ZoneNow, off: DownMachine, facts: AutomaticRepair): Repai
   if (off.state === VACANT_STATE) return { off, step: 'rejoin', facts };
   if (off.state === UNREGISTERED_STATE)
     return { off, step: 'register', facts: { ...facts, onlyRegisters: true } };
+  if (off.state === NEVER_CAME_UP_STATE && !facts.isNeeded)
+    return {
+      off,
+      step: 'replace',
+      doubt: 'an operation may still be waiting for it, or have kept it for you',
+      facts,
+    };
   const outage = outageReason({ ...zone.seen, off: zone.suspects });
   // The cause may be the network or a setting. Pods then still serve, and would not come back from a restart.
   const doubt = off.state === UNRESPONSIVE_STATE && !off.witnesses?.includes('EC2') ? outage : undefined;

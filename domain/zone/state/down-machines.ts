@@ -11,7 +11,7 @@ import {
 } from './health.ts';
 import { UNRESPONSIVE_STATE, type DownMachine, type MachineStates } from './witnesses.ts';
 
-/** A new machine that has never passed its health check, in a role that has no other. */
+/** A new machine that has no certificates, or that has never passed its health check in a role that has no other. */
 export const NEVER_CAME_UP_STATE = 'not up since its launch';
 export const NOT_BACK_STATE = 'not back since its restart';
 /** A new border routes nothing until it is in service discovery. */
@@ -59,11 +59,16 @@ export function findSuspects(
   health: ClusterHealth | undefined,
   restarted: readonly string[] = [],
 ): Suspect[] {
-  const { off, names = {}, soleRepairs = {}, unproven = [], unregistered = [] } = seen;
+  const { off, names = {}, soleRepairs = {}, unproven = [], unregistered = [], uncertified = [] } = seen;
   const running = Object.entries(names).filter(([id]) => !off.some(({ instanceId }) => instanceId === id));
   const reported = running.flatMap(([instanceId, machine]): Suspect[] => {
     const mayHaveFailed = restarted.includes(instanceId) || unproven.includes(machine);
     const witnesses = witnessesOf({ instanceId, machine }, seen, health, mayHaveFailed);
+    // The zone manifest may have missed the certificates. A director then works, but a border is not registered.
+    if (uncertified.includes(machine) && (witnesses.length > 0 || roleOf({ machine }) === 'border'))
+      return [
+        { machine, instanceId, state: NEVER_CAME_UP_STATE, ...(witnesses.length > 0 && { witnesses }) },
+      ];
     if (witnesses.length > 0)
       return [
         {

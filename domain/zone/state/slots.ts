@@ -44,7 +44,7 @@ export function slotsOf(manifest: ZoneManifest): Slot[] {
 /** What the zone watch needs to know from the zone manifest, apart from the slots. */
 export function slotFactsOf(
   manifest: ZoneManifest,
-): Pick<MachineStates, 'withVolume' | 'unproven' | 'unregistered' | 'mayRestore' | 'window'> {
+): Pick<MachineStates, 'withVolume' | 'unproven' | 'unregistered' | 'uncertified' | 'mayRestore' | 'window'> {
   const entries = entriesByStep(manifest);
   const exists = (step: string): boolean => entries.get(step)?.ref !== undefined;
   const launched = machineNames(manifest).filter((machine) => exists(instanceStep(machine)));
@@ -55,10 +55,14 @@ export function slotFactsOf(
       entry?.ref && !entry.former && instanceId === entries.get(instanceStep(machine))?.ref?.id;
     return entry !== undefined && !isCurrent && exists(certificatesStep(machine));
   };
+  const unproven = launched.filter((machine) => manifest.unprovenSlots?.[machine] !== undefined);
   const { restore, window } = manifest.spec.selfReplace ?? {};
   return {
     withVolume: machineNames(manifest).filter((machine) => volumeSteps(machine).some(exists)),
-    unproven: launched.filter((machine) => manifest.unprovenSlots?.[machine] !== undefined),
+    unproven,
+    uncertified: unproven.filter(
+      (machine) => !machine.startsWith('worker-') && !exists(certificatesStep(machine)),
+    ),
     unregistered: launched.filter((machine) => machine.startsWith('border-') && isUnregistered(machine)),
     ...(restore && { mayRestore: true }),
     ...(window !== undefined && { window }),

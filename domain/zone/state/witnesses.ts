@@ -62,6 +62,8 @@ export interface MachineStates {
   readonly unproven?: readonly string[];
   /** The names of the borders whose new machine is not in service discovery. */
   readonly unregistered?: readonly string[];
+  /** The new borders and directors that have no certificates. They get none once their operation has ended. */
+  readonly uncertified?: readonly string[];
   /** The zone file's `selfReplace.restore` and `selfReplace.window`. */
   readonly mayRestore?: true;
   readonly window?: string;

@@ -140,6 +140,7 @@ export class Judge {
           ? { said }
           : {
               endedAt: new Date(ended.get(run)).toISOString(),
+              ...(run.status === 'TERMINATED' && { state: 'terminated' }),
               ...(said.state === 'failed' && { failure: said.headline }),
             };
         return { ...said, id, type, operation: `${id}.${firstExecutionRunId}`, ...end };
@@ -219,7 +220,7 @@ export class Judge {
     if (
       this.#awaitsAnswer() ||
       this.#wasNotified(this.#days.now - HOUR, ({ text }) =>
-        /asks.*something else is wrong|^UpdateZone of zone03 asks/.test(text),
+        /asks.*(something else is wrong|may still be waiting for it)|^UpdateZone of zone03 asks/.test(text),
       )
     )
       return;
