@@ -35,6 +35,7 @@ import {
 } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import { deploymentOfPod, findDeploymentsToRestart } from '../cloud/kubernetes/sole-pods.ts';
 import { findSurgePodCandidates } from '../service/surge-pod-sets.ts';
+import { dataOfAbsentPods } from './absent-pods.ts';
 
 export interface NodeDescription extends NodeDrainSummary {
   /** UID of the Node object. Absent if the instance has no node. */
@@ -54,11 +55,12 @@ export const nodeQueries = (access: KubernetesAccess) => {
     'node.look': asActivity(
       'describe the node',
       async (plan: PlannedNodeIdentity): Promise<NodeDescription> => {
-        const [node, pods, budgets, volumes] = await Promise.all([
+        const [node, pods, budgets, volumes, absent] = await Promise.all([
           readNodeOfInstance(access, plan, signalOf()),
           listPodsOnNode(cluster(), plan.node),
           listDisruptionBudgets(cluster()),
           cluster().core.listPersistentVolume(),
+          dataOfAbsentPods(cluster()),
         ]);
         const stored = dataStoredOnNode(plan.node, pods, volumes.items);
         const restarts = await findDeploymentsToRestart(
@@ -81,7 +83,10 @@ export const nodeQueries = (access: KubernetesAccess) => {
           ),
           ...(restarts.length > 0 && { restarts }),
           ...(summary.services.length > 0 && { standIns: await expectedSurgePods(cluster(), pods, budgets) }),
-          ...(stored.length > 0 && { stored, data: dataHeldByNode(plan.node, pods, volumes.items) }),
+          ...(stored.length > 0 && { stored }),
+          ...(stored.length + absent.length > 0 && {
+            data: [...dataHeldByNode(plan.node, pods, volumes.items), ...absent],
+          }),
         };
       },
     ),

@@ -149,6 +149,28 @@ suite('draining a node', () => {
     assert.deepEqual(await taints(), others);
   });
 
+  test('counts the host path of a pod that is on no node, or that a Deployment lacks, as data', async () => {
+    const spec = {
+      volumes: [{ name: 'db', hostPath: { path: '/data/db' } }],
+      containers: [{ name: 'db', image: 'db', volumeMounts: [{ name: 'db', mountPath: '/db' }] }],
+    };
+    const [metadata, labels] = [{ name: 'db' }, { app: 'db' }];
+    const held = async () =>
+      (await inActivity(() => checks()['node.look'](plan))).data?.map(({ what }) => what);
+    const expected = ['host path /data/db of default/db (its pod is on no node)'];
+    await api().core.createNamespacedPod({ namespace, body: { metadata, spec } });
+    assert.deepEqual(await held(), expected);
+    await api().core.deleteNamespacedPod({ namespace, name: 'db', gracePeriodSeconds: 0 });
+    const template = { metadata: { labels }, spec };
+    await api().apps.createNamespacedDeployment({
+      namespace,
+      body: { metadata, spec: { selector: { matchLabels: labels }, template } },
+    });
+    assert.deepEqual(await held(), expected);
+    await api().apps.deleteNamespacedDeployment({ namespace, name: 'db' });
+    assert.equal(await held(), undefined);
+  });
+
   const drain = (changes: Partial<DrainInput> = {}, { age = 0, as = plane.access.kubernetes } = {}) =>
     inActivity(
       () =>

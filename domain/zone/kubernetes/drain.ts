@@ -32,7 +32,7 @@ export interface NodeDrainSummary {
   readonly emptied: readonly string[];
   /** Local PersistentVolumes and writable host paths. Absent if there are none, or the border is older than 0.4.0. */
   readonly stored?: readonly string[];
-  /** The part of `stored` that keeps a watch from deleting the node. Absent without `stored`, or if the border is older than 0.7.0. */
+  /** What keeps a watch from deleting the node. Absent if nothing is stored, or if the border is older than 0.7.0. */
   readonly data?: readonly NodeData[];
   /** Services that have instances among the evicted pods. */
   readonly services: readonly string[];
