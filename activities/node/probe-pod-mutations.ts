@@ -14,6 +14,16 @@ export interface ProbePodCheck extends ProbePod {
   readonly namespace?: string;
   /** Additional DNS names that the pod must be able to resolve, e.g. public ones. */
   readonly names?: readonly string[];
+  /** Skips the check if an admission webhook does not answer. Its own pod may be waiting for this node. */
+  readonly unlessWebhookIsDown?: true;
+}
+
+export interface ProbePodResult {
+  readonly pod: string;
+  readonly node: string;
+  readonly address: string;
+  /** Set if no pod has run. */
+  readonly skippedBecause?: string;
 }
 
 const PORT = 8080;
@@ -26,12 +36,20 @@ export const probePodMutations = (access: KubernetesAccess, port = PORT) => ({
    * Tests the pod network and cluster DNS: starts a pod that serves a nonce, fetches the nonce, and has the pod resolve
    * some names. Retries reuse the pod, which runs until `pod.remove` or for at most an hour.
    */
-  'pod.answers': asActivity('check the probe pod', async (check: ProbePodCheck) => {
+  'pod.answers': asActivity('check the probe pod', async (check: ProbePodCheck): Promise<ProbePodResult> => {
     const signal = Context.current().cancellationSignal;
     const { core } = connectKubernetes(access, signal);
     const namespace = check.namespace ?? 'default';
     const nonce = nonceOf(check.name);
-    const pod = await runningPod(core, check, namespace, nonce, port);
+    let pod: V1Pod;
+    try {
+      pod = await runningPod(core, check, namespace, nonce, port);
+    } catch (error) {
+      const [skippedBecause] = /failed calling webhook "[^"]+"/.exec(reasonOf(error)) ?? [];
+      if (check.unlessWebhookIsDown && skippedBecause)
+        return { pod: check.name, node: '', address: '', skippedBecause };
+      throw error;
+    }
     const answer = await fetchFromPod(pod, port, '', signal);
     if (answer.trim() !== nonce) {
       throw new ZonewrightError(

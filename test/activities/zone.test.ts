@@ -14,6 +14,7 @@ import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { nodeAdmissionHandler } from '../../activities/node/node-handlers.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
 import { startControlPlane, type ControlPlane } from './control-plane.ts';
+import { createKubernetesObjectClient } from '../../activities/cloud/kubernetes/objects-api.ts';
 import { handlerRunner, inActivity, SETTINGS, uniqueOwner, retryActivity } from './run-handler.ts';
 import { labelsForTaints, taintText } from '../../domain/machines/taints.ts';
 import { generationLabels } from '../../domain/services/kubernetes/objects.ts';
@@ -179,6 +180,38 @@ suite("activities of a zone's Temporal worker", () => {
       await assert.rejects(probe(), { type: 'NotYet' });
     } finally {
       server.close();
+    }
+  });
+
+  test('names a webhook that keeps the probe pod out, and skips the pod for a watch', async () => {
+    const objects = createKubernetesObjectClient(plane.access.kubernetes, new AbortController().signal);
+    const hook = {
+      apiVersion: 'admissionregistration.k8s.io/v1',
+      kind: 'ValidatingWebhookConfiguration',
+      metadata: { name: 'policy' },
+      webhooks: [
+        {
+          name: 'policy.example.com',
+          admissionReviewVersions: ['v1'],
+          sideEffects: 'None',
+          clientConfig: { service: { name: 'policy', namespace: 'default' } },
+          rules: [{ apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['pods'] }],
+        },
+      ],
+    };
+    const check = probePodMutations(plane.access.kubernetes);
+    const probe = (name, more) => inActivity(() => check['pod.answers']({ name, ...more }));
+    await objects.create(hook);
+    try {
+      let nth = 0;
+      const skipped = await retryActivity(() => probe(`hooked-${nth++}`, { unlessWebhookIsDown: true }));
+      assert.equal(skipped.skippedBecause, 'failed calling webhook "policy.example.com"');
+      await assert.rejects(
+        probe('hooked'),
+        ({ message, cause }) => message.includes('policy.example.com') && !cause,
+      );
+    } finally {
+      await objects.remove({ ...hook, name: 'policy' });
     }
   });
 

@@ -19,7 +19,7 @@ async function assertHolds(story) {
 }
 
 /** Each of these has found a fault of its own in the watch or in the lock. */
-const TELLING = chosen || isExhaustive ? [] : [76, 83, 226, 389, 536, 555, 782, 879];
+const TELLING = chosen || isExhaustive ? [] : [76, 83, 226, 389, 536, 555, 782, 819, 879];
 
 for (const number of new Set([...numbers, ...TELLING]))
   test(`story ${number} keeps the rules`, async () => {

@@ -45,8 +45,8 @@ export function fromKubernetesError(action: string, error: unknown): ZonewrightE
   if (status === 409) return new NotYet(text, 500, details);
   // In a new zone, the operators' role bindings appear shortly after the API server starts responding.
   if (status === 403) return new NotYet(text, 1_000, details);
-  if (status === 429 || status >= 500)
-    return new ZonewrightError('CloudUnavailable', text, { details, cause: error });
+  // No cause: with the response's body and headers, Temporal would drop the failure of a retried attempt for its size.
+  if (status === 429 || status >= 500) return new ZonewrightError('CloudUnavailable', text, { details });
   return new ZonewrightError('CloudRefused', text, { details, cause: error });
 }
 

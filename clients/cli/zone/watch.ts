@@ -28,7 +28,7 @@ export function addWatchCommand(zone: CliCommand): void {
       3,
     )
     .option('--end', 'turn automatic replacement off')
-    .description('automatically replace machines that are stopped or terminated')
+    .description('automatically restart or replace machines that are down')
     .example('zone watch zone03 --after 10m')
     .example('zone watch zone03 --end', 'Turn it off')
     .action(commandAction(watch));

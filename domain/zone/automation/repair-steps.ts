@@ -74,12 +74,16 @@ function lastRestart({ memory, now }: ZoneNow, off: DownMachine): Attempts['rest
 export function nextRepairStep(zone: ZoneNow, off: DownMachine): Repair | Wait {
   const role = roleOf(off);
   const shortfall = shortfallOf(zone.seen, zone.suspects, role);
+  // A node that has not finished its join runs no pod, and after a terminate it never will.
+  const joining = (role === 'worker' ? (zone.seen.unadmitted ?? []) : []).filter(
+    (machine) => !zone.suspects.some((one) => one.machine === machine && isDown(one)),
+  );
   const { shortages, misses } = attemptsOf(zone.memory, off);
   const facts: AutomaticRepair = {
     afterMs: zone.rules.afterMs,
     shortages,
     misses,
-    ...((shortfall > 0 || (role === 'director' && !hasApi(zone))) && { isNeeded: true }),
+    ...((shortfall + joining.length > 0 || (role === 'director' && !hasApi(zone))) && { isNeeded: true }),
     ...(shortfall > 1 && { isUnchecked: true }),
     ...(off.state === NOT_BACK_STATE && { wasRestarted: true }),
   };

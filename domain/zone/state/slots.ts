@@ -1,7 +1,12 @@
 /** The machines that a zone should have according to its zone manifest, and what is missing from each. */
 import { isExternalHostId } from '../../hosts.ts';
 import { selectorForMachineResources } from '../layout/machine-names.ts';
-import { certificatesStep, discoveryMemberStepId, instanceStep } from '../steps/machine-steps.ts';
+import {
+  certificatesStep,
+  discoveryMemberStepId,
+  instanceStep,
+  nodeAdmissionStepId,
+} from '../steps/machine-steps.ts';
 import { dataVolumeStep, etcdVolumeStep } from '../steps/slot-steps.ts';
 import { machinesInRole } from './control-plane.ts';
 import { NO_INSTANCE_STATE, VACANT_STATE, type MachineStates } from './witnesses.ts';
@@ -44,7 +49,10 @@ export function slotsOf(manifest: ZoneManifest): Slot[] {
 /** What the zone watch needs to know from the zone manifest, apart from the slots. */
 export function slotFactsOf(
   manifest: ZoneManifest,
-): Pick<MachineStates, 'withVolume' | 'unproven' | 'unregistered' | 'uncertified' | 'mayRestore' | 'window'> {
+): Pick<
+  MachineStates,
+  'withVolume' | 'unproven' | 'unregistered' | 'uncertified' | 'unadmitted' | 'mayRestore' | 'window'
+> {
   const entries = entriesByStep(manifest);
   const exists = (step: string): boolean => entries.get(step)?.ref !== undefined;
   const launched = machineNames(manifest).filter((machine) => exists(instanceStep(machine)));
@@ -60,6 +68,9 @@ export function slotFactsOf(
   return {
     withVolume: machineNames(manifest).filter((machine) => volumeSteps(machine).some(exists)),
     unproven,
+    unadmitted: launched.filter(
+      (machine) => machine.startsWith('worker-') && !exists(nodeAdmissionStepId(machine)),
+    ),
     uncertified: unproven.filter(
       (machine) => !machine.startsWith('worker-') && !exists(certificatesStep(machine)),
     ),

@@ -64,6 +64,8 @@ export interface MachineStates {
   readonly unregistered?: readonly string[];
   /** The new borders and directors that have no certificates. They get none once their operation has ended. */
   readonly uncertified?: readonly string[];
+  /** The worker nodes whose join has not made them schedulable. */
+  readonly unadmitted?: readonly string[];
   /** The zone file's `selfReplace.restore` and `selfReplace.window`. */
   readonly mayRestore?: true;
   readonly window?: string;

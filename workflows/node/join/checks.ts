@@ -1,5 +1,6 @@
 /** The checks of a join, which differ by the machine's role. */
 import { MINUTE } from '../../../domain/durations.ts';
+import { isStartedByZoneWatch } from '../../../domain/operations/definition.ts';
 import type { NodeJoinResult } from '../../../domain/operations/node.ts';
 import { nodeName } from '../../../domain/pki/facts.ts';
 import { requireOutput } from '../../../domain/plan.ts';
@@ -87,9 +88,12 @@ async function checkWorkerNodeHealth(
       });
   });
   const answered = await wait['pod.answers'](
-    { ...probe, node },
+    { ...probe, node, ...(isStartedByZoneWatch(operation.input.actor) && { unlessWebhookIsDown: true }) },
     { what: `a pod on ${machine.name} to answer`, zone },
   );
   await operation.mutate['pod.remove'](probe, 'deleting the test pod', zone);
-  return answered;
+  if (answered.skippedBecause === undefined) return answered;
+  const summary = `skipped the test pod on ${machine.name}: ${answered.skippedBecause}`;
+  operation.status.step(`machines/${machine.name}/test-pod`, { state: 'done', summary });
+  return undefined;
 }
