@@ -55,13 +55,13 @@ export const nodeQueries = (access: KubernetesAccess) => {
     'node.look': asActivity(
       'describe the node',
       async (plan: PlannedNodeIdentity): Promise<NodeDescription> => {
-        const [node, pods, budgets, volumes, absent] = await Promise.all([
+        const [node, pods, budgets, volumes] = await Promise.all([
           readNodeOfInstance(access, plan, signalOf()),
           listPodsOnNode(cluster(), plan.node),
           listDisruptionBudgets(cluster()),
           cluster().core.listPersistentVolume(),
-          dataOfAbsentPods(cluster()),
         ]);
+        const absent = await dataOfAbsentPods(cluster(), node);
         const stored = dataStoredOnNode(plan.node, pods, volumes.items);
         const restarts = await findDeploymentsToRestart(
           cluster(),

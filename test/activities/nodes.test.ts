@@ -167,8 +167,10 @@ suite('draining a node', () => {
       body: { metadata, spec: { selector: { matchLabels: labels }, template } },
     });
     assert.deepEqual(await held(), expected);
-    await api().apps.deleteNamespacedDeployment({ namespace, name: 'db' });
+    const body = { spec: { template: { spec: { nodeSelector: { pool: 'other' } } } } };
+    await api().apps.patchNamespacedDeployment({ namespace, name: 'db', body });
     assert.equal(await held(), undefined);
+    await api().apps.deleteNamespacedDeployment({ namespace, name: 'db' });
   });
 
   const drain = (changes: Partial<DrainInput> = {}, { age = 0, as = plane.access.kubernetes } = {}) =>

@@ -2,7 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MINUTE } from '../../domain/durations.ts';
 import { findSuspectsWithFacts } from '../../domain/zone/automation/lasting-facts.ts';
-import { isDown, SUPERSEDED_STATE } from '../../domain/zone/state/down-machines.ts';
+import {
+  findSuspects,
+  isDown,
+  NEVER_CAME_UP_STATE,
+  SUPERSEDED_STATE,
+} from '../../domain/zone/state/down-machines.ts';
 import { componentHealthFromProblems } from '../../domain/zone/state/health.ts';
 
 const HEALTHY = {
@@ -32,4 +37,15 @@ test('a director that a restore has stopped is left alone while no border answer
   assert.equal(suspectsAfter(10, seen)[0].state, SUPERSEDED_STATE);
   // A health report from just before the director has stopped proves nothing.
   assert.equal(suspectsAfter(2, seen)[0].state, 'stopped');
+});
+
+test('a director that is joining makes no stopped director look as if a restore had stopped it', () => {
+  const names = Object.fromEntries([0, 1, 2, 3].map((nth) => [`i-${nth}`, `director-${nth}`]));
+  const off = [{ machine: 'director-0', instanceId: 'i-0', state: 'stopped' }];
+  const seen = { off, names, unproven: ['director-3'], uncertified: ['director-3'] };
+  const suspects = findSuspects(seen, { ...HEALTHY, silent: { border: ['i-3'] } });
+  assert.deepEqual(
+    suspects.map(({ state }) => state),
+    ['stopped', NEVER_CAME_UP_STATE],
+  );
 });

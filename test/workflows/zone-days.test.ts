@@ -114,3 +114,14 @@ test('nodes that a wide outage has left stopped are started as soon as EC2 has c
   const minutes = timeline.filter((line) => / (starts|launches) worker/.test(line)).map(Number.parseFloat);
   assert.ok(minutes.length === 4 && minutes[0] < 40, timeline.join('\n'));
 });
+
+test('beyond the daily limit, a needed node without capacity is asked about, and started once that works', async () => {
+  const shortage = { kind: 'no capacity', at: 29, lasts: 40 };
+  const faults = [fault('border-0', 'is lost'), shortage, fault('worker-0', 'is stopped', 30)];
+  const { timeline, count } = await story({ selfReplace: { most: 1 } }, faults);
+  assert.ok(count(/asks: .*replaced within a day/) > 0);
+  assert.ok(
+    Number.parseFloat(timeline.find((line) => / starts worker-0/.test(line))) < 85,
+    timeline.join('\n'),
+  );
+});

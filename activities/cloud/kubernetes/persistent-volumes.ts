@@ -85,7 +85,7 @@ export function isDisposable({ metadata }: V1Pod, volume: string): boolean {
   return all === 'true' || some.split(',').some((one) => one.trim() === volume);
 }
 
-/** The data that keeps every watch from deleting a node. What a data volume would not hold comes first. */
+/** The data that keeps every watch from deleting a node. */
 export function dataHeldByNode(
   node: string,
   pods: readonly V1Pod[],
@@ -99,12 +99,16 @@ export function dataHeldByNode(
       .filter(({ volume, path }) => !isDisposable(pod, volume) && isDataPath(path, isDaemon === true))
       .map(({ what, path }) => nodeDataAt(what, path));
   });
-  return [...localVolumesOf(node, volumes), ...paths]
-    .toSorted((a, b) => Number(a.isOnDataVolume ?? false) - Number(b.isOnDataVolume ?? false))
-    .slice(0, MAX_LISTED_DATA);
+  return shortenNodeData([...localVolumesOf(node, volumes), ...paths]);
 }
 
 const MAX_LISTED_DATA = 20;
+
+/** What a data volume would not hold comes first. */
+export const shortenNodeData = (data: readonly NodeData[]): NodeData[] =>
+  data
+    .toSorted((a, b) => Number(a.isOnDataVolume ?? false) - Number(b.isOnDataVolume ?? false))
+    .slice(0, MAX_LISTED_DATA);
 
 /** The bound PersistentVolumes, by the namespace and name of their claims. */
 export type VolumesByClaim = ReadonlyMap<string | undefined, V1PersistentVolume>;

@@ -25,21 +25,35 @@ export interface Observation {
   readonly now: number;
 }
 
+const hasLasted = (since: number | undefined, now: number): boolean =>
+  since !== undefined && now - since >= LASTING_MS;
+
+/** The names of the machines that are unproven for the zone manifest, and for the watch too. */
+export const neverSeenWorking = (
+  { worksSince }: LastingFacts,
+  { names = {}, unproven = [] }: MachineStates,
+  now: number,
+): string[] =>
+  Object.entries(names).flatMap(([id, machine]) =>
+    unproven.includes(machine) && !hasLasted(worksSince[id], now) ? machine : [],
+  );
+
 /** Like `findSuspects`, corrected by what has lasted. Also returns the facts to remember. */
 export function findSuspectsWithFacts(
   facts: LastingFacts,
   { seen, health, restarted, now }: Observation,
 ): { readonly suspects: Suspect[]; readonly facts: LastingFacts } {
   const { names = {}, unproven = [], off } = seen;
-  const hasLasted = (since: number | undefined): boolean => since !== undefined && now - since >= LASTING_MS;
-  const hasWorked = (id: string): boolean => hasLasted(facts.worksSince[id]);
+  const hasWorked = (id: string): boolean => hasLasted(facts.worksSince[id], now);
   const unprovenIds = Object.keys(names).filter((id) => unproven.includes(names[id]!));
-  const stillUnproven = unprovenIds.filter((id) => !hasWorked(id)).map((id) => names[id]!);
+  const stillUnproven = neverSeenWorking(facts, seen, now);
+  const uncertified = (seen.uncertified ?? []).filter((machine) => stillUnproven.includes(machine));
   const isOff = (id: string): boolean => off.some(({ instanceId }) => instanceId === id);
-  const suspects = findSuspects({ ...seen, unproven: stillUnproven }, health, restarted).map((one) =>
-    isOff(one.instanceId) && hasLasted(facts.supersededSince[one.instanceId])
-      ? { ...one, state: SUPERSEDED_STATE }
-      : one,
+  const suspects = findSuspects({ ...seen, unproven: stillUnproven, uncertified }, health, restarted).map(
+    (one) =>
+      isOff(one.instanceId) && hasLasted(facts.supersededSince[one.instanceId], now)
+        ? { ...one, state: SUPERSEDED_STATE }
+        : one,
   );
   const works = (id: string): boolean =>
     health !== undefined && canListNodes(health) && !suspects.some(({ instanceId }) => instanceId === id);

@@ -72,6 +72,7 @@ export const machineGiveUpMs = (misses: number): number =>
   Math.min(30 * MINUTE, 6 * MINUTE * 1.5 ** Math.max(0, misses - 1));
 
 export const QUESTION_MS = HOUR;
+export const QUESTION_BETWEEN_STARTS_MS = 10 * MINUTE;
 
 /** How long the result of a restart decides the next step. After that, the machine is restarted again. */
 export const RESTART_MEMORY_MS = HOUR;

@@ -22,8 +22,10 @@ import {
   type DownMachine,
   type MachineStates,
 } from '../state/witnesses.ts';
+import { neverSeenWorking } from './lasting-facts.ts';
 import {
   attemptsOf,
+  QUESTION_BETWEEN_STARTS_MS,
   RESTART_MEMORY_MS,
   withinADay,
   type Attempts,
@@ -112,7 +114,8 @@ function stepFor(zone: ZoneNow, off: DownMachine, facts: AutomaticRepair): Repai
   if (off.state === VACANT_STATE) return { off, step: 'rejoin', facts };
   if (off.state === UNREGISTERED_STATE)
     return { off, step: 'register', facts: { ...facts, onlyRegisters: true } };
-  if (off.state === NEVER_CAME_UP_STATE && !facts.isNeeded)
+  const worksWithoutIt = roleOf(off) === 'director' ? hasApi(zone) : !facts.isNeeded;
+  if (off.state === NEVER_CAME_UP_STATE && worksWithoutIt)
     return {
       off,
       step: 'replace',
@@ -145,8 +148,14 @@ function stepFor(zone: ZoneNow, off: DownMachine, facts: AutomaticRepair): Repai
     lost,
     doubt ?? (hasDisks(off) && !facts.isNeeded ? outage : undefined),
   );
-  // A start needs no answer, and capacity may be back at any time.
-  return next.doubt && isStopped(off) && lastRestart(zone, off)?.result === 'no capacity' ? restart : next;
+  return next.doubt && triesStartAgain(zone, off, facts) ? restart : next;
+}
+
+/** A start needs no answer, and capacity may be back at any time. For a machine that the zone needs, starts and questions take turns. */
+function triesStartAgain(zone: ZoneNow, off: DownMachine, { isNeeded }: AutomaticRepair): boolean {
+  const restart = lastRestart(zone, off);
+  if (!isStopped(off) || restart?.result !== 'no capacity') return false;
+  return !isNeeded || zone.now - restart.at >= QUESTION_BETWEEN_STARTS_MS;
 }
 
 /** Returns `undefined` if it is not known yet. */
@@ -216,7 +225,7 @@ function restoreOrWait(
     (!hasDisks(one) || (isDown(one) && !isWorthRestarting(zone, one, true)));
   const lost = suspects.filter(isLost);
   // A director that was still joining has no vote.
-  const joining = (seen.unproven ?? []).filter(
+  const joining = neverSeenWorking(memory, seen, now).filter(
     (machine) => roleOf({ machine }) === 'director' && !lost.some((one) => one.machine === machine),
   );
   if (shortfallOf(seen, lost, 'director') + joining.length <= 0 || lost[0] !== off)

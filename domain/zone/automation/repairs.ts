@@ -2,7 +2,13 @@
 import { DAY, formatDuration, MINUTE } from '../../durations.ts';
 import { isDown, roleOf, UNREGISTERED_STATE } from '../state/down-machines.ts';
 import { NO_INSTANCE_STATE, VACANT_STATE, type DownMachine } from '../state/witnesses.ts';
-import { attemptsOf, RESTART_MEMORY_MS, withinADay, type Repair } from './repair-attempts.ts';
+import {
+  attemptsOf,
+  QUESTION_BETWEEN_STARTS_MS,
+  RESTART_MEMORY_MS,
+  withinADay,
+  type Repair,
+} from './repair-attempts.ts';
 import { hasApi, nextRepairStep, nextRetirementStep, type Wait, type ZoneNow } from './repair-steps.ts';
 import type { PlannedRetirement } from './watch.ts';
 
@@ -77,7 +83,9 @@ export function decideRepairs(zone: ZoneNow): RepairDecision {
     ...down.map(dueAt),
     ...wanted.map(readyAt),
     ...retirements.map(({ startsAt }) => Date.parse(startsAt)),
-    ...Object.values(memory.attempts).map(({ restart }) => (restart?.at ?? 0) + RESTART_MEMORY_MS),
+    ...Object.values(memory.attempts).flatMap(({ restart }) =>
+      [QUESTION_BETWEEN_STARTS_MS, RESTART_MEMORY_MS].map((ms) => (restart?.at ?? 0) + ms),
+    ),
     ...[...memory.done, ...memory.retired].map((at) => Date.parse(at) + DAY),
   ].filter((at) => at > now);
   return {

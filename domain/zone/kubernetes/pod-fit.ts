@@ -66,7 +66,7 @@ const tolerates = ({ key, operator, value = '', effect }: Toleration, taint: Tai
 
 /** Whether the pod may run on the node, if there is room. */
 export const acceptsPod = (
-  { labels, taints }: NodeShape,
+  { labels, taints }: Pick<NodeShape, 'labels' | 'taints'>,
   { selectors, tolerations }: Pick<PodNeeds, 'selectors' | 'tolerations'>,
 ): boolean =>
   selectors.every((choices) => choices.some((selector) => selectorMatches(selector, labels))) &&

@@ -133,14 +133,18 @@ function stateAmong(
   health: ClusterHealth | undefined,
 ): string {
   const role = roleOf(one);
-  if (role === 'director' && isDown(one) && health && canListNodes(health)) {
-    const down = all.filter((other) => roleOf(other) === role && isDown(other));
-    if (shortfallOf(seen, all, role) > 0 && down.length < machinesOfRole(seen, role).length)
-      return SUPERSEDED_STATE;
-  }
+  if (role === 'director' && health && canListNodes(health) && isSuperseded(one, all, seen))
+    return SUPERSEDED_STATE;
   const isNew = one.state === UNRESPONSIVE_STATE && seen.unproven?.includes(one.machine) === true;
   if (!isNew || one.witnesses?.every((source) => source === 'EC2')) return one.state;
   // While other directors are missing too, a new director cannot be ready.
   const asIfDown = all.map((other) => (other === one ? { ...one, state: NEVER_CAME_UP_STATE } : other));
   return shortfallOf(seen, asIfDown, role) === 1 ? NEVER_CAME_UP_STATE : one.state;
+}
+
+/** If the API answers although most directors are down, another etcd serves it. A director without certificates has no vote. */
+function isSuperseded(one: Suspect, all: readonly Suspect[], seen: MachineStates): boolean {
+  const voters = machinesOfRole(seen, 'director').filter((machine) => !seen.uncertified?.includes(machine));
+  const down = all.filter((other) => voters.includes(other.machine) && isDown(other));
+  return down.includes(one) && 2 * down.length >= voters.length && down.length < voters.length;
 }
