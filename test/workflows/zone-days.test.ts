@@ -125,3 +125,15 @@ test('beyond the daily limit, a needed node without capacity is asked about, and
     timeline.join('\n'),
   );
 });
+
+test('a border that hangs soon after its retirement is restarted, and not deleted', async () => {
+  const retired = fault('border-0', 'is to be retired', 1, { days: 0.5 });
+  const { count } = await story({}, [
+    retired,
+    fault('border-0', 'hangs', 15),
+    fault('director-0', 'is lost', 15),
+    { kind: 'no capacity', at: 14, lasts: 12 },
+  ]);
+  assert.equal(count(/ deletes border-0/), 0);
+  assert.equal(count(/ starts border-0/), 2);
+});

@@ -32,6 +32,8 @@ const attemptsSchema = z.object({
       result: z.enum(['worked', 'no help', 'no capacity']),
       /** Set if the restart before it was no help either. */
       isRepeat: z.boolean().optional(),
+      /** Set if it has carried out a retirement, and so says nothing about the machine's health. */
+      isPlanned: z.boolean().optional(),
     })
     .optional(),
   isCounted: z.boolean().optional(),
@@ -130,7 +132,9 @@ function attemptsAfter(
 ): Attempts {
   const isRestart = step === 'restart';
   if (result === 'done') {
-    const restart = isRestart ? ({ at: now, result: 'worked' } as const) : undefined;
+    const restart = isRestart
+      ? ({ at: now, result: 'worked', isPlanned: facts.isRetirement } as const)
+      : undefined;
     return attemptsSchema.parse({ instanceId: before.instanceId, restart });
   }
   const failed = {
@@ -179,7 +183,7 @@ export function withoutRecovered(
   const kept = Object.entries(memory.attempts).flatMap(([machine, one]) => {
     if (troubled.includes(machine)) return [[machine, one] as const];
     if (one.restart === undefined || now - one.restart.at >= RESTART_MEMORY_MS) return [];
-    const restart = { at: one.restart.at, result: 'worked' };
+    const restart = { at: one.restart.at, result: 'worked', isPlanned: one.restart.isPlanned };
     return [[machine, attemptsSchema.parse({ instanceId: one.instanceId, restart })] as const];
   });
   return { ...memory, attempts: Object.fromEntries(kept) };

@@ -70,7 +70,7 @@ const hasVolume = ({ seen }: ZoneNow, { machine }: DownMachine): boolean =>
 
 function lastRestart({ memory, now }: ZoneNow, off: DownMachine): Attempts['restart'] {
   const { restart } = attemptsOf(memory, off);
-  return restart && now - restart.at < RESTART_MEMORY_MS ? restart : undefined;
+  return restart && !restart.isPlanned && now - restart.at < RESTART_MEMORY_MS ? restart : undefined;
 }
 
 export function nextRepairStep(zone: ZoneNow, off: DownMachine): Repair | Wait {
@@ -244,7 +244,7 @@ function restoreOrWait(
 export function nextRetirementStep(zone: ZoneNow, off: DownMachine): Repair | Wait {
   const { shortages, misses, restart } = attemptsOf(zone.memory, off);
   const facts: AutomaticRepair = { afterMs: zone.rules.afterMs, shortages, misses, isRetirement: true };
-  if (lastRestart(zone, off))
+  if (restart && zone.now - restart.at < RESTART_MEMORY_MS)
     return { off, because: `${off.machine} was restarted, and EC2 still lists its retirement` };
   const data = dataOf(zone, off);
   if (data === undefined) return waitForData(off);
