@@ -5,7 +5,7 @@
  */
 import { MINUTE } from '../durations.ts';
 import type { Explanation } from '../explain.ts';
-import type { AutomaticRepair } from '../operations/repair.ts';
+import type { AutomaticRepair } from '../automatic-repair.ts';
 import type { LockRequest, OperationLiveness } from './leases.ts';
 import { holderKindOf, lockRule, requestKindOf, type ClassifiedRequest } from './precedence.ts';
 

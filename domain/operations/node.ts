@@ -3,7 +3,7 @@ import { MINUTE } from '../durations.ts';
 import { JOINING_ROLES } from '../pki/facts.ts';
 import { labelChangesSchema } from '../zone/spec/label-changes.ts';
 import { zoneOperationInput, type OperationDefinition } from './definition.ts';
-import { automaticRepairSchema } from './repair.ts';
+import { automaticRepairSchema } from '../automatic-repair.ts';
 import * as short from './short-inputs.ts';
 import { externalHostSchema } from '../hosts.ts';
 import { nodeToReplaceSchema, SPOT_BATCH_SIZE } from '../zone/automation/spot.ts';

@@ -1,7 +1,7 @@
 /** The real zone watch, with stubs for the operations that it starts. */
 import { ApplicationFailure, condition, defineSignal, setHandler } from '@temporalio/workflow';
 import type { StartInput } from '../../domain/operations.ts';
-import { WITHDRAW_SIGNAL } from '../../domain/operations/repair.ts';
+import { WITHDRAW_SIGNAL } from '../../domain/automatic-repair.ts';
 
 export { zoneWatch as ZoneWatch } from '../../workflows/zone/zone-watch.ts';
 

@@ -4,7 +4,7 @@ import type { DrainInput } from '../../activities/node/drain-mutations.ts';
 import type { NodeDescription } from '../../activities/node/node-queries.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import type { InputOf } from '../../domain/operations.ts';
-import type { AutomaticRepair } from '../../domain/operations/repair.ts';
+import type { AutomaticRepair } from '../../domain/automatic-repair.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { RefOf } from '../../domain/resources/index.ts';
 import { blockedPodsText } from '../../domain/zone/kubernetes/drain.ts';

@@ -8,7 +8,7 @@
  */
 import type { InputOf } from '../../domain/operations.ts';
 import type { NodeJoinResult, NodeReplaceResult } from '../../domain/operations/node.ts';
-import type { AutomaticRepair } from '../../domain/operations/repair.ts';
+import type { AutomaticRepair } from '../../domain/automatic-repair.ts';
 import type { NodeReplacePlan } from '../../domain/plans/node/regain-quorum.ts';
 import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import { machineGiveUpMs } from '../../domain/zone/automation/repair-attempts.ts';

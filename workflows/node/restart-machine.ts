@@ -3,7 +3,7 @@ import { ApplicationFailure, sleep } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { NodeReplaceResult } from '../../domain/operations/node.ts';
-import type { AutomaticRepair } from '../../domain/operations/repair.ts';
+import type { AutomaticRepair } from '../../domain/automatic-repair.ts';
 import { requireOutput } from '../../domain/plan.ts';
 import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import { isSpotPoolInstance } from '../../domain/plans/node/spot-nodes.ts';

@@ -23,7 +23,7 @@ import { pollingOptions, STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
 import { scheduleActivityWithoutLockLease } from './activities.ts';
 import { PREEMPTION_REASON, urgencyOf } from '../../domain/lock/urgency.ts';
 import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
-import { WITHDRAWAL_REASON } from '../../domain/operations/repair.ts';
+import { WITHDRAWAL_REASON } from '../../domain/automatic-repair.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 

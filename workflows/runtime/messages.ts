@@ -8,7 +8,7 @@ import {
   type QueuePosition,
 } from '../../domain/lock/messages.ts';
 import { ANSWER_MESSAGES, CONTROLS } from '../../domain/operations/control-messages.ts';
-import { WITHDRAW_SIGNAL } from '../../domain/operations/repair.ts';
+import { WITHDRAW_SIGNAL } from '../../domain/automatic-repair.ts';
 import { RESTORED_SIGNAL } from '../../domain/operations/restore-marker.ts';
 
 /** Queries that every operation answers. Clients call them by name. */

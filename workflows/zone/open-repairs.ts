@@ -10,7 +10,7 @@ import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
 import { PREEMPTION_REASON } from '../../domain/lock/urgency.ts';
 import type { StartInput } from '../../domain/operations.ts';
 import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
-import { WITHDRAWAL_REASON } from '../../domain/operations/repair.ts';
+import { WITHDRAWAL_REASON } from '../../domain/automatic-repair.ts';
 import {
   launchSettings,
   QUESTION_MS,

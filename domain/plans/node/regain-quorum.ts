@@ -2,7 +2,7 @@
 import { InvalidInput } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { NodeJoinResult } from '../../operations/node.ts';
-import type { AutomaticRepair } from '../../operations/repair.ts';
+import type { AutomaticRepair } from '../../automatic-repair.ts';
 import { availabilityZoneIndex, selectorForMachineResources } from '../../zone/layout/machine-names.ts';
 import type { ControlPlaneState, ObservedMachine } from '../../zone/state/control-plane.ts';
 import { selectManifestEntries, type ZoneManifest } from '../../zone/state/zone-manifest.ts';

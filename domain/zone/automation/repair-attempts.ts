@@ -1,7 +1,7 @@
 /** What the zone watch remembers of its repairs. It only delays the next attempt and chooses its step, and never ends them. */
 import { z } from 'zod';
 import { DAY, HOUR, MINUTE } from '../../durations.ts';
-import type { AutomaticRepair } from '../../operations/repair.ts';
+import type { AutomaticRepair } from '../../automatic-repair.ts';
 import type { DownMachine } from '../state/witnesses.ts';
 
 /** An operation that the zone watch wants for a machine. */

@@ -1,6 +1,6 @@
 /** The next step for one machine that is down or is to be retired. The least destructive step that can help comes first. */
 import { DAY } from '../../durations.ts';
-import type { AutomaticRepair } from '../../operations/repair.ts';
+import type { AutomaticRepair } from '../../automatic-repair.ts';
 import { truncate } from '../../text/truncate.ts';
 import {
   isDown,
