@@ -2,18 +2,16 @@
 import { once } from 'node:events';
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { HTTPReceiver, LogLevel, SocketModeReceiver, type Logger, type webApi } from '@slack/bolt';
+import { HTTPReceiver, LogLevel, type App, type Logger, type Receiver, type webApi } from '@slack/bolt';
 import { ClientError } from '../../connections/errors.ts';
-import { proxyDispatcher } from '../../connections/proxy.ts';
 import type { SlackTransport } from './settings.ts';
+import { SocketConnections } from './socket-connections.ts';
 
 export const SLACK_EVENTS_PATH = '/slack/events';
 const HEALTH_PATH = '/healthz';
-const RECONNECT_MS = { first: 250, longest: 30_000 };
 
 export interface Transport {
-  readonly receiver: HTTPReceiver | SocketModeReceiver;
+  readonly receiver: Receiver;
   /** @returns the port that it listens on, or 0 if it has none */
   start(): Promise<number>;
   stop(): Promise<void>;
@@ -58,43 +56,34 @@ function httpTransport(
   return { receiver, start: () => listeningPort(port, receiver.start(port)), stop: () => receiver.stop() };
 }
 
-/**
- * Reconnects by itself. Slack's client would wait five seconds each time that Slack refreshes the connection, and would
- * end the process with an unhandled rejection if a reconnection failed.
- */
 class SocketModeTransport implements Transport {
-  readonly receiver: SocketModeReceiver;
+  readonly receiver: Receiver;
   readonly #port: number | undefined;
-  readonly #logger: Logger;
   readonly #health: Server;
-  readonly #stop = new AbortController();
-  #isConnected = false;
 
   constructor(
     { appToken, port }: Extract<SlackTransport, { kind: 'socket' }>,
     { clientOptions, logger, isHealthy }: TransportOptions,
   ) {
-    const dispatcher = proxyDispatcher();
-    this.receiver = new SocketModeReceiver({
+    let app: App | undefined;
+    const connections = new SocketConnections({
       appToken,
+      clientOptions,
       logger,
-      autoReconnectEnabled: false,
-      // Bolt passes these options to the client that calls apps.connections.open.
-      installerOptions: { clientOptions },
-      ...(dispatcher && { dispatcher }),
+      // The connection has acknowledged the request, so a handler cannot answer in its acknowledgement.
+      onRequest: (body) =>
+        void app?.processEvent({ body, ack: () => Promise.resolve() }).catch((error) => logger.error(error)),
     });
+    this.receiver = {
+      init: (given) => void (app = given),
+      start: () => connections.start(),
+      stop: () => connections.stop(),
+    };
     this.#port = port;
-    this.#logger = logger;
     this.#health = createServer((request, response) => {
       if (request.url?.split('?')[0] === HEALTH_PATH)
-        answerHealth(response, this.#isConnected && isHealthy());
+        answerHealth(response, connections.isConnected && isHealthy());
       else response.writeHead(404).end();
-    });
-    this.receiver.client.on('connected', () => (this.#isConnected = true));
-    this.receiver.client.on('disconnected', () => {
-      if (!this.#isConnected) return;
-      this.#isConnected = false;
-      void this.#reconnect();
     });
   }
 
@@ -114,7 +103,6 @@ class SocketModeTransport implements Transport {
   }
 
   async stop(): Promise<void> {
-    this.#stop.abort();
     this.#health.close();
     await this.receiver.stop();
   }
@@ -125,24 +113,5 @@ class SocketModeTransport implements Transport {
       port,
       once(server, 'listening').then(() => server),
     );
-  }
-
-  async #reconnect(): Promise<void> {
-    const { signal } = this.#stop;
-    for (
-      let delayMs = RECONNECT_MS.first;
-      !signal.aborted;
-      delayMs = Math.min(delayMs * 2, RECONNECT_MS.longest)
-    ) {
-      try {
-        await sleep(delayMs, undefined, { signal });
-        await this.receiver.start();
-        if (signal.aborted) await this.receiver.stop();
-        return;
-      } catch {
-        // Slack's client has logged the cause.
-        if (!signal.aborted) this.#logger.warn('Cannot reconnect to Slack; retrying');
-      }
-    }
   }
 }

@@ -531,12 +531,10 @@ test('in Socket Mode the bot handles commands and buttons, reconnects, and repor
   await lab.stopBot();
   await lab.startBot('socket');
   await health(200);
+  await untilValue(() => slack.socket.connections === 2);
   assert.equal(await slack.send('command=%2Fzonewright&text=list'), 404);
   const run = await lab.toy({ approval: true });
   const message = await lab.message(run.workflowId, asksForApproval);
-  slack.socket.requestRefresh();
-  await untilValue(opened, (count) => count === 2);
-  await health(200);
   assert.match(text(await lab.answerTo(() => slack.command('list'))), new RegExp(run.workflowId));
   slack.errors.set('apps.connections.open', 'internal_error');
   slack.socket.drop();

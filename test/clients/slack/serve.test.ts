@@ -7,7 +7,7 @@ import { after, before, test } from 'node:test';
 import { ToyOperations } from '../cli/toy-operations.ts';
 import { killBots, startBot, type BotProcess } from './bot-process.ts';
 import { CHANNEL, labelsOf, SlackStandIn } from './stand-in.ts';
-import { untilValue } from '../../waiting.ts';
+import { eventually, untilValue } from '../../waiting.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-slack-serve-'));
 
@@ -87,7 +87,7 @@ test('in Socket Mode the bot connects through SLACK_API_URL, and exits with 2 if
     /error: Cannot connect to Slack in Socket Mode\n.*connections:write.*invalid_auth/s,
   );
   assert.ok(!bad.output().includes('xapp-wrong-token'));
-  assert.equal(slack.socket.connections, 1, good.output());
+  await eventually(() => assert.equal(slack.socket.connections, 2, good.output()));
   assert.equal((await fetch(`${slack.botUrl}/healthz`)).status, 200);
   good.child.kill('SIGTERM');
   assert.deepEqual(await once(good.child, 'exit'), [0, null]);

@@ -1,8 +1,10 @@
 /** The other Slack tests rely on the stand-in to refuse what Slack refuses. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test } from 'node:test';
 import { messageRefusal, modalRefusal, type MessageContent } from './limits.ts';
 import { CHANNEL, SlackStandIn } from './stand-in.ts';
+import { untilValue } from '../../waiting.ts';
 
 const plain = (length: number) => ({ type: 'plain_text', text: 'x'.repeat(length) });
 const section = (length: number) => ({ type: 'section', text: plain(length) });
@@ -64,4 +66,21 @@ test('a violation is answered with an error, and fails the test when the stand-i
     'no_text',
     'expired_trigger_id',
   ]);
+});
+
+test('Socket Mode allows ten connections, and leaves TCP open after a close handshake', async (t) => {
+  const slack = await SlackStandIn.open();
+  t.after(() => slack.close());
+  const connect = async () => {
+    const socket = new WebSocket(`ws://${slack.address}${slack.socket.issueTicket()}`);
+    const [{ data }] = (await once(socket, 'message')) as [MessageEvent<string>];
+    return { socket, greeting: JSON.parse(data) as { type: string; reason?: string } };
+  };
+  const ten = await Promise.all(times(10, undefined).map(connect));
+  assert.deepEqual(new Set(ten.map(({ greeting }) => greeting.type)), new Set(['hello']));
+  const { socket, greeting } = await connect();
+  assert.equal(greeting.reason, 'too_many_websockets');
+  await untilValue(() => socket.readyState !== WebSocket.OPEN);
+  // A client reports the close only once TCP has closed.
+  await assert.rejects(once(socket, 'close', { signal: AbortSignal.timeout(500) }), { name: 'AbortError' });
 });
