@@ -13,6 +13,7 @@ import {
 } from '../domain/users/protocol.ts';
 import { areCredentialsBad, asClientError } from './aws.ts';
 import { cancelIfConnectionClosed, retryUntilCancelled } from './closed-calls.ts';
+import { repeatUnansweredQueries } from './lost-queries.ts';
 import type { ZonewrightContext } from './contexts.ts';
 import { signStsRequest } from './proofs.ts';
 import { awsConnectionOf, withReloadedCredentials } from './roles.ts';
@@ -111,7 +112,11 @@ export async function connectAsUser(
       checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
     }),
     callCredentials: [tokens.callCredentials],
-    interceptors: [retryUntilCancelled(retryOptions(tokens, () => isLoggedIn)), cancelIfConnectionClosed],
+    interceptors: [
+      repeatUnansweredQueries,
+      retryUntilCancelled(retryOptions(tokens, () => isLoggedIn)),
+      cancelIfConnectionClosed,
+    ],
     // gRPC always sends a server name, which must not be an IP address. The certificate is still checked against the host.
     channelArgs: {
       ...CHANNEL_ARGS,
