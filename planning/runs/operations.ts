@@ -48,8 +48,8 @@ export interface OperationFilter {
   readonly until?: Date | undefined;
   /** Include finished operations. */
   readonly all?: boolean | undefined;
-  /** Of the operations within `limit`, only those whose memo passes this test. */
-  readonly hasMemo?: ((memo: WorkflowRunInfo['memo']) => boolean) | undefined;
+  /** Of the operations within `limit`, only those that pass this test. */
+  readonly matches?: ((operation: OperationSummary, memo: WorkflowRunInfo['memo']) => boolean) | undefined;
   readonly limit: number;
 }
 
@@ -68,7 +68,7 @@ export async function listOperations(client: Client, filter: OperationFilter): P
       )
     )
       continue;
-    if (filter.hasMemo?.(info.memo) ?? true) found.push(one);
+    if (filter.matches?.(one, info.memo) ?? true) found.push(one);
     if (++matched === limit) break;
   }
   return found.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt));
@@ -102,7 +102,7 @@ type WorkflowSummaryInfo = WorkflowRunInfo &
     readonly closeTime?: Date | undefined;
   };
 
-function summaryOf(info: WorkflowSummaryInfo): OperationSummary {
+export function summaryOf(info: WorkflowSummaryInfo): OperationSummary {
   const attribute = (name: string): string | undefined => {
     const values = info.searchAttributes[name];
     return values === undefined ? undefined : String(values[0]);

@@ -1,8 +1,9 @@
-/** What the operation id `services-ZONE` selects. `same-script.test.ts` uses it in the CLI and the library. */
+/** What the operation id `services-ZONE` selects. `same-script.test.ts` uses it in the CLI and the library, and `apply-owners.test.ts` with several actors. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { WorkflowNotFoundError } from '@temporalio/client';
 import { resolveApplyId } from '../../clients/runs/compat/apply-ids.ts';
+import { currentUserIdentity } from '../../clients/runs/actor.ts';
 import { findOperationRecord } from '../../clients/runs/records.ts';
 import { OperationRequests } from '../../clients/slack/operation-requests.ts';
 import { OperationHandle } from '../../clients/library/operation-handle.ts';
@@ -20,7 +21,10 @@ function temporalWith(...workflows) {
     type: 'ApplyServices',
     runId: RUN,
     raw: {},
-    searchAttributes: { [SEARCH_ATTRIBUTES.zone]: ['zone03'] },
+    searchAttributes: {
+      [SEARCH_ATTRIBUTES.zone]: ['zone03'],
+      [SEARCH_ATTRIBUTES.actor]: [currentUserIdentity()],
+    },
   };
   const all = workflows.map((one, at) => ({ ...shared, ...one, startTime: new Date(at) }));
   const describe = async (id) =>
@@ -35,12 +39,17 @@ suite('services-ZONE', { concurrency: true }, () => {
   for (const [title, workflows, selected] of [
     ['an open release, not an earlier apply', [ended(ID), open(SHOP)], `${SHOP}.${RUN}`],
     ['the newest release', [ended(BANK), ended(ID), ended(SHOP)], `${SHOP}.${RUN}`],
-    ['a newer apply of a services file', [open(SHOP), ended(ID)], ID],
-    ['an open apply of a services file', [open(ID), open(SHOP)], ID],
-    ['no removal', [open('remove-zone03-web')], ID],
+    ['a newer apply of a services file', [open(SHOP), ended(ID)], `${ID}.${RUN}`],
+    ['an open apply of a services file', [open(ID), open(SHOP)], `${ID}.${RUN}`],
   ] as const)
     test(`selects ${title}`, async () =>
       assert.equal(await resolveApplyId(temporalWith(...workflows), ID, 'control'), selected));
+
+  test('selects no removal', () =>
+    assert.rejects(
+      resolveApplyId(temporalWith(open('remove-zone03-web')), ID, 'control'),
+      /Cannot find operation/,
+    ));
 
   test('finds a release that Temporal lists late', async (t) => {
     const client = temporalWith(ended(ID), open(SHOP));
@@ -50,7 +59,9 @@ suite('services-ZONE', { concurrency: true }, () => {
 
   test('controls none of several open releases', async () => {
     const client = temporalWith(open(BANK), open(SHOP));
-    await assert.rejects(resolveApplyId(client, ID, 'control'), { expectation: `one of ${SHOP}, ${BANK}` });
+    await assert.rejects(resolveApplyId(client, ID, 'control'), {
+      expectation: new RegExp(`^one of ${SHOP} .*, ${BANK} `),
+    });
     assert.equal(await resolveApplyId(client, ID, 'read'), `${SHOP}.${RUN}`);
   });
 
