@@ -1,7 +1,9 @@
 /** The bot's connections in Socket Mode (https://docs.slack.dev/apis/events-api/using-socket-mode). */
+import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger, ReceiverEvent, webApi } from '@slack/bolt';
 import { SocketModeClient } from '@slack/socket-mode';
+import type { Dispatcher } from 'undici';
 import { proxyDispatcher } from '../../connections/proxy.ts';
 import { slackRetryAfterSeconds } from './channel.ts';
 
@@ -106,7 +108,8 @@ class Connection extends SocketModeClient {
   readonly needsReplacement = this.#ending.promise;
 
   constructor({ appToken, clientOptions, logger, onRequest }: SocketOptions) {
-    const dispatcher = proxyDispatcher();
+    let proxied: Duplex | undefined;
+    const dispatcher = reportingProxyDispatcher((socket) => (proxied = socket));
     super({
       appToken,
       clientOptions,
@@ -114,7 +117,11 @@ class Connection extends SocketModeClient {
       autoReconnectEnabled: false,
       ...(dispatcher && { dispatcher }),
     });
-    this.once('disconnected', () => this.#ending.resolve());
+    this.once('disconnected', () => {
+      // Slack leaves TCP open, which would keep the process alive. Slack's client closes only a socket that it has opened.
+      proxied?.destroy();
+      this.#ending.resolve();
+    });
     this.on('slack_event', (envelope: Envelope) => {
       // Acknowledged at once, because Slack's next frame may close the connection. Slack's client logs a failure.
       envelope.ack().catch(() => undefined);
@@ -129,6 +136,24 @@ class Connection extends SocketModeClient {
     if (announcesRefresh(message[0])) this.#ending.resolve();
     else await super.onWebSocketMessage(...message);
   }
+}
+
+/** The proxy's dispatcher, which also reports the socket of a WebSocket. Undefined without a proxy. */
+function reportingProxyDispatcher(
+  onSocket: (socket: Duplex) => void,
+): Pick<Dispatcher, 'dispatch'> | undefined {
+  const proxy = proxyDispatcher();
+  if (proxy === undefined) return undefined;
+  return {
+    dispatch: (options, handler) =>
+      proxy.dispatch(options, {
+        ...handler,
+        onRequestUpgrade(controller, status, headers, socket) {
+          onSocket(socket);
+          handler.onRequestUpgrade?.call(this, controller, status, headers, socket);
+        },
+      }),
+  };
 }
 
 function announcesRefresh(data: string | ArrayBuffer): boolean {

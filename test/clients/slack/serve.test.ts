@@ -92,3 +92,10 @@ test('in Socket Mode the bot connects through SLACK_API_URL, and exits with 2 if
   good.child.kill('SIGTERM');
   assert.deepEqual(await once(good.child, 'exit'), [0, null]);
 });
+
+test('with a proxy configured, the bot exits although Slack leaves TCP open', async () => {
+  // Loopback bypasses the proxy, but the connections use the dispatcher that a proxy needs.
+  const { child } = await serve({ SLACK_APP_TOKEN: slack.appToken, HTTPS_PROXY: slack.url });
+  child.kill('SIGTERM');
+  await eventually(() => assert.equal(child.exitCode, 0), 10);
+});
