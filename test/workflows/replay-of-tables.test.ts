@@ -16,7 +16,13 @@ import { historiesOfRelease, historiesOfToday, recordableFiles, ROOT } from './r
 import { silenceSdkLogs } from './sdk-logs.ts';
 
 /** The branches that no history can take, each with the reason. */
-const NOT_REPLAYED: Readonly<Record<Branch, Partial<Record<PatchId, string>>>> = { old: {}, new: {} };
+const NOT_REPLAYED: Readonly<Record<Branch, Partial<Record<PatchId, string>>>> = {
+  old: {
+    'border-falls-back': 'Only the plans of 0.7.0 have what leads to the call.',
+    'replacement-falls-back': 'Only the plans of 0.7.0 have what leads to the call.',
+  },
+  new: {},
+};
 
 const PREVIOUS = Object.keys(RELEASE_COMMITS).slice(-2) as Release[];
 const WANTED = new RegExp(process.env['ZONEWRIGHT_TABLES'] ?? '');

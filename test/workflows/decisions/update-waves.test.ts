@@ -171,6 +171,7 @@ const editInstance = (machine, edit) => (world) => {
   world.manifest = { ...world.manifest, made };
 };
 
+// Takes the patch first-window-checks-restores.
 test('changes nothing before its window, and then checks its plan again', async () => {
   const { type, run } = await updateInWindows(1);
   assert.equal(type, 'done');

@@ -28,12 +28,15 @@ const WATCH_TESTS: Readonly<Record<string, readonly string[]>> = {
   'test/workflows/pool-watch.test.ts': ['PoolWatch'],
 };
 
+/** These tests run operations as the decision tables do, but without a table. */
+const OTHER_TESTS = ['test/workflows/decisions/update-waves.test.ts'];
+
 /** The test files of a checkout whose histories can be recorded, relative to its root. */
 export const recordableFiles = (root: string): string[] => [
   ...globSync('test/workflows/decisions/*.test.ts', { cwd: root })
     .filter((file) => readFileSync(join(root, file), 'utf8').includes('decisionTable('))
     .toSorted(),
-  ...globSync(Object.keys(WATCH_TESTS), { cwd: root }).toSorted(),
+  ...globSync([...OTHER_TESTS, ...Object.keys(WATCH_TESTS)], { cwd: root }).toSorted(),
 ];
 
 /** Runs a test file of a release, unless its histories are in the tool cache. */
