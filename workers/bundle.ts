@@ -9,6 +9,7 @@ import { withPortableModuleNames } from './module-names.ts';
 
 /** Path of the workflow interceptor that every bundle needs. Without it, a query can leave an operation stuck for good. */
 export const QUERY_GUARD_INTERCEPTOR_PATH = modulePath('workflows/runtime/query-guard.ts');
+export const CLOSING_GUARD_INTERCEPTOR_PATH = modulePath('workflows/runtime/closing-guard.ts');
 export const SIGNAL_GUARD_INTERCEPTOR_PATH = modulePath('workflows/runtime/signal-guard.ts');
 const TRACING = modulePath('workflows/runtime/tracing.ts');
 const BUNDLERS = ['workers/bundle.ts', 'workers/module-names.ts', 'bin/installation.ts'];
@@ -56,6 +57,7 @@ async function build(interceptors: readonly string[]): Promise<string> {
     workflowsPath: modulePath('workflows/index.ts'),
     workflowInterceptorModules: [
       QUERY_GUARD_INTERCEPTOR_PATH,
+      CLOSING_GUARD_INTERCEPTOR_PATH,
       SIGNAL_GUARD_INTERCEPTOR_PATH,
       TRACING,
       ...interceptors.map(modulePath),

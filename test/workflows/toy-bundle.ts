@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
-import { QUERY_GUARD_INTERCEPTOR_PATH } from '../../workers/bundle.ts';
+import { CLOSING_GUARD_INTERCEPTOR_PATH, QUERY_GUARD_INTERCEPTOR_PATH } from '../../workers/bundle.ts';
 
 const root = join(import.meta.dirname, '../..');
 const SOURCES = ['{workflows,domain}/**/*.ts', 'test/workflows/**/toys*.ts', 'package-lock.json'];
@@ -13,8 +13,9 @@ const quiet = { log: nothing, trace: nothing, debug: nothing, info: nothing, war
 /** Path of the bundle of a file of toy operations, built once for this code and shared by the test files. */
 export async function toyBundle(
   entry = 'test/workflows/toys.ts',
-  workflowInterceptorModules = [QUERY_GUARD_INTERCEPTOR_PATH],
+  interceptors = [QUERY_GUARD_INTERCEPTOR_PATH],
 ): Promise<{ readonly codePath: string }> {
+  const workflowInterceptorModules = [...interceptors, CLOSING_GUARD_INTERCEPTOR_PATH];
   const hash = createHash('sha256')
     .update(entry)
     .update(workflowInterceptorModules.map((path) => relative(root, path)).join());
