@@ -1,10 +1,40 @@
 /** The local activities of a Temporal worker that runs workflows. */
+import { Context } from '@temporalio/activity';
+import { isGrpcServiceError } from '@temporalio/client';
+import protos from '@temporalio/proto';
+import { status } from '@grpc/grpc-js';
 import type { ApprovalPolicy } from '../domain/approvals/policy.ts';
 import { withEquivalentOperations } from '../domain/approvals/permissions.ts';
 import type { AccessUsers } from '../domain/access.ts';
+import type { DescribeParentInput, ParentRecord } from '../domain/approvals/parents.ts';
+
+const { PARENT_CLOSE_POLICY_ABANDON, PARENT_CLOSE_POLICY_REQUEST_CANCEL } =
+  protos.temporal.api.enums.v1.ParentClosePolicy;
 
 const identitiesOf = (people: AccessUsers): Record<string, string> =>
   Object.fromEntries(Object.entries(people).map(([name, { aws }]) => [name, aws]));
+
+/** Returns `null` if Temporal has deleted the parent. It decodes no payload, because a team's workflow may have its own codec. */
+async function describeParent({ child, ...execution }: DescribeParentInput): Promise<ParentRecord | null> {
+  const { workflowService, options } = Context.current().client;
+  try {
+    const { workflowExecutionInfo, executionConfig, pendingChildren } =
+      await workflowService.describeWorkflowExecution({ namespace: options.namespace, execution });
+    return {
+      type: workflowExecutionInfo?.type?.name ?? '',
+      taskQueue: executionConfig?.taskQueue?.name ?? '',
+      terminatesChild: pendingChildren.some(
+        ({ workflowId, parentClosePolicy: policy }) =>
+          workflowId === child &&
+          policy !== PARENT_CLOSE_POLICY_ABANDON &&
+          policy !== PARENT_CLOSE_POLICY_REQUEST_CANCEL,
+      ),
+    };
+  } catch (error) {
+    if (isGrpcServiceError(error) && error.code === status.NOT_FOUND) return null;
+    throw error;
+  }
+}
 
 /**
  * Returns the worker options that register them. Every operation begins with `policy.read`, so that the policy comes
@@ -16,6 +46,7 @@ export const workflowWorkerActivities = (policy?: ApprovalPolicy, people: Access
       Promise.resolve(
         policy ? { ...withEquivalentOperations(policy), identities: identitiesOf(people) } : null,
       ),
+    'parent.describe': describeParent,
   },
   enableNonLocalActivities: false,
 });

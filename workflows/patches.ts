@@ -333,6 +333,11 @@ export const PATCHES = {
     release: '0.7.0',
     before: 'Older runs of an update begin in their first window even if etcd has been restored meanwhile.',
   },
+  'checks-parent': {
+    release: '0.7.0',
+    before:
+      "Older runs take every parent workflow for zonewright's, and refuse a hand-written input from it.",
+  },
 } as const satisfies Record<string, Patch>;
 
 export type PatchId = keyof typeof PATCHES;

@@ -6,6 +6,7 @@ import type { PoolPlacement } from '../../domain/zone/kubernetes/pod-fit.ts';
 import { scalingPoolsOf, type InstanceTypeFacts } from '../../domain/autoscaling/pools.ts';
 import { holderAllowingScaleUps, isLockHeld } from '../../domain/lock/leases.ts';
 import { scopesConflict, WORKER_JOIN_SCOPE } from '../../domain/lock/scope.ts';
+import { isOwnParent } from '../../domain/approvals/parents.ts';
 import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { hasScalingPool, poolScales } from '../../domain/zone/spec/pool-size.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
@@ -98,10 +99,12 @@ export async function runningUpgradeOrRecovery(
       .catch((error: Error) => {
         if (error.name !== 'WorkflowNotFoundError') throw error;
       });
-  const creator = (await describe(`create-${zone}`))?.parentExecution?.workflowId;
-  for (const workflowId of [`upgrade-${zone}`, ...(creator ? [creator] : [])])
-    if ((await describe(workflowId))?.status.name === 'RUNNING') return workflowId;
-  return undefined;
+  if ((await describe(`upgrade-${zone}`))?.status.name === 'RUNNING') return `upgrade-${zone}`;
+  const creation = await describe(`create-${zone}`);
+  const creatorId = creation?.parentExecution?.workflowId;
+  if (!creation || !creatorId) return undefined;
+  const creator = await describe(creatorId);
+  return creator?.status.name === 'RUNNING' && isOwnParent(creator, creation) ? creatorId : undefined;
 }
 
 async function describeType(

@@ -65,7 +65,7 @@ before(async () => {
       taskQueue: TASK_QUEUES.workflows,
       workflowBundle: await workflowBundle(),
       ...workflowWorkerActivities(),
-      activities: { 'policy.read': async () => policy ?? null },
+      activities: { ...workflowWorkerActivities().activities, 'policy.read': async () => policy ?? null },
     }),
     Worker.create({ connection, taskQueue: TASK_QUEUES.aws, activities }),
   ]);

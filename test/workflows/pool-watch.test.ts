@@ -193,3 +193,12 @@ test('finds the upgrade that replaces a zone or has created it, until that ends'
   await upgrade.terminate();
   assert.deepEqual(await found(), [undefined, undefined, undefined]);
 });
+
+test("a team's workflow that has created a zone does not keep the zone's nodes", async () => {
+  await start({});
+  const options = { workflowId: 'team', taskQueue: TASK_QUEUES.aws, args: ['zone06'] };
+  const team = await env.client.workflow.start('TeamWorkflow', options);
+  await eventually(() => env.client.workflow.getHandle('create-zone06').describe());
+  assert.equal(await runningUpgradeOrRecovery(env.client, 'zone06'), undefined);
+  await team.terminate();
+});

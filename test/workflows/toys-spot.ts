@@ -11,5 +11,6 @@ export const NodeJoin = (input) => join(input);
 export const NodeRemove = (input) => remove(input);
 
 export const CreateZone = async () => undefined;
+export const TeamWorkflow = (to) => UpgradeZone(to);
 export const UpgradeZone = (to) =>
   executeChild(CreateZone, { workflowId: `create-${to}` }).then(() => condition(() => false));

@@ -19,6 +19,7 @@ import type { LockReply, LockBlocker, PassingRepair } from '../../domain/lock/me
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { lockReplySignal, withdrawSignal } from './messages.ts';
 import type { Operation } from './operation.ts';
+import { ownParent } from './parent.ts';
 import { pollingOptions, STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
 import { scheduleActivityWithoutLockLease } from './activities.ts';
 import { PREEMPTION_REASON, urgencyOf } from '../../domain/lock/urgency.ts';
@@ -172,7 +173,8 @@ const heldBy = (zone: string, { workflowId, ahead, atLeast }: LockBlocker): stri
 
 /** The lock request, or `undefined` if the operation needs no lock. */
 function requestOf(operation: Operation): LockRequest | undefined {
-  const { workflowType: type, workflowId, firstExecutionRunId: firstRunId, parent } = workflowInfo();
+  const { workflowType: type, workflowId, firstExecutionRunId: firstRunId } = workflowInfo();
+  const parent = ownParent();
   const { conflicts } = operation.row;
   if (conflicts === 'nothing') return undefined;
   const { zone, whenHeld } = operation.input;

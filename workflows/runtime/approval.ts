@@ -4,6 +4,7 @@ import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import { operationInput, STARTERS_PLAN_MEMO } from '../../domain/operations/definition.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import { isPatched } from '../patches.ts';
+import { sendApprovalRequest } from './parent.ts';
 import type { RunControl } from './run-control.ts';
 import { createDeclinedFailure } from './questions.ts';
 
@@ -17,8 +18,8 @@ const hashesApprovedBeforeLock = new WeakMap<RunControl, string>();
  * True if this is a child operation that its parent's approval covers. For children of the ZoneWatch workflow, the
  * approval is the zone's `selfReplace` setting.
  */
-const isApprovedWithParent = ({ input }: RunControl): boolean =>
-  workflowInfo().parent !== undefined && input.doubt === undefined;
+const isApprovedWithParent = ({ input, authorization }: RunControl): boolean =>
+  authorization.isApprovedByParent && input.doubt === undefined;
 
 /** True if the input has the hash of an approved plan, and the approval policy accepts that as the approval. */
 const isApprovedInInput = ({ input, authorization }: RunControl): boolean =>
@@ -44,13 +45,13 @@ export function asksBeforeLocking(operation: RunControl): boolean {
 /** Plans and asks before the zone lock is taken. This allows no change yet: `obtainPlanApproval` must get the same hash. */
 export async function approveWithoutLock(
   operation: RunControl,
-  plan: () => Promise<{ readonly hash: string; readonly action: string }>,
+  plan: () => Promise<{ readonly hash: string; readonly action: string; readonly text?: string }>,
 ): Promise<void> {
   // A hand-written input that needs a bake has a second plan, with an approval of its own.
   hashesApprovedBeforeLock.delete(operation);
   const proposal = await operation.planWithoutLock(plan);
   if (proposal === undefined) return;
-  await obtainApproval(operation, proposal.hash, proposal.action);
+  await obtainApproval(operation, proposal.hash, proposal.action, proposal.text);
   hashesApprovedBeforeLock.set(operation, proposal.hash);
 }
 
@@ -101,7 +102,13 @@ export async function obtainPlanApproval(
 export const hashPlanAndRunForQuestionId = (plan: string): string =>
   sha256Hex(canonicalJson({ plan, run: workflowInfo().firstExecutionRunId })).slice(0, 12);
 
-async function obtainApproval(operation: RunControl, planHash: string, what: string): Promise<void> {
+/** @param plan the plan's text, for a team's parent workflow */
+async function obtainApproval(
+  operation: RunControl,
+  planHash: string,
+  what: string,
+  plan?: string,
+): Promise<void> {
   const { input, authorization } = operation;
   if (input.approvedPlan === undefined && isApprovedWithParent(operation)) return;
   const approvedBeforeLock = hashesApprovedBeforeLock.get(operation);
@@ -113,14 +120,13 @@ async function obtainApproval(operation: RunControl, planHash: string, what: str
   }
   if (approvedBeforeLock === planHash) return;
   if (isApprovedInInput(operation)) return authorization.recordApproval();
-  const id = `approve-${hashPlanAndRunForQuestionId(planHash)}`;
-  const choice = await operation.ask({
-    id,
+  const question = {
+    id: `approve-${hashPlanAndRunForQuestionId(planHash)}`,
     text: `Approve plan ${planHash.slice(0, 12)} to ${what}${doubt === undefined ? '' : `, although ${doubt}`}?${authorization.approversText}`,
-    choices: ['approve', 'reject'],
-    default: 'reject',
-  });
+  };
+  sendApprovalRequest({ question: question.id, text: question.text, plan });
+  const choice = await operation.ask({ ...question, choices: ['approve', 'reject'], default: 'reject' });
   if (choice !== 'approve')
     throw createDeclinedFailure(`Plan ${planHash.slice(0, 12)} to ${what} was not approved`);
-  authorization.recordApproval(id);
+  authorization.recordApproval(question.id);
 }

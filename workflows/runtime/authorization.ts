@@ -4,6 +4,7 @@ import {
   CancellationScope,
   condition,
   isCancellation,
+  log,
   upsertMemo,
   workflowInfo,
 } from '@temporalio/workflow';
@@ -34,6 +35,8 @@ import {
   type OperationScope,
   type ReleaseScope,
 } from '../../domain/approvals/scope.ts';
+import { InvalidInput } from '../../domain/errors.ts';
+import { inputLimitIssue } from '../../domain/input/limits.ts';
 import type { LockScopeInput } from '../../domain/lock/scope.ts';
 import type { ControlMessage } from '../../domain/operations/control-messages.ts';
 import {
@@ -42,10 +45,12 @@ import {
   type OperationDefinition,
   type OperationInput,
 } from '../../domain/operations/definition.ts';
+import { isHandWrittenInput } from '../../domain/operations/hand-written-inputs.ts';
 import { zoneWatchWorkflowId } from '../../domain/zone/automation/watch.ts';
 import { isPatched } from '../patches.ts';
 import { scheduleReadOnlyActivity } from './activities.ts';
 import type { AuthorizeControl, ControlSender } from './controls.ts';
+import { checksParent, hasForeignParent, identifyParent, ownParent, unsafeChildOption } from './parent.ts';
 import {
   CHECK_ACTIVITY_OPTIONS,
   identifySigner,
@@ -69,6 +74,9 @@ export const PARENT_ACTORS_MEMO = 'parentActors';
 const NEEDS_ANOTHER_APPROVAL =
   'its services have changed, so that it needs another approval; review the plan again';
 
+const UNSIGNED_CHILD =
+  'the approval policy requires a signed request, and workflow code cannot sign; start the operation from an activity, with the client library and a "requestId"';
+
 export class Authorization {
   readonly #row: OperationDefinition;
   readonly #input: OperationInput & LockScopeInput;
@@ -77,6 +85,8 @@ export class Authorization {
   readonly #reading: Promise<void> | undefined;
   /** `null` if there is no policy, `undefined` until it is known. */
   #policy: ApprovalPolicy | null | undefined = null;
+  /** True if a team's workflow has planned this operation itself, and no policy forbids that. */
+  #isPlannedByForeignParent = false;
   /** Set if the starter or an approver has a rule that names services or applications. It is carried across continue-as-new. */
   release: ReleaseScope | undefined;
 
@@ -85,10 +95,7 @@ export class Authorization {
     this.#input = input;
     this.#status = status;
     if (!knowsApprovalPolicy()) return;
-    const { parent, memo } = workflowInfo();
-    // Only a workflow can start a child, whereas any client can set the memo of a workflow that it starts.
-    const inherited = parent && (memo?.[PARENT_ACTORS_MEMO] as OperationActors | undefined);
-    status.setActors({ verified: false, ...inherited });
+    status.setActors({ verified: false, ...(checksParent() ? {} : actorsOfParent()) });
     this.#policy = undefined;
     this.#reading = CancellationScope.nonCancellable(() => this.#readPolicy());
   }
@@ -97,9 +104,9 @@ export class Authorization {
     return { ...scopeOf(workflowInfo().workflowType, this.#input), release: this.release };
   }
 
-  /** The policy, if there is one and a user started this operation directly. */
+  /** The policy, if there is one and a user or a team's workflow started this operation. */
   get #policyForUser(): ApprovalPolicy | undefined {
-    const isDirect = workflowInfo().parent === undefined && !isStartedBySchedule(this.#input.actor);
+    const isDirect = ownParent() === undefined && !isStartedBySchedule(this.#input.actor);
     return isDirect ? (this.#policy ?? undefined) : undefined;
   }
 
@@ -109,9 +116,14 @@ export class Authorization {
     return policy !== undefined && needsSecondPerson(policy, this.#scope);
   }
 
+  /** True if the parent's start counts as the approval. */
+  get isApprovedByParent(): boolean {
+    return ownParent() !== undefined || this.#isPlannedByForeignParent;
+  }
+
   /** True if the `approvedPlan` of the input is an approval. Otherwise it only fixes which plan may run. */
   get acceptsApprovalInInput(): boolean {
-    if (!this.#policy || workflowInfo().parent !== undefined) return true;
+    if (!this.#policy || ownParent() !== undefined) return true;
     return mayApproveOwnPlan(this.#policy, this.#scope, this.#input.actor);
   }
 
@@ -129,7 +141,7 @@ export class Authorization {
     const { decisions, actors } = this.#status;
     const answer = decisions.findLast((decision) => decision.question === question);
     // A child that did not ask keeps the approver of its parent.
-    if (answer === undefined && workflowInfo().parent !== undefined) return;
+    if (answer === undefined && ownParent() !== undefined) return;
     this.#status.setActors({ approvedBy: recordedActor(answer ?? { ...this.#input, ...actors }) });
   }
 
@@ -137,15 +149,18 @@ export class Authorization {
    * Establishes who started the operation. A verified user replaces the actor that the input claims.
    *
    * @param raw the workflow's input as it was sent
-   * @throws {ApplicationFailure} `Declined` if there is a policy and the starter cannot be verified
+   * @throws {ApplicationFailure} `Declined` if there is a policy and the starter cannot be verified, or if a team's
+   * workflow has started the operation with an unsafe option
    */
   async verifyStarter(raw: object): Promise<void> {
     if (this.#reading === undefined) return;
     // A condition resumes only after the controls that arrived with the start, so that a pause precedes the first step.
     await condition(() => this.#policy !== undefined);
     const policy = this.#policy;
+    if (hasForeignParent()) this.#checkStartByForeignParent(raw);
     if (!policy) return;
-    const { parent, cronSchedule, retryPolicy } = workflowInfo();
+    const { cronSchedule, retryPolicy } = workflowInfo();
+    const parent = ownParent();
     const { actor } = this.#input;
     if (isForSpotInterruption(this.#input))
       return this.#requireParent('only the spot watch may set "interrupted" or "terminatesAt"');
@@ -169,6 +184,18 @@ export class Authorization {
     if (this.#needsConfinedRule(policy)) await this.#confine();
     else if (this.#mayAskConfinedApprover(policy) && isPatched('records-release'))
       await this.#inspectForApprovers();
+  }
+
+  /** Without a policy, a child with a full input runs unasked and with any options, as it does in earlier releases. */
+  #checkStartByForeignParent(raw: object): void {
+    const { workflowType: type } = workflowInfo();
+    const unsafe = unsafeChildOption();
+    this.#isPlannedByForeignParent = !this.#policy && !isHandWrittenInput(type, raw);
+    if (this.#isPlannedByForeignParent) return unsafe === undefined ? undefined : log.warn(unsafe);
+    if (this.#policy && !('proof' in raw)) throw refuseStart(UNSIGNED_CHILD);
+    if (unsafe !== undefined) throw refuseStart(unsafe);
+    const issue = inputLimitIssue(raw);
+    if (issue !== undefined) throw new InvalidInput(`the input of ${type}`, [issue]);
   }
 
   /** A release that its starter has approved, such as an administrator's rollback, stays out of confined users' reach. */
@@ -259,6 +286,11 @@ export class Authorization {
   };
 
   async #readPolicy(): Promise<void> {
+    if (checksParent()) {
+      await identifyParent();
+      // A continued run has its own actors in the saved state.
+      if (!this.#input.earlier) this.#status.setActors({ ...actorsOfParent() });
+    }
     const policy = await readApprovalPolicy();
     this.#policy = policy;
     if (!policy) return;
@@ -304,7 +336,7 @@ export class Authorization {
 
   /** Only one workflow gives a child such an input, and it has checked the need with EC2 or Kubernetes. */
   #requireParent(refusal: string): void {
-    if (workflowInfo().parent === undefined) throw refuseStart(refusal);
+    if (ownParent() === undefined) throw refuseStart(refusal);
     this.#status.setActors({ verified: true });
   }
 
@@ -320,6 +352,10 @@ export class Authorization {
     this.#status.setActors({ verified: true });
   }
 }
+
+/** Any client and any team's workflow can set the memo of a workflow that it starts. */
+const actorsOfParent = (): OperationActors | undefined =>
+  ownParent() && (workflowInfo().memo?.[PARENT_ACTORS_MEMO] as OperationActors | undefined);
 
 const actionOf = ({ control, choice }: ControlMessage): string => choice ?? control;
 

@@ -30,6 +30,7 @@ import { isPatched } from '../patches.ts';
 import { approveWithoutLock } from './approval.ts';
 import { runChildOperation } from './child-operations.ts';
 import type { Operation } from './operation.ts';
+import { checksParent } from './parent.ts';
 import { createDeclinedFailure } from './questions.ts';
 import { lockScopeOf } from '../../domain/lock/scope.ts';
 import { INTENT_MEMO } from '../../domain/operations/service-ids.ts';
@@ -61,9 +62,9 @@ export function readHandWrittenInput(
   parseFullInput: FullInputParser,
 ): HandWrittenStart | undefined {
   const { workflowType: type, workflowId, parent } = workflowInfo();
-  // A child is approved by its parent, which must therefore have planned it.
-  if (parent !== undefined || !isHandWrittenInput(type, raw) || !isPatched('hand-written-inputs'))
-    return undefined;
+  if (!isHandWrittenInput(type, raw)) return undefined;
+  // An older run would take any parent for its approval.
+  if ((parent !== undefined && !checksParent()) || !isPatched('hand-written-inputs')) return undefined;
   try {
     assertUsableWorkflowId(workflowId);
     return new HandWrittenStart({ type, input: raw as object }, parseFullInput);
@@ -148,7 +149,7 @@ async function askForApproval(operation: Operation, { plan, hash, question }: Pl
   const action = question.charAt(0).toLowerCase() + question.slice(1).replace(/\?.*$/s, '');
   operation.status.showPlan(plan);
   try {
-    await approveWithoutLock(operation, async () => ({ hash, action }));
+    await approveWithoutLock(operation, async () => ({ hash, action, text: plan }));
   } finally {
     operation.status.showPlan(undefined);
   }

@@ -33,6 +33,7 @@ import { ABORTED_OPERATION_STATUS_LINE, installOperationHandlers } from './contr
 import { finishFailedOperation, finishSucceededOperation } from './ending.ts';
 import { readHandWrittenInput } from './hand-written-input.ts';
 import { Operation, type RollbackOutcome } from './operation.ts';
+import { ownParent } from './parent.ts';
 import { restoreStateAfterContinueAsNew } from './continue-as-new.ts';
 
 /** The result of a workflow's `plan` part. */
@@ -192,7 +193,7 @@ function parseInput<S extends InputSchema>(
   }
 }
 
-/** Throws if a client's input exceeds the size limits. The input of a child or a continued run is not checked. */
+/** Throws if a client's input exceeds the size limits. `verifyStarter` checks the input from a team's workflow. */
 function refuseOversized(raw: unknown, what: string): void {
   const { parent, continuedFromExecutionRunId } = workflowInfo();
   if (parent !== undefined || continuedFromExecutionRunId !== undefined) return;
@@ -216,7 +217,7 @@ function refuseDisallowedActor(
 ): void {
   const refuse = (expected: string) => new InvalidInput(what, [{ path: 'actor', value: actor, expected }]);
   // A scheduled operation passes its actor on to its children.
-  if (isStartedBySchedule(actor) && workflowInfo().parent === undefined && !startedBy.includes('schedule'))
+  if (isStartedBySchedule(actor) && ownParent() === undefined && !startedBy.includes('schedule'))
     throw refuse('a user: this operation cannot be started by a schedule');
   if (isStartedByZoneWatch(actor) && !startedBy.includes('watch'))
     throw refuse('a user: this operation cannot be started by a zone watch');

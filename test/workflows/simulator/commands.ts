@@ -30,7 +30,9 @@ export const COMMANDS = {
   requestCancelActivity: (run, { seq }) => run.activities.get(seq)?.cancel(),
   scheduleLocalActivity(run, { seq, activityType, arguments: payloads = [] }) {
     void run.clock.run(async () => {
-      const result = await run.simulator.worker.localActivities[activityType](...payloads.map(fromPayload));
+      const { simulator } = run;
+      const activities = { ...simulator.worker.localActivities, 'parent.describe': simulator.describeParent };
+      const result = await activities[activityType](...payloads.map(fromPayload));
       run.record('markerRecorded');
       run.deliver({ resolveActivity: { seq, result: { completed: { result: toPayload(result) } } } });
     });

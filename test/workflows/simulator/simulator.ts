@@ -2,6 +2,7 @@
  * Runs the real workflow bundle in the SDK's own VM, without a Temporal server. A simulator holds one workflow and its
  * children, and has its own clock. docs/develop/testing.md lists what it leaves out.
  */
+import type { DescribeParentInput, ParentRecord } from '../../../domain/approvals/parents.ts';
 import { Clock } from './clock.ts';
 import { Handle } from './handle.ts';
 import { toPayload } from './payloads.ts';
@@ -44,6 +45,12 @@ export class Simulator {
       ({ info }) => info.workflowId === workflowId && info.runId === (runId ?? info.runId),
     );
   }
+
+  /** Stands in for the local activity that asks Temporal. `startChild` accepts only children that outlive their parent. */
+  describeParent = ({ workflowId, runId }: DescribeParentInput): ParentRecord => {
+    const { workflowType: type, taskQueue } = this.findRun(workflowId, runId).info;
+    return { type, taskQueue, terminatesChild: false };
+  };
 
   get runs(): readonly WorkflowRun[] {
     return this.#runs;
