@@ -23,8 +23,14 @@ const CODE_FOLDERS = [
 ];
 /** The tools of tests and benchmarks. */
 const DEVELOPMENT_TOOLS = 'toolchain/development';
+/** A project of its own, which a user copies. It is shipped only as source. */
+const TEAM_EXAMPLE = 'examples/team-workflow';
 /** The library's type declarations. These files hold only types, so they are shipped as they are, as `.d.ts` files. */
-const DECLARATIONS = ['clients/library/api.ts', 'clients/library/operation-types.ts'];
+const DECLARATIONS = [
+  'clients/library/api.ts',
+  'clients/library/operation-types.ts',
+  'clients/library/workflow-api.ts',
+];
 /** A relative import of a `.ts` file, as esbuild prints it. */
 const TYPESCRIPT_IMPORT = /(\bfrom |\bimport |\bimport\(\s*)"(\.\.?\/[^"]+)\.ts"/g;
 
@@ -47,7 +53,7 @@ function shippedFiles() {
     'bin/installation.ts',
     // The shell script is shipped outside of `dist/`, as the package's `bin`.
     ...CODE_FOLDERS.flatMap(filesIn).filter((path) => path !== 'clients/cli/zonewright'),
-    ...filesIn('examples'),
+    ...filesIn('examples').filter((path) => !path.startsWith(`${TEAM_EXAMPLE}/`)),
     ...filesIn('schema').filter((path) => path.endsWith('.json')),
   ].filter((path) => !path.startsWith(`${DEVELOPMENT_TOOLS}/`));
 }

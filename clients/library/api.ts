@@ -23,6 +23,20 @@ export interface ConnectOptions {
   readonly onMessage?: ((message: string) => void) | undefined;
 }
 
+/** Loads the payload keys of a context, for the `dataConverter.payloadCodecs` of your own Temporal workers and clients. */
+export declare function loadPayloadCodec(options?: Pick<ConnectOptions, 'context'>): Promise<PayloadCodec>;
+
+/** Temporal's `PayloadCodec`. It changes nothing if the context has no `payloadEncryption`. */
+export interface PayloadCodec {
+  encode(payloads: Payload[]): Promise<Payload[]>;
+  decode(payloads: Payload[]): Promise<Payload[]>;
+}
+
+export interface Payload {
+  metadata?: Record<string, Uint8Array> | null;
+  data?: Uint8Array | null;
+}
+
 export interface Zonewright {
   /** Makes the checks of the operation's CLI command and returns its plan. Changes nothing. */
   plan<T extends OperationType>(type: T, input: OperationInputs[T]): Promise<Plan<T>>;

@@ -1,12 +1,13 @@
-/** The object that `connect()` returns. */
+/** The objects that `connect()` and `loadPayloadCodec()` return. */
 import { z } from 'zod';
 import { loadContext } from '../../connections/contexts.ts';
+import { loadPayloadCodec } from '../../connections/payloads/keys.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { operations } from '../../domain/operations.ts';
 import { currentUserIdentity } from '../runs/actor.ts';
 import { listOperations } from '../../planning/runs/operations.ts';
-import type { ConnectOptions, ListedOperation, ListFilter, Zonewright } from './api.ts';
+import type { ConnectOptions, ListedOperation, ListFilter, PayloadCodec, Zonewright } from './api.ts';
 import { asLibraryCall, LibraryConnection } from './connection.ts';
 import { callbackSchema, publicOperation } from './operation.ts';
 import { createPlan } from './plan.ts';
@@ -41,6 +42,12 @@ export async function openClient(options: ConnectOptions): Promise<Zonewright> {
     close: () => connection.close(),
   };
 }
+
+export const openPayloadCodec = (options: Pick<ConnectOptions, 'context'>): Promise<PayloadCodec> =>
+  asLibraryCall(ignore, async () => {
+    const schema = connectOptionsSchema.pick({ context: true });
+    return loadPayloadCodec(loadContext(parse(schema, options, 'the options of loadPayloadCodec()').context));
+  });
 
 async function list({ session }: LibraryConnection, filter: ListFilter): Promise<ListedOperation[]> {
   const found = await listOperations(session.client, parse(listFilterSchema, filter, 'the filter of list()'));

@@ -28,8 +28,10 @@ import { readPrices } from '../../planning/account/prices.ts';
 import { workflowBundleVersion } from '../../workers/version.ts';
 import { createTestUser, useTemporal } from '../clients/cli/cli.ts';
 import { CHECKOUT, copyCheckout, pack } from './checkout-copy.ts';
+import { copyTeamExample } from './team-example.ts';
 import { unpack } from './installed-package.ts';
 import { assertLinksWork } from './links.ts';
+import { obtainToolByName } from '../../toolchain/index.ts';
 import { DEVELOPMENT_TOOLS } from '../../toolchain/development/index.ts';
 
 const home = realpathSync(mkdtempSync(join(tmpdir(), 'zonewright-package-')));
@@ -82,7 +84,7 @@ test('the package has compiled code, no tests, benchmarks or hidden files, and o
       .filter((path) => !/^(workflows|examples)\/.*\.ts$/.test(path))
       .filter((path) => /\.ts$|\.test\.js$|^(dist\/)?(test|bench)\/|(^|\/)\./.test(path))
       .toSorted(),
-    ['dist/clients/library/api.d.ts', 'dist/clients/library/operation-types.d.ts'],
+    ['api', 'operation-types', 'workflow-api'].map((name) => `dist/clients/library/${name}.d.ts`),
   );
 });
 
@@ -131,9 +133,10 @@ test('assets are packaged next to the compiled code, with the same content and e
     'planning/**/*.yaml',
     'schema/*.json',
   ];
-  const assets = globSync(patterns, { cwd: SOURCES, exclude: ['toolchain/development/**'] }).filter(
-    (path) => !path.endsWith('.ts') && statSync(join(SOURCES, path)).isFile(),
-  );
+  const assets = globSync(patterns, {
+    cwd: SOURCES,
+    exclude: ['toolchain/development/**', 'examples/team-workflow/**'],
+  }).filter((path) => !path.endsWith('.ts') && statSync(join(SOURCES, path)).isFile());
   const describe = (file: string): object => ({
     text: readFileSync(file, 'utf8'),
     isExecutable: (statSync(file).mode & 0o100) !== 0,
@@ -237,7 +240,11 @@ test('a project imports the library by name, and other files of the package by t
     import { EXIT } from 'zonewright/dist/connections/errors.js';
     console.log(Object.keys(library).join(), manifest.name, typeof schema, EXIT.refused);`;
   const imported = node('--input-type=module', '--eval', code);
-  assert.equal(imported.stdout, 'ZonewrightClientError,connect zonewright object 3\n', imported.stderr);
+  assert.equal(
+    imported.stdout,
+    'ZonewrightClientError,connect,loadPayloadCodec zonewright object 3\n',
+    imported.stderr,
+  );
   const example = node(join(LOCAL, 'dist/examples/pipeline.js'), 'zone03', 'web', 'web:2');
   assert.match(example.stderr, /^error: Cannot reach Temporal at "127.0.0.1:1"/);
   assert.equal(example.status, 2);
@@ -267,6 +274,39 @@ test("a project type-checks against the library's declarations, which need no ot
   );
   assert.deepEqual(places, ['consumer.mts:6', 'consumer.mts:7', 'consumer.mts:8', 'consumer.mts:9'], stdout);
   assert.match(stdout, /'imgae' does not exist/);
+});
+
+test("a team's copy of the example workflow type-checks, and passes its own tests", async () => {
+  const cwd = copyTeamExample(CONSUMER);
+  const env = { ...ENV, TEMPORAL_CLI: await obtainToolByName('temporal') };
+  const run = (program: string, ...args: string[]) =>
+    spawnSync(program, args, { cwd, env, encoding: 'utf8' });
+  const lines = [
+    `import { executeOperation } from 'zonewright/workflow';`,
+    `export const { evicted }: { evicted: number } = await executeOperation('NodeRemove', { zone: 'z', node: 'n', ifFree: true });`,
+    `await executeOperation('NodeRemove', { zone: 'z' });`,
+    `await executeOperation('CreateZone', { file: 'zone.yaml' });`,
+    `await executeOperation('CheckDrift', { zone: 'z' }, { workflowRunTimeout: '1h' });`,
+  ];
+  writeFileSync(join(cwd, 'mistakes.ts'), lines.join('\n'));
+  const options = [
+    '--noEmit',
+    '--strict',
+    '--module',
+    'nodenext',
+    '--skipLibCheck',
+    '--allowImportingTsExtensions',
+    '--types',
+    'node',
+  ];
+  const { stdout } = run(join(CHECKOUT, 'node_modules/.bin/tsc'), ...options, ...globSync('*.ts', { cwd }));
+  const places = [...stdout.matchAll(/^(\S+)\((\d+),\d+\): error/gm)].map(
+    ([, file, line]) => `${file}:${line}`,
+  );
+  assert.deepEqual(places, ['mistakes.ts:3', 'mistakes.ts:4', 'mistakes.ts:5'], stdout);
+
+  const tests = run(process.execPath, '--test', '--test-reporter=tap');
+  assert.match(tests.stdout, /^# pass 2\n# fail 0$/m, tests.stdout + tests.stderr);
 });
 
 test('the compiled worker loads, and gets as far as connecting to Temporal', (t) => {

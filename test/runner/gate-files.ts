@@ -140,6 +140,7 @@ export const GATE_FILES = {
     'test/zone/starved.test.ts': 1.5,
     'test/zone/conformance.test.ts': 11.7,
     'test/zone/conformance-network-policy.test.ts': 4.6,
+    'test/zone/team-workflow.test.ts': 2,
     'test/zone/nodes.test.ts': 6.5,
     'test/zone/directors.test.ts': 3.6,
     'test/zone/etcd-restore.test.ts': 2.3,

@@ -6,7 +6,12 @@ import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { CLOSING_GUARD_INTERCEPTOR_PATH, QUERY_GUARD_INTERCEPTOR_PATH } from '../../workers/bundle.ts';
 
 const root = join(import.meta.dirname, '../..');
-const SOURCES = ['{workflows,domain}/**/*.ts', 'test/workflows/**/toys*.ts', 'package-lock.json'];
+const SOURCES = [
+  '{workflows,domain}/**/*.ts',
+  'clients/library/workflow.ts',
+  'test/workflows/**/toys*.ts',
+  'package-lock.json',
+];
 const nothing = (): void => undefined;
 const quiet = { log: nothing, trace: nothing, debug: nothing, info: nothing, warn: nothing };
 

@@ -4,10 +4,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import * as library from '../../../clients/library/index.ts';
+import * as workflow from '../../../clients/library/workflow.ts';
 import { createTestUser, useTemporal } from '../cli/cli.ts';
 
 test('the library exports exactly these values and types', () => {
-  assert.deepEqual(Object.keys(library), ['ZonewrightClientError', 'connect']);
+  assert.deepEqual(Object.keys(library), ['ZonewrightClientError', 'connect', 'loadPayloadCodec']);
   const source = readFileSync(join(import.meta.dirname, '../../../clients/library/api.ts'), 'utf8');
   const exported = /^export (?:type \{([^}]+)\}|(?:declare )?\w+ (\w+))/gm;
   assert.deepEqual(
@@ -26,6 +27,8 @@ test('the library exports exactly these values and types', () => {
       'OperationResults',
       'OperationType',
       'Outcome',
+      'Payload',
+      'PayloadCodec',
       'Plan',
       'Question',
       'ServicesFile',
@@ -36,8 +39,26 @@ test('the library exports exactly these values and types', () => {
       'Zonewright',
       'ZonewrightClientError',
       'connect',
+      'loadPayloadCodec',
     ],
   );
+});
+
+test('zonewright/workflow exports exactly these values, and its signals have their documented names', () => {
+  const described = Object.entries(workflow).map(([key, value]) =>
+    typeof value === 'object' ? `${key}: ${value.name}` : key,
+  );
+  assert.deepEqual(described, [
+    'TASK_QUEUE',
+    'abortSignal: abort',
+    'answerApproval',
+    'approvalRequestSignal: zonewrightApprovalRequest',
+    'decideSignal: decide',
+    'executeOperation',
+    'pauseSignal: pause',
+    'resumeSignal: resume',
+    'startOperation',
+  ]);
 });
 
 test('connect() rejects with the documented error for a bad option, context or Temporal address', async (t) => {

@@ -1,0 +1,66 @@
+/**
+ * The entry point `zonewright/workflow`. `workflow-api.ts` declares and describes what it exports. It runs in a team's
+ * workflows, so it imports nothing of Node, and a change to its commands would break their replay.
+ */
+import {
+  ApplicationFailure,
+  CancellationScope,
+  CancelledFailure,
+  ChildWorkflowCancellationType,
+  ChildWorkflowFailure,
+  defineSignal,
+  getExternalWorkflowHandle,
+  log,
+  ParentClosePolicy,
+  startChild,
+  uuid4,
+  workflowInfo,
+} from '@temporalio/workflow';
+import { APPROVAL_REQUEST_SIGNAL, type ApprovalRequest } from '../../domain/operations/approval-request.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
+import type * as api from './workflow-api.ts';
+
+export type * from './workflow-api.ts';
+
+export const TASK_QUEUE: typeof api.TASK_QUEUE = TASK_QUEUES.workflows;
+
+export const approvalRequestSignal: typeof api.approvalRequestSignal =
+  defineSignal<[ApprovalRequest]>(APPROVAL_REQUEST_SIGNAL);
+export const pauseSignal: typeof api.pauseSignal = defineSignal('pause');
+export const resumeSignal: typeof api.resumeSignal = defineSignal('resume');
+export const abortSignal: typeof api.abortSignal = defineSignal('abort');
+export const decideSignal: typeof api.decideSignal = defineSignal('decide');
+
+const defaultActor = (): string => `workflow:${workflowInfo().workflowType}`;
+
+export const startOperation: typeof api.startOperation = (type, input, options = {}) =>
+  startChild(type, {
+    ...options,
+    workflowId: options.workflowId ?? `${type}-${uuid4()}`,
+    taskQueue: TASK_QUEUE,
+    args: [{ ...input, actor: input.actor ?? defaultActor() }],
+    parentClosePolicy: ParentClosePolicy.REQUEST_CANCEL,
+    cancellationType: ChildWorkflowCancellationType.WAIT_CANCELLATION_COMPLETED,
+  });
+
+export const executeOperation: typeof api.executeOperation = async (type, input, options) => {
+  const child = await startOperation(type, input, options);
+  try {
+    return await child.result();
+  } catch (error) {
+    // A cancelled operation fails as `Aborted`. The parent would then end as failed, and not as cancelled.
+    const cause = error instanceof ChildWorkflowFailure ? error.cause : undefined;
+    const isAborted = cause instanceof ApplicationFailure && cause.type === 'Aborted';
+    if (isAborted && CancellationScope.current().consideredCancelled)
+      throw new CancelledFailure(cause.message, [], error as ChildWorkflowFailure);
+    throw error;
+  }
+};
+
+// A failure or a cancellation that left a signal handler would end the parent before the operation has rolled back.
+export const answerApproval: typeof api.answerApproval = ({ workflowId, question }, choice) =>
+  CancellationScope.nonCancellable(() =>
+    getExternalWorkflowHandle(workflowId)
+      .signal(decideSignal, { question, choice, actor: defaultActor() })
+      .catch((error: unknown) => log.info('Cannot answer the operation', { workflowId, error })),
+  );
