@@ -22,7 +22,7 @@ after(() => toys.close());
 
 const op = (...args: string[]): Promise<CliResult> => zonewright(['op', ...args], { env: toys.env });
 const RETRY_LINE =
-  /^(?:[\d:]{8} +)?vpc\.create failing since (?:[\d-]{10} )?[\d:]{8}, retrying until (?:[\d-]{10} )?[\d:]{8} UTC: vpc\.create vpc: CloudUnavailable/m;
+  /^(?:[\d:]{8} +)?vpc\.create failing since (?:[\d-]{10} )?[\d:]{8}, retrying until (?:[\d-]{10} )?[\d:]{8} UTC(?: \(in [^)]+\))?: vpc\.create vpc: CloudUnavailable/m;
 
 async function retriesOf(...args: string[]): Promise<Explanation['retries']> {
   const { stdout } = await op(...args, '--json');
