@@ -16,6 +16,7 @@ import {
   sandboxHomeFromEnv,
   isBackupOnlyContext,
 } from '../domain/context.ts';
+import { currentDetailsPath, workflowPath } from '../domain/operations/ui-paths.ts';
 import { contextDeprecationNotes, withHttpUiUrl } from '../domain/compat/deprecated-keys.ts';
 import { parse } from '../domain/input/parse.ts';
 import { sourceTextOf } from '../domain/input/written-forms.ts';
@@ -151,19 +152,25 @@ export function contextFromDocument(name: string, document: unknown, where: stri
 }
 
 /**
- * The URL of an operation's run in the Temporal UI; undefined if no UI is configured.
+ * The URL of an operation's run in the Temporal UI; undefined if no UI is configured. It opens the tab with Current
+ * Details, or, once the operation has ended, the default tab, which has the result and needs no Temporal worker.
  *
  * @param fallbackUi used if the context has no `temporal.ui`
  */
 export const temporalUiLink = (
   { temporal }: ZonewrightContext,
-  { id, runId }: { readonly id: string; readonly runId: string },
+  {
+    id,
+    runId,
+    endedAt,
+  }: { readonly id: string; readonly runId: string; readonly endedAt?: string | undefined },
   fallbackUi?: string,
 ): string | undefined => {
   const { ui = fallbackUi, namespace } = temporal;
   return (
     ui &&
-    `${withoutCredentials(ui).replace(/\/$/, '')}/namespaces/${namespace}/workflows/${encodeURIComponent(id)}/${runId}`
+    withoutCredentials(ui).replace(/\/$/, '') +
+      (endedAt === undefined ? currentDetailsPath : workflowPath)(namespace, id, runId)
   );
 };
 

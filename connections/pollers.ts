@@ -2,6 +2,7 @@
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
 import { versionsInUse, workerVersions, type WorkerVersion } from './deployments.ts';
 import { ClientError } from './errors.ts';
+import { pendingActivitiesOf } from './pending-work.ts';
 
 /** Temporal's `TaskQueueType`. */
 export const TASK_QUEUE_TYPES = { workflows: 1, activities: 2 } as const;
@@ -45,11 +46,11 @@ const msOf = (time: Time): number => Number(time?.seconds ?? Infinity) * 1_000;
 /** Lists the task queues in which a task of this workflow has waited longer than `sinceMs` without being started. */
 export function queuesWithWaitingTasks({ taskQueue, raw }: Described, sinceMs = TASK_PICKUP_MS): string[] {
   const before = Date.now() - sinceMs;
-  const { pendingWorkflowTask: own, pendingActivities } = raw;
+  const { pendingWorkflowTask: own } = raw;
   const waits = (state: unknown, time: Time) => Number(state) === SCHEDULED && msOf(time) < before;
   return [
     ...(waits(own?.state, own?.scheduledTime) ? [taskQueue] : []),
-    ...(pendingActivities ?? []).flatMap(({ state, scheduledTime, activityOptions }) =>
+    ...pendingActivitiesOf({ raw }).flatMap(({ state, scheduledTime, activityOptions }) =>
       waits(state, scheduledTime) ? [activityOptions?.taskQueue?.name ?? taskQueue] : [],
     ),
   ];
@@ -101,18 +102,22 @@ async function currentVersion(client: Client): Promise<string | undefined> {
 /** Lists the workflow and activity task queues that an open operation waits on and that no worker polls. */
 export async function unpolledQueues(client: Client, described: Described): Promise<string[]> {
   const { taskQueue, raw } = described;
-  const activities = (raw.pendingActivities ?? []).flatMap(({ activityOptions }) => {
-    const name = activityOptions?.taskQueue?.name;
-    return name ? [name] : [];
-  });
   const untaken = queuesWithWaitingTasks(described);
   // An operation that has not had its first task is not pinned yet: it waits for the current version.
   const version =
     pinnedVersionOf(raw) ?? (untaken.includes(taskQueue) ? await currentVersion(client) : undefined);
   const isServed = await isTaskQueuePolled(client, taskQueue, 'workflows', version);
   const own = version === undefined ? taskQueue : `${taskQueue} (version ${version})`;
-  const others = [...new Set(activities)];
-  const polled = await Promise.all(others.map((queue) => isTaskQueuePolled(client, queue, 'activities')));
-  const isUnpolled = (queue: string, at: number) => !polled[at] || untaken.includes(queue);
-  return [...new Set([...(isServed ? [] : [own]), ...others.filter(isUnpolled)])];
+  return [...new Set([...(isServed ? [] : [own]), ...(await unpolledActivityQueues(client, described))])];
+}
+
+/** Lists the task queues of an operation's pending activities that no worker polls. */
+export async function unpolledActivityQueues(client: Client, described: Described): Promise<string[]> {
+  const names = pendingActivitiesOf(described).flatMap(
+    ({ activityOptions }) => activityOptions?.taskQueue?.name || [],
+  );
+  const queues = [...new Set(names)];
+  const untaken = queuesWithWaitingTasks(described);
+  const polled = await Promise.all(queues.map((queue) => isTaskQueuePolled(client, queue, 'activities')));
+  return queues.filter((queue, at) => !polled[at] || untaken.includes(queue));
 }

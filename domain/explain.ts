@@ -2,7 +2,6 @@ import type { OperationActors } from './approvals/actors.ts';
 import { formatUserIdentity } from './text/actors.ts';
 import { zoneFileLines, type DnsRecord } from './resources/dns-records.ts';
 import type { OperationState } from './operations/states.ts';
-import { escapeMarkdown } from './text/markdown.ts';
 
 /** Something that an operation is waiting for. Times are ISO 8601, UTC. */
 export interface OperationWait {
@@ -128,38 +127,30 @@ export const formatPausedBy = (paused: NonNullable<Explanation['paused']>): stri
   formatUserIdentity(pausedByUser(paused));
 
 /**
- * The explanation as Markdown. An operation rewrites its memo when this text changes, so adding or removing a field here
- * breaks the replay of recorded histories. Add to `currentDetailsMarkdown` instead.
- *
- * @param escape applied to all text that a user or another program may have written
+ * An operation rewrites its memo when this text changes, so adding or removing a field here breaks the replay of recorded
+ * histories. No user sees it: the sentences that explain an operation are in `operations/notices.ts`.
  */
-export function operationStatusMarkdown(
-  explanation: Explanation,
-  escape: (text: string) => string = escapeMarkdown,
-): string {
-  const lines = [`**${explanation.state}** — ${escape(explanation.headline)}`];
+export function memoFingerprint(explanation: Explanation): string {
+  const lines = [`**${explanation.state}** — ${explanation.headline}`];
   // oxlint-disable-next-line no-restricted-properties -- this `then` is text
   for (const { what, since, until, then, toAdd = [] } of explanation.waits) {
     lines.push(
-      `- waits for ${escape(what)}, since ${since}${until ? `, until ${until}` : ''}${then ? `; then ${escape(then)}` : ''}`,
+      `- waits for ${what}, since ${since}${until ? `, until ${until}` : ''}${then ? `; then ${then}` : ''}`,
       ...(toAdd.length === 0 ? [] : [`\`\`\`\n${toAdd.flatMap(zoneFileLines).join('\n')}\n\`\`\``]),
     );
   }
   const { question, paused } = explanation;
   if (paused)
     lines.push(
-      `- paused by ${escape(formatPausedBy(paused))} at ${paused.since}${paused.reason ? `: ${escape(paused.reason)}` : ''}`,
+      `- paused by ${formatPausedBy(paused)} at ${paused.since}${paused.reason ? `: ${paused.reason}` : ''}`,
     );
   if (question) {
-    // The Temporal UI shows only the first lines, so do not repeat the question if the headline has it.
-    const text = explanation.headline.includes(question.text) ? '' : `asks: ${escape(question.text)} — `;
+    const text = explanation.headline.includes(question.text) ? '' : `asks: ${question.text} — `;
     lines.push(
       `- ${text}answers: ${question.choices.join(', ')}; default at ${question.deadline}: ${question.default}`,
     );
   }
-  if (explanation.noReturn !== undefined)
-    lines.push(`- cannot be undone any more: ${escape(explanation.noReturn)}`);
+  if (explanation.noReturn !== undefined) lines.push(`- cannot be undone any more: ${explanation.noReturn}`);
   if (explanation.youCan.length > 0) lines.push(`- you can: ${explanation.youCan.join(', ')}`);
-  // Markdown joins lines unless a blank line separates them.
   return lines.join('\n\n');
 }

@@ -22,6 +22,7 @@ import {
 import { TASK_QUEUES } from '../domain/queues.ts';
 import { MAX_ZONES } from '../domain/zone/layout/addresses.ts';
 import { workflowBundle } from './bundle.ts';
+import { causeWatchActivities } from './cause-watch.ts';
 import { RestoreDetector } from './database-restores.ts';
 import { writeLog, planStepLoggingInterceptor } from './log.ts';
 import { workerPlanning } from './planning.ts';
@@ -136,6 +137,7 @@ async function activitiesOf(
     return {
       ...lockManagerMutations(clients, temporal, stored),
       ...lockRequestMutations(clients, temporal, stored),
+      ...causeWatchActivities(temporal),
     };
   const { activities, recheck } = workerPlanning(context, clients, temporal);
   return {

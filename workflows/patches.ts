@@ -338,6 +338,10 @@ export const PATCHES = {
     before:
       "Older runs take every parent workflow for zonewright's, and refuse a hand-written input from it.",
   },
+  'watches-the-cause': {
+    release: '0.7.0',
+    before: 'Older runs do not show the last check of a late wait, or a blocked child, in Current Details.',
+  },
 } as const satisfies Record<string, Patch>;
 
 export type PatchId = keyof typeof PATCHES;

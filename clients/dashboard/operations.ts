@@ -1,26 +1,27 @@
 /** Renders operations: a card for each blocked one, and a table for the others. */
 import { formatDuration } from '../../domain/durations.ts';
-import type { Explanation } from '../../domain/explain.ts';
+import { linesOf } from '../../domain/operations/notices.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { escapeXml } from '../pictures/svg.ts';
 import type { Documents } from '../terminal/documents.ts';
-import { formatOperationWaitLines } from '../terminal/screen.ts';
+import { formatOperationWaitLines, terminalNotices } from '../terminal/screen.ts';
 import { anchor, badge, muted, NONE, pageLink, type Tone } from './html.ts';
 
 export type ListedOperation = Documents['operations/1']['operations'][number];
+type Explained = Pick<Documents['explanation/1'], 'explanation' | 'unpolled'>;
 
 /**
- * @param explanation adds the choices, deadline and waits to the operation's one-line status
+ * @param explained adds the waits, last checks, deadlines and choices to the operation's one-line status
  * @param temporalUrl the operation's page in the Temporal UI
  */
 export function blockedOperationCard(
   operation: ListedOperation,
-  explanation: Explanation | undefined,
+  explained: Explained | undefined,
   temporalUrl: string | undefined,
 ): string {
   const { type, zone, actor, startedAt } = operation;
-  const headline = explanation?.headline ?? operation.headline ?? '';
-  const details = explanation === undefined ? [] : formatOperationWaitLines(explanation);
+  const headline = explained?.explanation.headline ?? operation.headline ?? '';
+  const details = explained === undefined ? [] : detailLines(explained);
   const age = formatDuration(Date.now() - Date.parse(startedAt));
   const about = `${type}${zone ? ` in ${zone}` : ''}, started ${age} ago${actor ? ` by ${actor}` : ''}`;
   return [
@@ -31,6 +32,11 @@ export function blockedOperationCard(
     ...(temporalUrl === undefined ? [] : [`<p>${anchor(temporalUrl, 'Open in the Temporal UI')}</p>`]),
     '</article>',
   ].join('\n');
+}
+
+function detailLines({ explanation, unpolled }: Explained): string[] {
+  const { controls, workers } = terminalNotices(explanation, unpolled);
+  return [...formatOperationWaitLines(explanation), ...linesOf(controls, workers)];
 }
 
 const STATE_TONES: Readonly<Record<string, Tone>> = {

@@ -77,7 +77,7 @@ export class DashboardPages {
     const context = loadContext();
     const card = async (one: ListedOperation): Promise<string> => {
       const explained = documentOf(await this.#run('op', 'explain', '--', one.operation), 'explanation/1');
-      return blockedOperationCard(one, explained?.explanation, temporalUiLink(context, one));
+      return blockedOperationCard(one, explained, temporalUiLink(context, one));
     };
     return (await pMap(operations, card, { concurrency: 4 })).join('\n') || NONE;
   }

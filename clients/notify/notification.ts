@@ -16,6 +16,9 @@ export const NOTIFICATION_EVENTS = [
 ] as const;
 export type NotificationEvent = (typeof NOTIFICATION_EVENTS)[number];
 
+/** Maximum length of a notification's text, so that it is readable on a phone. */
+export const MAX_TEXT_LENGTH = 500;
+
 export interface Notification {
   /** Identifies the notification. The id stays the same when the notification is redelivered. */
   readonly id: string;
@@ -30,6 +33,8 @@ export interface Notification {
   readonly environment: string;
   /** One-sentence summary. */
   readonly text: string;
+  /** Of a blocked operation: what it waits for and until when, the last check's result, and what a user can do. */
+  readonly details?: readonly string[];
   readonly zone?: string;
   /** Set on a `failed` event that concerns backups, but no single operation. */
   readonly about?: 'backups';
@@ -41,3 +46,9 @@ export interface Notification {
   readonly error?: OperationFailure;
   readonly queue?: Omit<RequiredTaskQueue, 'zone'>;
 }
+
+/** The summary, and below it the details that it does not have already. */
+export const notificationLines = ({ text, details = [] }: Notification): string[] => [
+  text,
+  ...details.filter((line) => !text.includes(line)),
+];

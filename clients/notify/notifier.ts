@@ -12,6 +12,7 @@ import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { listOperations } from '../../planning/runs/operations.ts';
 import { waitForOperationEnd } from '../../planning/runs/outcome.ts';
 import { checkTaskQueues } from '../runs/queues.ts';
+import { explainedEvent } from './cause.ts';
 import {
   autoscalingEvents,
   operationEvents,
@@ -19,7 +20,7 @@ import {
   zoneWatchEvents,
   type DetectedEvent,
 } from './events.ts';
-import type { Notification } from './notification.ts';
+import { MAX_TEXT_LENGTH, type Notification } from './notification.ts';
 import {
   pruneOutbox,
   EVENT_DEDUPLICATION_WINDOW_MS,
@@ -46,8 +47,6 @@ const POLL_MS = 5_000;
 const OUTAGE_MS = MINUTE;
 /** Limit for listing operations. It is higher than any environment is expected to reach. */
 const MAX_OPERATIONS = 10_000;
-/** Maximum length of a notification's text, so that it is readable on a phone. */
-const MAX_TEXT_LENGTH = 500;
 
 export interface NotifierOptions {
   readonly session: TemporalSession;
@@ -208,7 +207,8 @@ export class Notifier {
 
   async #notificationOf({ key: _key, ...detected }: DetectedEvent, at: string): Promise<Notification> {
     const { client, context } = this.#options.session;
-    const { event, operation, text } = detected;
+    const { event, operation } = detected;
+    const { text, details } = await explainedEvent(client, detected, this.#options.log);
     const link = operation && temporalUiLink(context, operation);
     const error =
       event === 'failed' && operation
@@ -220,6 +220,7 @@ export class Notifier {
       environment: context.environment.name,
       ...detected,
       text: truncate(error === undefined ? text : `${text}: ${error.message}`, MAX_TEXT_LENGTH),
+      ...(details === undefined ? {} : { details }),
       ...(link === undefined ? {} : { link }),
       ...(error === undefined ? {} : { error }),
     };

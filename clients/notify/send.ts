@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { outboundFetch } from '../../connections/proxy.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, inlineCode, slackLink, NO_AUTO_LINKS } from '../mrkdwn.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
-import type { Notification } from './notification.ts';
+import { notificationLines, type Notification } from './notification.ts';
 import type { NotificationReceiver } from './settings.ts';
 
 /** Timeout for delivering one notification. A delivery that takes longer counts as failed. */
@@ -40,8 +40,10 @@ export async function sendNotification(
   });
 }
 
-/** Formats a notification for Slack: the environment and summary, then the operation id and its link. */
-function slackText({ environment, text, operation, link: url }: Notification): string {
+/** Formats a notification for Slack: the environment, summary and details, then the operation id and its link. */
+function slackText(notification: Notification): string {
+  const { environment, operation, link: url } = notification;
+  const text = notificationLines(notification).join('\n');
   const summary = `*${escapeMrkdwnLine(environment)}*: ${escapeMrkdwn(printableMessage(text))}`;
   if (operation === undefined) return summary;
   return `${summary}\n${inlineCode(operation.id)}${url === undefined ? '' : ` · ${slackLink(url, 'Temporal UI')}`}`;

@@ -1,6 +1,6 @@
 /** Publishes a notification to an SNS topic, as the text of an email. */
 import { SNS } from '@aws-sdk/client-sns';
-import type { Notification } from './notification.ts';
+import { notificationLines, type Notification } from './notification.ts';
 import { parseArn } from '../../domain/aws/identifiers.ts';
 import { awsClientConfig } from '../../connections/aws.ts';
 
@@ -19,7 +19,7 @@ export async function publishToSns(
   timeoutMs: number,
 ): Promise<void> {
   const sns = new SNS(awsClientConfig({ aws: { region: parseArn(TopicArn).region ?? '' } }));
-  const Message = `${notification.text}\n\nFor the details and what to do, run: zonewright ${nextCommand(notification)}`;
+  const Message = `${notificationLines(notification).join('\n')}\n\nFor the details and what to do, run: zonewright ${nextCommand(notification)}`;
   await sns
     .publish(
       { TopicArn, Subject: subjectOf(notification), Message },

@@ -8,7 +8,7 @@ import {
 } from '../../domain/explain.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { formatUserIdentity } from '../../domain/text/actors.ts';
-import { isRetryCausedByError } from '../runs/retries.ts';
+import { isRetryCausedByError } from '../../domain/operations/notices.ts';
 import type { Documents } from '../terminal/documents.ts';
 import {
   escapeXml,

@@ -1,15 +1,17 @@
 /** Reads an operation's status and steps from its queries, its memo, and its pending activities and children. */
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
-import { defaultPayloadConverter } from '@temporalio/common';
 import { ClientError } from '../../connections/errors.ts';
-import { failureConverter } from '../../connections/payloads/failure-converter.ts';
+import {
+  heartbeatOf,
+  operationStatusFromMemo,
+  readChildStatuses,
+  withPendingWork,
+} from '../../connections/pending-work.ts';
 import { canOperationBeQueried, unpolledQueues } from '../../connections/pollers.ts';
-import type { Explanation, OperationProgress, ActivityRetry, StepView } from '../../domain/explain.ts';
-import { reasonOf } from '../../domain/failures/failure.ts';
+import type { Explanation, OperationProgress, StepView } from '../../domain/explain.ts';
 import { trafficReadingSchema, type TrafficReading } from '../../domain/services/health/traffic-reading.ts';
 import { describeWorkflow } from '../../planning/runs/describe.ts';
 import { waitForOperationEnd, type OperationFailure } from '../../planning/runs/outcome.ts';
-import { isRetryCausedByError } from './retries.ts';
 
 /** If a query takes longer than this, assume that no worker is available. */
 const QUERY_TIMEOUT_MS = 3_000;
@@ -57,7 +59,7 @@ export async function explainOperation(
   const from = answer === undefined ? 'memo' : 'operation';
   if (open) {
     const steps = (progress?.steps ?? []).filter(({ state }) => state === 'running' || state === 'undoing');
-    const all = await withChildren(client, withActivities(explanation, description), description);
+    const all = await completed(client, explanation, description);
     return { explanation: all, from, queue, steps, unpolled };
   }
   const { failure, result } = await waitForOperationEnd(client, id, runId);
@@ -74,11 +76,19 @@ export async function explainEndedOperation(
   return reported && asEnded(reported, (await waitForOperationEnd(client, id, runId)).failure);
 }
 
-/** Returns the status that an operation last wrote to its Temporal memo. */
-export const operationStatusFromMemo = ({
-  memo,
-}: Pick<WorkflowExecutionDescription, 'memo'>): Explanation | undefined =>
-  memo?.['explain'] as Explanation | undefined;
+/** Explains an open operation from what the Temporal server has, without waiting for a worker. */
+export async function explainWithoutQuery(
+  client: Client,
+  id: string,
+  runId: string,
+): Promise<Pick<OperationSnapshot, 'explanation' | 'unpolled'>> {
+  const description = await describeWorkflow(client, id, runId);
+  const reported = operationStatusFromMemo(description);
+  return {
+    explanation: reported && (await completed(client, reported, description)),
+    unpolled: await unpolledQueues(client, description),
+  };
+}
 
 /** Derives the final state from the workflow's outcome, because a terminated operation cannot update its memo. */
 function asEnded(reported: Explanation, failure: OperationFailure | undefined): Explanation {
@@ -126,7 +136,7 @@ export async function pollOperation(
   const isFresh = last !== undefined && Date.now() - last.polledAt < POLLER_CHECK_INTERVAL_MS;
   const reported = operationStatusFromMemo(description);
   return {
-    explanation: reported && (await withChildren(client, withActivities(reported, description), description)),
+    explanation: reported && (await completed(client, reported, description)),
     progress,
     unpolled: isFresh ? last.unpolled : await unpolledQueues(client, description),
     traffic: trafficReadings(description),
@@ -168,58 +178,15 @@ async function queryWorkflow<T>(
   }
 }
 
-/** Adds the status and questions of open child operations. The parent workflow knows only that they are running. */
-async function withChildren(
+/** Adds what only Temporal knows to the status that an open operation reports. */
+const completed = async (
   client: Client,
   reported: Explanation,
-  { raw }: Pick<WorkflowExecutionDescription, 'raw'>,
-): Promise<Explanation> {
-  const children = await Promise.all(
-    (raw.pendingChildren ?? []).map(async ({ workflowId }) => {
-      const { memo } = await describeWorkflow(client, workflowId ?? '');
-      return memo?.['explain'] as Explanation | undefined;
-    }),
-  );
-  const lines = children.flatMap((child) => (child === undefined ? [] : childLines(child)));
-  return lines.length === 0 ? reported : { ...reported, progress: [...(reported.progress ?? []), ...lines] };
-}
-
-const childLines = ({ operation, headline, question }: Explanation): string[] => [
-  `${operation} ${headline}`,
-  ...(question === undefined
-    ? []
-    : [`answer with: zonewright op decide ${operation} <${question.choices.join('|')}>`]),
-];
+  description: Description,
+): Promise<Explanation> =>
+  withPendingWork(reported, description, await readChildStatuses(client, description));
 
 type Description = Pick<WorkflowExecutionDescription, 'raw'>;
-type Pending = NonNullable<Description['raw']['pendingActivities']>[number];
-type Time = Pending['scheduledTime'];
-
-/** Adds the heartbeats and retries of pending activities to a status. The workflow itself cannot see them. */
-function withActivities(reported: Explanation, { raw }: Description): Explanation {
-  const pending = raw.pendingActivities ?? [];
-  const progress = pending.flatMap(heartbeatProgress);
-  const retries = pending.flatMap(retryOf);
-  const first = retries.find(isRetryCausedByError);
-  const isRetrying = reported.state === 'running' && first !== undefined;
-  return {
-    ...reported,
-    ...(isRetrying ? { headline: `${first.activity} is failing and being retried` } : {}),
-    ...(progress.length === 0 ? {} : { progress }),
-    ...(retries.length === 0 ? {} : { retries }),
-  };
-}
-
-/** Returns the progress text that a long-running activity reported in its heartbeat details, if any. */
-function heartbeatProgress(pending: Pending): string[] {
-  const { progress } = heartbeatOf(pending);
-  return typeof progress === 'string' ? [progress] : [];
-}
-
-function heartbeatOf({ heartbeatDetails }: Pending): { progress?: unknown; traffic?: unknown } {
-  const [details] = heartbeatDetails?.payloads ?? [];
-  return (details && defaultPayloadConverter.fromPayload<object | null>(details)) ?? {};
-}
 
 /** Temporal keeps the last heartbeat details even if the border has died, or cannot read the routers' reports. */
 const MAX_READING_AGE_MS = 15_000;
@@ -232,26 +199,3 @@ export function trafficReadings({ raw }: Description): TrafficReading[] {
     .toSorted((a, b) => a.service.localeCompare(b.service) || a.at - b.at);
   return [...new Map(readings.map((reading) => [reading.service, reading])).values()];
 }
-
-function retryOf(pending: Pending): ActivityRetry[] {
-  const { activityType, activityOptions, attempt, lastFailure, expirationTime } = pending;
-  if (!lastFailure) return [];
-  const until = msOf(expirationTime);
-  const next = msOf(pending.nextAttemptScheduleTime);
-  // Compute when the first attempt was scheduled, because Temporal reports that time only for the latest attempt.
-  const since = until - msOf(activityOptions?.scheduleToCloseTimeout);
-  return [
-    {
-      activity: activityType?.name ?? 'an activity',
-      attempt: attempt ?? 1,
-      type: lastFailure.applicationFailureInfo?.type || 'Failed',
-      error: reasonOf(failureConverter.failureToError(lastFailure, defaultPayloadConverter)),
-      ...(since > 0 ? { since: isoOf(since), until: isoOf(until) } : {}),
-      ...(next > 0 ? { next: isoOf(next) } : {}),
-    },
-  ];
-}
-
-/** Converts a protobuf timestamp or duration to milliseconds; 0 if absent. */
-const msOf = (time: Time): number => (time ? Number(time.seconds) * 1_000 + (time.nanos ?? 0) / 1e6 : 0);
-const isoOf = (ms: number): string => new Date(ms).toISOString();

@@ -1,16 +1,15 @@
 /** Renders operations for Slack: an operation's state, waits, open question, steps and buttons, and a list of them. */
 
+import type { Explanation, OperationProgress, OperationQuestion } from '../../domain/explain.ts';
 import {
-  pausedByUser,
-  type Explanation,
-  type OperationProgress,
-  type OperationQuestion,
-  type ActivityRetry,
-  type OperationWait,
-} from '../../domain/explain.ts';
+  causeOf,
+  firstNotices,
+  isRetryCausedByError,
+  linesOf,
+  noticesOf,
+} from '../../domain/operations/notices.ts';
 import { hasEnded, type OperationState } from '../../domain/operations/states.ts';
 import type { OperationSummary } from '../../planning/runs/operations.ts';
-import { isRetryCausedByError } from '../runs/retries.ts';
 import { drawStepTree, NO_COLORS } from '../terminal/progress-tree.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { operationButtons } from './buttons.ts';
@@ -18,15 +17,26 @@ import type { SlackMessage } from './channel.ts';
 import { codeSections } from './replies.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, inlineCode, slackLink, mrkdwnTextObject } from '../mrkdwn.ts';
-import { codeBlock, truncateEscaped, slackDate, formatUserMention, sectionBlock } from './text.ts';
+import {
+  codeBlock,
+  truncateEscaped,
+  slackDate,
+  formatUserMention,
+  sectionBlock,
+  SLACK_STYLE,
+} from './text.ts';
 
 export interface OperationView {
   /** Operation id, including the run. */
   readonly operation: string;
   readonly explanation: Explanation;
   readonly progress: OperationProgress | undefined;
+  /** Task queues that the operation waits on and no worker polls. */
+  readonly unpolled?: readonly string[] | undefined;
   readonly startedAt: string;
   readonly endedAt?: string | undefined;
+  /** Set for a reply that a user has asked for, and that is never updated. */
+  readonly isRequested?: true;
   /** URL of the operation in the Temporal UI. */
   readonly link?: string | undefined;
 }
@@ -73,27 +83,26 @@ function operationBlocks(view: OperationView, plan: readonly object[], maxJson: 
   const buttons =
     endedAt !== undefined || hasEnded(state) ? [] : operationButtons(view.operation, explanation);
   const status = linesBlock(statusLines(explanation));
+  const cause = linesBlock(causeLines(view));
   const steps = stepsBlock(progress);
   const parts = [
     [sectionBlock(titleText(explanation))],
     status,
+    cause,
     question ? [sectionBlock(questionText(question)), ...plan] : [],
     steps,
     buttons.length === 0 ? [] : [{ type: 'actions', elements: buttons.slice(0, 25) }],
     [{ type: 'context', elements: [mrkdwnTextObject(footerText(view))] }],
   ];
   // A message that is too large loses its least important parts, and never its question or buttons.
-  for (const part of [steps, status]) if (JSON.stringify(parts).length > maxJson) part.length = 0;
+  for (const part of [steps, status, cause]) if (JSON.stringify(parts).length > maxJson) part.length = 0;
   return parts.flat();
 }
 
-/** The answer to `/zonewright explain`. @param unpolled task queues that the operation waits on and no worker polls */
+/** The answer to `/zonewright explain`. It has the cause even if the operation is not blocked yet. */
 export function renderExplanation(view: OperationView, unpolled: readonly string[]): SlackMessage {
-  const { text, blocks } = renderOperationMessage(view, MAX_REPLY_JSON);
+  const { text, blocks } = renderOperationMessage({ ...view, unpolled, isRequested: true }, MAX_REPLY_JSON);
   const { decisions } = view.explanation;
-  const warnings = unpolled.map(
-    (queue) => `:warning: No Temporal worker polls ${inlineCode(queue)}, so its tasks are stuck.`,
-  );
   const earlier =
     decisions.length > MAX_DECISIONS
       ? [`${decisions.length - MAX_DECISIONS} earlier answers are not shown`]
@@ -104,7 +113,7 @@ export function renderExplanation(view: OperationView, unpolled: readonly string
       ({ question, choice, ...by }) =>
         `${formatUserMention(by)} answered ${inlineCode(question)} with ${inlineCode(choice)}`,
     );
-  return { text, blocks: [...blocks, ...linesBlock(warnings), ...linesBlock([...earlier, ...answers])] };
+  return { text, blocks: [...blocks, ...linesBlock([...earlier, ...answers])] };
 }
 
 /** The answer to `/zonewright list`. Blocked operations come first. */
@@ -130,31 +139,26 @@ const linesBlock = (lines: readonly string[]): object[] =>
 const titleText = ({ state, type, operation, zone }: Explanation): string =>
   `${STATE_EMOJI[state]} *${type}* ${inlineCode(truncate(operation, 300))}${zone === undefined ? '' : ` in *${shortText(zone, 300)}*`}: *${state}*`;
 
-const statusLines = ({ state, headline, waits, retries = [], question, paused }: Explanation): string[] => [
-  ...(waits.length === 0 && question === undefined && headline !== state ? [shortText(headline, 2_000)] : []),
-  ...(paused
-    ? [
-        `paused by ${formatUserMention(pausedByUser(paused))}, ${slackDate(paused.since)}${reasonSuffix(truncate(paused.reason, 500))}`,
-      ]
-    : []),
-  ...waits.map(waitText),
-  ...retries.filter(isRetryCausedByError).map(retryText),
-];
+function statusLines(explanation: Explanation): string[] {
+  const { state, headline, question } = explanation;
+  const { waits, pause } = noticesOf(explanation, SLACK_STYLE);
+  const needsHeadline = waits.length === 0 && question === undefined && headline !== state;
+  return [...(needsHeadline ? [shortText(headline, 2_000)] : []), ...linesOf(pause, firstNotices(waits))];
+}
+
+/** While all is well, checks and progress are left out, because they would change the message on every poll. */
+function causeLines({ explanation, unpolled, isRequested }: OperationView): string[] {
+  const { state, waits, retries = [] } = explanation;
+  const isInFull = isRequested || state === 'blocked' || waits.some(({ child }) => child !== undefined);
+  if (isInFull) return linesOf(causeOf(noticesOf(explanation, SLACK_STYLE, unpolled)));
+  const { checks } = noticesOf(
+    { ...explanation, retries: retries.filter(isRetryCausedByError) },
+    SLACK_STYLE,
+  );
+  return linesOf(firstNotices(checks)).map((line) => `:warning: ${line}`);
+}
 
 const reasonSuffix = (reason: string): string => (reason === '' ? '' : `: ${escapeMrkdwnLine(reason)}`);
-
-const waitText = ({ what, since, until, then }: OperationWait): string =>
-  [
-    `waiting for *${escapeMrkdwn(what)}* since ${slackDate(since)}`,
-    until === undefined ? '' : `, until ${slackDate(until)}`,
-    then === undefined ? '' : `; then ${escapeMrkdwn(then)}`,
-  ].join('');
-
-/** Describes a failing activity. The attempt count is left out, because it would change the message on every poll. */
-const retryText = ({ activity, since, until, error }: ActivityRetry): string => {
-  const times = since && until ? ` since ${slackDate(since)}, retrying until ${slackDate(until)}` : '';
-  return `:warning: ${inlineCode(activity)} is failing${times}: ${escapeMrkdwn(truncate(error, 500))}`;
-};
 
 const questionText = ({ text, deadline, default: fallback }: OperationQuestion): string =>
   `:question: *${shortText(text, 2_700)}*\ndefault if not answered by ${slackDate(deadline)}: ${inlineCode(fallback)}`;

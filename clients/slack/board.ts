@@ -2,15 +2,11 @@
 import type { webApi } from '@slack/bolt';
 import type { Client } from '@temporalio/client';
 import pMap from 'p-map';
+import { operationStatusFromMemo } from '../../connections/pending-work.ts';
 import type { Explanation, OperationProgress, StepView } from '../../domain/explain.ts';
 import { isStartedBySchedule } from '../../domain/operations/definition.ts';
 import { UnknownOperation } from '../../planning/runs/describe.ts';
-import {
-  explainEndedOperation,
-  operationStatusFromMemo,
-  pollOperation,
-  type OperationSnapshot,
-} from '../runs/explain.ts';
+import { explainEndedOperation, pollOperation, type OperationSnapshot } from '../runs/explain.ts';
 import { listOperations, type OperationSummary } from '../../planning/runs/operations.ts';
 import { waitForOperationEnd } from '../../planning/runs/outcome.ts';
 import { renderOperationMessage } from './blocks.ts';
@@ -28,7 +24,7 @@ export interface OperationBoardOptions {
   /** The id of the user group that urgent replies mention. */
   readonly mention?: string | undefined;
   /** Returns the URL of an operation in the Temporal UI. */
-  readonly link: (operation: Pick<OperationSummary, 'id' | 'runId'>) => string | undefined;
+  readonly link: (operation: Pick<TrackedOperation, 'id' | 'runId' | 'endedAt'>) => string | undefined;
   /** Reads the steps from the stored record of an ended operation. Returns undefined if it has no record. */
   readonly recordedSteps: (operation: string) => Promise<readonly StepView[] | undefined>;
   readonly onError: (what: string, error: unknown) => void;
@@ -58,6 +54,7 @@ interface MessageState {
 interface CurrentStatus {
   readonly explanation: Explanation;
   readonly progress: OperationProgress | undefined;
+  readonly unpolled?: readonly string[] | undefined;
 }
 
 const MAX_OPERATIONS = 200;
@@ -203,7 +200,8 @@ export class OperationBoard {
     } else if (shown.message !== text && !ended) await channel.update(rendered, { ...metadata, ts });
     shown.message = text;
     shown.lines ??= await readPostedReplyDedupKeys(slack, channelId, ts);
-    await this.#reply(ts, threadReplies(status.explanation, status.progress, tracked.endedAt), shown.lines);
+    const replies = threadReplies(status.explanation, status.progress, tracked.endedAt, status.unpolled);
+    await this.#reply(ts, replies, shown.lines);
     if (!ended) return;
     // Mark the message as ended last, so that a restarted bot still posts any missing thread replies.
     await channel.update(rendered, { ...metadata, ts, ended });
@@ -240,7 +238,8 @@ export class OperationBoard {
       shown.progress = shown.lastPoll.progress ?? shown.progress;
       shown.said = summary;
     }
-    return { explanation: shown.lastPoll?.explanation ?? tracked.said, progress: shown.progress };
+    const { explanation = tracked.said, unpolled } = shown.lastPoll ?? {};
+    return { explanation, progress: shown.progress, unpolled };
   }
 
   /**

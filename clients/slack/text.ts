@@ -1,6 +1,8 @@
 /** Slack text formatting: mrkdwn, mentions and localized dates. */
 import { truncate } from '../../domain/text/truncate.ts';
 import type { AnsweredQuestion } from '../../domain/explain.ts';
+import { PLAIN_STYLE, type NoticeStyle } from '../../domain/operations/notices.ts';
+import { formatUtcTime } from '../../domain/text/time.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, mrkdwnTextObject } from '../mrkdwn.ts';
 
 /** Truncates Slack-escaped text without splitting an HTML entity such as `&amp;`, a mention, a date or a link. */
@@ -36,8 +38,7 @@ export const encodeSlackPayload = (value: unknown): string =>
 
 /** Formats a time that Slack shows in each reader's time zone, e.g. "Today at 17:37:25". */
 export function slackDate(iso: string): string {
-  const utc = `${iso.slice(0, 19).replace('T', ' ')} UTC`;
-  return `<!date^${Math.floor(Date.parse(iso) / 1000)}^{date_short_pretty} {time_secs}|${utc}>`;
+  return `<!date^${Math.floor(Date.parse(iso) / 1000)}^{date_short_pretty} {time_secs}|${formatUtcTime(iso)}>`;
 }
 
 const ACTOR = 'slack:';
@@ -51,3 +52,11 @@ export const formatUserMention = ({
   /^slack:[UW][A-Z0-9]+$/.test(actor)
     ? `<@${actor.slice(ACTOR.length)}>`
     : escapeMrkdwnLine(actorName === undefined ? actor : `${actorName} (${actor})`);
+
+export const SLACK_STYLE: NoticeStyle = {
+  text: (text) => escapeMrkdwn(PLAIN_STYLE.text(text)),
+  time: slackDate,
+  deadline: slackDate,
+  user: formatUserMention,
+  records: (lines) => [codeBlock(lines.join('\n'), 1_000)],
+};

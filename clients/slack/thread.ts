@@ -1,8 +1,9 @@
 /** The replies in an operation's Slack thread: failures, questions, decisions, pauses and the outcome. */
 import { pausedByUser, type Explanation, type OperationProgress } from '../../domain/explain.ts';
+import { causeOf, linesOf, noticesOf } from '../../domain/operations/notices.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import { escapeMrkdwn, escapeMrkdwnLine, inlineCode } from '../mrkdwn.ts';
-import { codeBlock, slackDate, formatUserMention, truncateEscaped } from './text.ts';
+import { codeBlock, slackDate, formatUserMention, truncateEscaped, SLACK_STYLE } from './text.ts';
 
 export interface ThreadReply {
   /** Identifies the event. Stable across polls, so that each reply is posted once. */
@@ -21,13 +22,14 @@ export function threadReplies(
   explanation: Explanation,
   progress: OperationProgress | undefined,
   endedAt: string | undefined,
+  unpolled: readonly string[] = [],
 ): ThreadReply[] {
   const lines = [
     ...failures(progress),
     ...questions(explanation),
     ...decisions(explanation),
     ...pauses(explanation),
-    ...lateWaits(explanation),
+    ...lateWaits(explanation, unpolled),
   ]
     .toSorted((a, b) => a.at.localeCompare(b.at))
     .map((line) => ({ ...line, text: truncateEscaped(line.text, MAX_TEXT) }));
@@ -82,13 +84,29 @@ const pauses = ({ paused }: Explanation): ThreadReply[] =>
         },
       ];
 
-/** Builds a "no progress" reply for each wait of an operation that is blocked but is not asking a question. */
-const lateWaits = ({ state, question, waits }: Explanation): ThreadReply[] =>
-  state !== 'blocked' || question !== undefined
-    ? []
-    : waits.map(({ what, since }) => ({
-        key: `late:${what}:${since}`,
-        at: since,
-        isUrgent: true,
-        text: `:warning: no progress: waiting for ${escapeMrkdwn(what)} since ${slackDate(since)}`,
-      }));
+/**
+ * Builds a "no progress" reply for each wait of an operation that is blocked but is not asking a question. The newest one
+ * also goes to the channel, so it has the cause.
+ */
+function lateWaits(explanation: Explanation, unpolled: readonly string[]): ThreadReply[] {
+  const { state, question, headline, startedAt, decisions: answers } = explanation;
+  if (state !== 'blocked' || question !== undefined) return [];
+  const waits = explanation.waits.toSorted((a, b) => a.since.localeCompare(b.since));
+  const notices = noticesOf({ ...explanation, waits }, SLACK_STYLE, unpolled);
+  const late = waits.map(({ what, since }, index) => ({
+    key: `late:${what}:${since}`,
+    at: since,
+    // Escaping can make a line several times as long, and the cause must still fit.
+    lines: (notices.waits[index]?.lines ?? []).map((line) => truncateEscaped(line, 1_200)),
+  }));
+  // A slow rollback has no wait.
+  if (late.length === 0)
+    late.push({ key: 'late', at: answers.at(-1)?.at ?? startedAt, lines: [SLACK_STYLE.text(headline)] });
+  const cause = linesOf(causeOf(notices), notices.controls);
+  return late.map(({ key, at, lines }, index) => ({
+    key,
+    at,
+    isUrgent: true,
+    text: `:warning: no progress: ${[...lines, ...(index === late.length - 1 ? cause : [])].join('\n')}`,
+  }));
+}

@@ -1,12 +1,13 @@
 /** Formats an operation's status for `op explain` and `op show`. */
 import { stringify } from 'yaml';
 import type { Explanation, StepView } from '../../domain/explain.ts';
+import { linesOf } from '../../domain/operations/notices.ts';
 import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
 import { formatTable } from '../../planning/text/table.ts';
 import type { OperationStatusWithSource } from '../runs/explain.ts';
 import { formatTime } from '../../domain/text/time.ts';
 import { printable, printableMessage } from '../../domain/text/printable.ts';
-import { formatUnpolledQueueWarning, formatOperationWaitLines } from './screen.ts';
+import { formatOperationWaitLines, terminalNotices } from './screen.ts';
 
 /** Formats the line that names the user or schedule that started an operation, and the reason given. */
 export const formatStartedBy = (explanation: Pick<Explanation, 'actor' | 'actorName' | 'reason'>): string =>
@@ -41,7 +42,8 @@ function recordsToAdd({ waits }: Pick<Explanation, 'waits'>): string[] {
 
 export function formatExplainOutput(explained: OperationStatusWithSource): string {
   const { explanation, from, queue, steps = [], result, unpolled } = explained;
-  const { operation, type, zone, state, youCan } = explanation;
+  const { operation, type, zone, state } = explanation;
+  const { controls, workers } = terminalNotices(explanation, unpolled);
   const headline = printableMessage(explanation.headline);
   const status = headline === state ? state : `${state}, ${headline}`;
   return [
@@ -52,10 +54,10 @@ export function formatExplainOutput(explained: OperationStatusWithSource): strin
     ...formatOperationWaitLines(explanation).filter((line) => line !== headline),
     ...recordsToAdd(explanation),
     ...(explanation.plan === undefined ? [] : ['', printableMessage(explanation.plan), '']),
-    ...(youCan.length > 0 ? [`you can: ${youCan.join(', ')}`] : []),
+    ...linesOf(controls),
     ...answeredQuestionLines(explanation),
     ...(state === 'done' && formatOperationResult(result) !== '' ? [formatOperationResult(result)] : []),
-    ...unpolled.map(formatUnpolledQueueWarning),
+    ...linesOf(workers),
     ...(from === 'memo'
       ? [`No Temporal worker on task queue "${queue}" responded; this is the last reported status.`]
       : []),

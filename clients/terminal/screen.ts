@@ -1,18 +1,18 @@
 /** Shows an operation's progress: redrawn in place on a terminal, and as one line per change otherwise. */
 import { createColors } from 'picocolors';
 import { formatDuration } from '../../domain/durations.ts';
+import type { Explanation, OperationQuestion, StepView } from '../../domain/explain.ts';
 import {
-  formatPausedBy,
-  type Explanation,
-  type OperationQuestion,
-  type ActivityRetry,
-  type StepView,
-} from '../../domain/explain.ts';
-import { zoneFileLines } from '../../domain/resources/dns-records.ts';
-import { reasonSuffix } from '../../domain/text/actors.ts';
+  formatUnpolledQueueWarning,
+  linesOf,
+  noticesOf,
+  questionNotice,
+  type Notice,
+  type Notices,
+  type NoticeStyle,
+} from '../../domain/operations/notices.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
 import { formatDeadlineTime, formatTime } from '../../domain/text/time.ts';
-import { isRetryCausedByError } from '../runs/retries.ts';
 import { wrapToColumns } from '../../planning/text/columns.ts';
 import type { ProgressScreen, ScreenState } from './presenter.ts';
 import { drawStepTree, STEP_SYMBOLS, NO_COLORS, type Colors } from './progress-tree.ts';
@@ -28,87 +28,43 @@ export const openProgressScreen = (plain = false): ProgressScreen =>
 export const stderrColors = (): Colors =>
   process.stderr.isTTY && !process.env['NO_COLOR'] ? createColors(true) : NO_COLORS;
 
-/** Lines that describe one reason why an operation is not advancing. */
-interface Notice {
-  readonly lines: readonly string[];
-  /** Identifies the notice across polls, so that it is printed once. It changes only if the reason changes. */
-  readonly key: string;
-  /** Whether the notice can disappear and return as an activity is retried. */
-  readonly recurs: boolean;
-}
+/** For a display that is redrawn or printed once. */
+const LIVE_STYLE: NoticeStyle = {
+  text: printableMessage,
+  time: formatTime,
+  deadline: formatDeadlineTime,
+  showsAttempts: true,
+};
+/** For a log, whose lines must stay true. */
+const LOG_STYLE: NoticeStyle = {
+  text: printableMessage,
+  time: formatTime,
+  deadline: (iso) => `${formatTime(iso)} UTC`,
+};
 
-/**
- * Returns the reasons why an operation is not advancing: its waits, retries, pause and open question.
- *
- * @param live include attempt numbers and the time left, which suit a display that is redrawn or printed once
- */
-function noticesOf(explanation: Explanation, live: boolean): Notice[] {
-  const { operation, waits, progress = [], retries = [], question, paused } = explanation;
-  const formatDeadline = live ? formatDeadlineTime : atUtc;
-  const notices: Notice[] = [];
-  for (const { what, since, until, then, toAdd = [] } of waits) {
-    const line = `waiting for ${what} since ${formatTime(since)}${until ? `, until ${formatDeadline(until)}` : ''}${then ? `; then ${then}` : ''}`;
-    const records = toAdd.flatMap(zoneFileLines);
-    notices.push({
-      lines: [line, ...records],
-      key: ['wait', withoutCounters(what), ...records].join(' '),
-      recurs: true,
-    });
-  }
-  for (const line of progress)
-    notices.push({ lines: [line], key: `progress ${withoutCounters(line)}`, recurs: false });
-  for (const retry of retries) {
-    const key = `retry ${retry.activity} ${retry.type} ${withoutCounters(firstLine(retry.error))}`;
-    notices.push({ lines: [retryLine(retry, live)], key, recurs: true });
-  }
-  if (paused) {
-    const line = `paused by ${formatPausedBy(paused)} at ${formatTime(paused.since)}${reasonSuffix(paused.reason)}`;
-    notices.push({ lines: [line], key: `pause ${paused.since}`, recurs: false });
-  }
-  if (question) {
-    const lines = questionLines(operation, question, formatDeadline);
-    notices.push({ lines, key: `question ${question.id}`, recurs: false });
-  }
-  return notices;
-}
-
-const TIME = /\b(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:\.\d+)?Z?/g;
-const DURATION = /(?<![\w@./:-])(?:\d+(?:\.\d+)? ?(?:ms|s|min|m|h|d)\b ?)+/g;
-/** A number that is neither an HTTP status nor part of a name or address, such as `worker-2`, `web@7` or `10.0.0.1`. */
-const COUNTER = /(?<![\w@./:-]|\b(?:HTTP|status|answers|returned) )\d+(?:[./]\d+)?(?![\w@-]|[./:]\w)/g;
-
-const withoutCounters = (text: string): string =>
-  text.replaceAll(TIME, '#').replaceAll(DURATION, '#').replaceAll(COUNTER, '#');
-
-const firstLine = (text: string): string => text.split('\n')[0] ?? '';
+export const terminalNotices = (explanation: Explanation, unpolled?: readonly string[]): Notices =>
+  noticesOf(explanation, LIVE_STYLE, unpolled);
 
 /** Formats an operation's waits, retries, pause and open question. */
-export const formatOperationWaitLines = (explanation: Explanation): string[] =>
-  noticesOf(explanation, true).flatMap(({ lines }) => lines.map(printableMessage));
-
-/** Formats a question, the command that answers it, and its default answer. */
-export const questionLines = (
-  operation: string,
-  question: OperationQuestion,
-  formatDeadline = formatDeadlineTime,
-): string[] => [
-  `asks: ${printableMessage(question.text)}`,
-  `answer with: zonewright op decide ${operation} <${question.choices.join('|')}>`,
-  `if unanswered by ${formatDeadline(question.deadline)}: ${question.default}`,
-];
-
-function retryLine(retry: ActivityRetry, withAttempt: boolean): string {
-  const { activity, attempt, error, since, until, next } = retry;
-  const times = since && until ? ` since ${formatTime(since)}, retrying until ${atUtc(until)}` : '';
-  const line = `${isRetryCausedByError(retry) ? `${activity} failing${times}` : 'last check'}: ${firstLine(error)}`;
-  if (!withAttempt) return line;
-  return `${line} (attempt ${attempt}${next === undefined ? ' now' : `: ${formatDeadlineTime(next)}`})`;
+export function formatOperationWaitLines(explanation: Explanation): string[] {
+  const { waits, progress, checks, pause, question } = terminalNotices(explanation);
+  return linesOf(waits, progress, checks, pause, question).map(printableMessage);
 }
 
-export const formatUnpolledQueueWarning = (queue: string): string =>
-  `No Temporal worker is polling task queue "${queue}": its tasks will wait until one does.`;
+/** Formats a question, the command that answers it, and its default answer. */
+export const questionLines = (operation: string, question: OperationQuestion): readonly string[] =>
+  questionNotice(operation, question, LIVE_STYLE).lines;
 
-const atUtc = (iso: string): string => `${formatTime(iso)} UTC`;
+interface LoggedNotice extends Notice {
+  /** Whether the notice can disappear and return as an activity is retried. */
+  readonly recurs?: true;
+}
+
+function loggedNotices(explanation: Explanation): LoggedNotice[] {
+  const { waits, progress, checks, pause, question } = noticesOf(explanation, LOG_STYLE);
+  const recurring = (notice: Notice): LoggedNotice => ({ ...notice, recurs: true });
+  return [...waits.map(recurring), ...progress, ...checks.map(recurring), ...pause, ...question];
+}
 
 class LiveScreen implements ProgressScreen {
   #height = 0;
@@ -169,7 +125,7 @@ export function renderProgressFrame(
 export class PlainScreen implements ProgressScreen {
   readonly #states = new Map<string, StepView['state']>();
   readonly #stream: Pick<NodeJS.WritableStream, 'write'>;
-  #printed = new Map<string, Notice>();
+  #printed = new Map<string, LoggedNotice>();
 
   constructor(stream: Pick<NodeJS.WritableStream, 'write'> = process.stderr) {
     this.#stream = stream;
@@ -180,12 +136,11 @@ export class PlainScreen implements ProgressScreen {
       ({ step, state }) => state !== 'waiting' && this.#states.get(step) !== state,
     );
     for (const step of changed) this.#printStep(step);
-    const notices: Notice[] = [
-      ...(explanation ? noticesOf(explanation, false) : []),
+    const notices: LoggedNotice[] = [
+      ...(explanation ? loggedNotices(explanation) : []),
       ...unpolled.map((queue) => ({
         lines: [formatUnpolledQueueWarning(queue)],
         key: `queue ${queue}`,
-        recurs: false,
       })),
     ];
     // A retried activity can alternate between errors, so remember the printed ones until a step changes state.

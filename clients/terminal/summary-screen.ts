@@ -1,10 +1,10 @@
 /** A compact progress display: one line per group of steps, with failures and questions in full. */
 import { formatDuration } from '../../domain/durations.ts';
 import type { StepView } from '../../domain/explain.ts';
-import { isRetryCausedByError } from '../runs/retries.ts';
+import { formatUnpolledQueueWarning, isRetryCausedByError } from '../../domain/operations/notices.ts';
 import type { ProgressScreen, ScreenState } from './presenter.ts';
 import { STEP_SYMBOLS } from './progress-tree.ts';
-import { questionLines, formatUnpolledQueueWarning } from './screen.ts';
+import { questionLines } from './screen.ts';
 
 export interface SummaryListener {
   /** Prints a line. */

@@ -1,12 +1,11 @@
 /** The text of an operation's Current Details in the Temporal UI: its status, and the signals that it accepts now. */
-import {
-  operationStatusMarkdown,
-  type Explanation,
-  type OperationQuestion,
-  type RefusedSignal,
-} from '../explain.ts';
+import type { Explanation, OperationQuestion, RefusedSignal } from '../explain.ts';
 import { escapeMarkdown } from '../text/markdown.ts';
+import { formatUtcTime } from '../text/time.ts';
+import type { ObservedCause } from './cause.ts';
 import { ANSWER_MESSAGES } from './control-messages.ts';
+import { noticesOf, type NoticeStyle } from './notices.ts';
+import { currentDetailsPath, workflowPath } from './ui-paths.ts';
 
 /** What a user of the Temporal UI needs to know in addition to the explanation. */
 export interface SignalStatus {
@@ -17,6 +16,8 @@ export interface SignalStatus {
   readonly idRequiredUntil?: string | undefined;
   /** Under an approval policy: the controls and choices that need no proof of identity. */
   readonly unsigned?: readonly string[] | undefined;
+  /** Why the waits do not end, once the operation has learned it. */
+  readonly cause?: ObservedCause | undefined;
 }
 
 const EFFECTS = new Map([
@@ -30,28 +31,50 @@ const EFFECTS = new Map([
 
 const HOW = '_More Actions_ → _Send a Signal_';
 
+const MARKDOWN_STYLE: NoticeStyle = {
+  text: escapeMarkdown,
+  time: formatUtcTime,
+  deadline: formatUtcTime,
+  records: (lines) => [`\`\`\`\n${lines.join('\n')}\n\`\`\``],
+};
+
+/** The UI shows only the first lines without scrolling, so the cause follows the headline, which has any question's text. */
 export function currentDetailsMarkdown(explanation: Explanation, signals: SignalStatus): string {
-  // The headline has the question's text.
-  const { question: _question, ...status } = explanation;
+  const { state, headline, noReturn } = explanation;
+  const { waits, pause } = noticesOf(explanation, MARKDOWN_STYLE);
+  // Markdown joins lines unless a blank line separates them.
   return [
-    operationStatusMarkdown({ ...status, youCan: [] }),
+    `**${state}** — ${escapeMarkdown(headline)}`,
+    ...(signals.cause?.lines ?? []).map((line) => `- ${escapeMarkdown(line)}`),
+    ...[...waits, ...pause].map(({ lines }) => `- ${lines.join('\n\n')}`),
+    ...(noReturn === undefined ? [] : [`- cannot be undone any more: ${escapeMarkdown(noReturn)}`]),
     ...signals.refused.map(
       ({ signal, reason, at }) =>
-        `**Signal refused** at ${timeOf(at)}: ${escapeMarkdown(signal)}. ${escapeMarkdown(reason)}`,
+        `**Signal refused** at ${formatUtcTime(at)}: ${escapeMarkdown(signal)}. ${escapeMarkdown(reason)}`,
     ),
     ...childLinks(explanation, signals),
     ...instructions(explanation, signals),
+    ...latestCheckHint(explanation, signals),
     // An indented code block needs no escaping, and no text can end it early.
     ...(explanation.plan === undefined ? [] : ['**Plan**', explanation.plan.replaceAll(/^/gm, '    ')]),
   ].join('\n\n');
 }
 
-function childLinks({ waits }: Explanation, { namespace }: SignalStatus): string[] {
-  const links = waits.flatMap(({ child }) =>
-    child === undefined
-      ? []
-      : `[${escapeMarkdown(child)}](/namespaces/${namespace}/workflows/${encodeURIComponent(child)})`,
-  );
+function latestCheckHint({ state, question }: Explanation, { cause }: SignalStatus): string[] {
+  const age = cause?.lines.length ? [`The cause was read at ${formatUtcTime(cause.at)}.`] : [];
+  const isLate = state === 'blocked' && question === undefined;
+  const hint = [...age, ...(isLate ? ['The _Pending Activities_ tab has the latest check.'] : [])];
+  return hint.length === 0 ? [] : [hint.join(' ')];
+}
+
+function childLinks({ waits }: Explanation, { namespace, cause }: SignalStatus): string[] {
+  const runs = new Map(Object.entries(cause?.childRuns ?? {}));
+  const links = [...new Set([...waits.flatMap(({ child }) => child ?? []), ...runs.keys()])].map((child) => {
+    const runId = runs.get(child);
+    const path =
+      runId === undefined ? workflowPath(namespace, child) : currentDetailsPath(namespace, child, runId);
+    return `[${escapeMarkdown(child)}](${path})`;
+  });
   if (links.length === 0) return [];
   return [
     `A child operation asks its own questions. Read and answer them on its page: ${links.join(', ')} (also on the _Relationships_ tab).`,
@@ -83,11 +106,11 @@ function instructions({ operation, question, youCan }: Explanation, signals: Sig
   if (question === undefined) return lines;
   if (idRequiredUntil !== undefined)
     lines.push(
-      `An earlier question had the same choices, so answers need this one's id until ${timeOf(idRequiredUntil)}.`,
+      `An earlier question had the same choices, so answers need this one's id until ${formatUtcTime(idRequiredUntil)}.`,
     );
   return [
     ...lines,
-    `If question \`${question.id}\` has no answer by ${timeOf(question.deadline)}: \`${question.default}\`.`,
+    `If question \`${question.id}\` has no answer by ${formatUtcTime(question.deadline)}: \`${question.default}\`.`,
   ];
 }
 
@@ -100,5 +123,3 @@ function answerLine(choice: string, question: OperationQuestion | undefined, nee
 }
 
 const effectOf = (action: string): string => (EFFECTS.has(action) ? `: ${EFFECTS.get(action)}` : '');
-
-const timeOf = (iso: string): string => `${iso.slice(0, 19).replace('T', ' ')} UTC`;

@@ -8,6 +8,9 @@ export function formatTime(iso: string, now = Date.now()): string {
   return text.startsWith(new Date(now).toISOString().slice(0, 10)) ? text.slice(11) : text;
 }
 
+/** `2026-11-22 17:37:25 UTC` */
+export const formatUtcTime = (iso: string): string => `${iso.slice(0, 19).replace('T', ' ')} UTC`;
+
 /** Formats a deadline with the time remaining: `17:37:25 UTC (in 16 min 3 s)`. */
 export function formatDeadlineTime(iso: string, now = Date.now()): string {
   const left = Date.parse(iso) - now;

@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import type { Explanation } from '../../domain/explain.ts';
 import { ANSWER_MESSAGES } from '../../domain/operations/control-messages.ts';
 import { currentDetailsMarkdown, type SignalStatus } from '../../domain/operations/current-details.ts';
+import { causeOf, linesOf, noticesOf, PLAIN_STYLE } from '../../domain/operations/notices.ts';
 
 const AT = '2026-11-22T17:30:00.000Z';
 
@@ -62,4 +63,27 @@ test('every choice that a workflow offers has a signal of its own', () => {
   const lines = source.join('\n').match(/\bchoices(?::| =) .*/g) ?? [];
   const offered = new Set(lines.flatMap((line) => line.match(/(?<=')[a-z-]+(?=')/g) ?? []));
   assert.deepEqual([...offered].toSorted(), [...ANSWER_MESSAGES, 'abort'].toSorted());
+});
+
+test("the check behind a wait comes before a guard's, in whatever order Temporal lists them", () => {
+  const check = (error: string, until: string) => ({
+    activity: 'a',
+    attempt: 2,
+    type: 'NotYet',
+    error,
+    since: AT,
+    until,
+  });
+  const retries = [
+    check('guarding', '2026-11-23T17:30:00.000Z'),
+    check('no room', '2026-11-22T17:45:00.031Z'),
+  ];
+  const waits = [{ what: 'pods', since: AT, until: '2026-11-22T17:45:00.000Z' }];
+  for (const listed of [retries, retries.toReversed()]) {
+    const status = { waits, retries: listed, youCan: [] } as unknown as Explanation;
+    assert.deepEqual(linesOf(causeOf(noticesOf(status, PLAIN_STYLE))), [
+      'last check: no room',
+      'last check: guarding',
+    ]);
+  }
 });

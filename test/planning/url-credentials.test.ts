@@ -218,6 +218,6 @@ test('a link to the Temporal UI has no password', () => {
   const temporal = { ...sources.context.temporal, ui: 'https://ada:hunter2@ui.example.com/' };
   assert.equal(
     temporalUiLink({ ...sources.context, temporal }, { id: 'a', runId: 'b' }),
-    'https://ui.example.com/namespaces/dev/workflows/a/b',
+    'https://ui.example.com/namespaces/dev/workflows/a/b/user-metadata',
   );
 });

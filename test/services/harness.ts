@@ -3,6 +3,7 @@ import type { Client, WorkflowHandle } from '@temporalio/client';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import { createZoneLockCheckCache } from '../../activities/cloud/fences.ts';
+import { causeWatchActivities } from '../../workers/cause-watch.ts';
 import { guardMutationsWithZoneLock, asReadOnlyActivities } from '../../activities/runtime/wrappers.ts';
 import { createActivitiesForResourceKinds } from '../../activities/runtime/handler-activities.ts';
 import { serviceMutations } from '../../activities/service/service-mutations.ts';
@@ -46,10 +47,20 @@ export interface TestZone {
   stop(): Promise<void>;
 }
 
+interface Extras {
+  /** The port of the Temporal UI (default: no UI). */
+  readonly uiPort?: number;
+  /** The workflow bundle (default: the product's). */
+  readonly workflows?: ReturnType<typeof workflowBundle>;
+  /** Further activities of the zone's worker. */
+  readonly activitiesOf?: (access: ServicesAccess) => object;
+}
+
 /** Every operation is granted this fence, because the tests roll services concurrently. */
 const FENCE = { zone: ZONE, epoch: 1, number: 1, operation: 'all' };
 
 const keeperActivities = (client: Client): Record<string, AnyActivity> => ({
+  ...causeWatchActivities(client),
   'keeper.ask': async ({ operation, workflowId }: LockRequest) => {
     const answer: LockReply = { kind: 'granted', operation, fence: FENCE };
     await client.workflow.getHandle(workflowId).signal(LOCK_MANAGER_MESSAGES.answer, answer);
@@ -86,15 +97,20 @@ export class ServiceHarness<Z extends TestZone> {
   }
 
   /** Also starts the zone. `close` stops both. */
-  static async open<Z extends TestZone>(zone: Z): Promise<ServiceHarness<Z>> {
-    const [env, bundle] = await Promise.all([realServer(), workflowBundle(), zone.start()]);
+  static async open<Z extends TestZone>(zone: Z, extras: Extras = {}): Promise<ServiceHarness<Z>> {
+    const { uiPort, workflows = workflowBundle(), activitiesOf } = extras;
+    const [env, bundle] = await Promise.all([realServer([], uiPort), workflows, zone.start()]);
     const lab = new ServiceHarness(env, zone);
-    await lab.#start(bundle);
+    await lab.#start(bundle, activitiesOf?.(zone.access));
     return lab;
   }
 
   get client(): Client {
     return this.#env.client;
+  }
+
+  get address(): string {
+    return this.#env.address;
   }
 
   /** The zone state that service plans are computed from. */
@@ -112,7 +128,7 @@ export class ServiceHarness<Z extends TestZone> {
     };
   }
 
-  async #start(bundle: Awaited<ReturnType<typeof workflowBundle>>): Promise<void> {
+  async #start(bundle: Awaited<ReturnType<typeof workflowBundle>>, more: object = {}): Promise<void> {
     const common = {
       connection: this.#env.nativeConnection,
       maxHeartbeatThrottleInterval: '100 milliseconds',
@@ -122,7 +138,7 @@ export class ServiceHarness<Z extends TestZone> {
       { taskQueue: TASK_QUEUES.aws, activities: this.#storeActivities() },
       { taskQueue: TASK_QUEUES.keeper, activities: keeperActivities(this.client) },
       { taskQueue: TASK_QUEUES.pki, activities: { 'manifests.deliver': this.#deliver } },
-      { taskQueue: zoneQueue(ZONE), activities: this.#zoneActivities() },
+      { taskQueue: zoneQueue(ZONE), activities: { ...this.#zoneActivities(), ...more } },
     ];
     this.#workers = await Promise.all(hosted.map((one) => Worker.create({ ...common, ...one })));
     this.#running = Promise.all(this.#workers.map((worker) => worker.run()));

@@ -9,6 +9,8 @@ export interface InjectedFailure {
   /** Whether the call fails before or after it has taken effect. Default: before. */
   readonly when?: 'before' | 'after';
   readonly type: string;
+  /** Default: the call and the type. */
+  readonly message?: () => string;
   readonly retryable?: boolean;
   readonly nextDelayMs?: number;
   readonly details?: Readonly<Record<string, unknown>>;
@@ -156,7 +158,7 @@ export class ToyCloud {
     throw ApplicationFailure.create({
       type,
       nonRetryable: !retryable,
-      message: `${call}: ${type}`,
+      message: entry.trouble.message?.() ?? `${call}: ${type}`,
       ...(details ? { details: [details] } : {}),
       ...(nextDelayMs === undefined ? {} : { nextRetryDelay: nextDelayMs }),
     });

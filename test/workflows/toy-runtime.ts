@@ -25,6 +25,7 @@ import { ToyCloud } from './toy-cloud.ts';
 import type { ToyInput } from './toys-row.ts';
 import { untilValue } from '../waiting.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
+import { QUIET_CAUSE_WATCH } from './quiet-cause-watch.ts';
 import { silenceSdkLogs } from './sdk-logs.ts';
 import { unlessStalled } from './stalls.ts';
 
@@ -113,6 +114,7 @@ export class ToyRuntime {
   readonly env: TestWorkflowEnvironment;
   readonly #clouds = new Map<string, ToyCloud>();
   #stopWorker: () => Promise<void> = () => Promise.resolve();
+  #stopKeeper: () => Promise<void> = () => Promise.resolve();
   #runs = 0;
 
   constructor(env: TestWorkflowEnvironment) {
@@ -120,8 +122,11 @@ export class ToyRuntime {
   }
 
   /** Uses the time-skipping server, which skips time while a result is awaited. */
-  static async open(): Promise<ToyRuntime> {
-    return new ToyRuntime(await skippingServer()).#ready();
+  static async open(entry?: string): Promise<ToyRuntime> {
+    const toys = new ToyRuntime(await skippingServer());
+    // The server skips no time while an activity waits for a worker.
+    await toys.startKeeper(QUIET_CAUSE_WATCH);
+    return toys.#ready([], entry);
   }
 
   /**
@@ -146,7 +151,7 @@ export class ToyRuntime {
   }
 
   async close(): Promise<void> {
-    await this.#stopWorker();
+    await Promise.all([this.#stopWorker(), this.#stopKeeper()]);
     await this.env.teardown();
   }
 
@@ -179,12 +184,18 @@ export class ToyRuntime {
   }
 
   /** Starts the Temporal worker of a zone's border. `stop` simulates the border's death. */
-  async startBorder(zone: string): Promise<{ stop(): Promise<void> }> {
-    const worker = await Worker.create({
-      connection: this.env.nativeConnection,
-      taskQueue: zoneQueue(zone),
-      activities: this.#activities(),
-    });
+  startBorder(zone: string): Promise<{ stop(): Promise<void> }> {
+    return this.#serve(zoneQueue(zone), this.#activities());
+  }
+
+  /** Starts or replaces the Temporal worker of the `keeper` queue. */
+  async startKeeper(activities: Activities): Promise<void> {
+    await this.#stopKeeper();
+    this.#stopKeeper = (await this.#serve(TASK_QUEUES.keeper, activities)).stop;
+  }
+
+  async #serve(taskQueue: string, activities: Activities): Promise<{ stop: () => Promise<void> }> {
+    const worker = await Worker.create({ connection: this.env.nativeConnection, taskQueue, activities });
     const running = worker.run();
     const stop = async () => {
       if (worker.getState() === 'RUNNING') worker.shutdown();

@@ -21,11 +21,20 @@ export function ToyTwoRuns(raw: unknown): Promise<void> {
   });
 }
 
-/** Runs a child operation that asks for approval. */
+/** Runs a child operation that asks for approval, or that waits if the input has `wait`. */
 export function ToyParent(raw: unknown): Promise<unknown> {
-  const child = { type: 'ToyZone', id: 'toy-child', what: 'make a toy', input: { approval: true } };
+  return runOperation(toyDefinition, raw, (operation, { wait }) => {
+    const input = wait ? { wait } : { approval: true };
+    const child = { type: 'ToyZone', id: 'toy-child', what: 'make a toy', input };
+    return runChildOperation(operation, child as unknown as ChildOperation);
+  });
+}
+
+/** Waits for an activity of the Temporal worker of zone03. */
+export function ToyWaitInZone(raw: unknown): Promise<unknown> {
+  const options = { what: 'web to register', zone: 'zone03', progressMs: 1_000 };
   return runOperation(toyDefinition, raw, (operation) =>
-    runChildOperation(operation, child as unknown as ChildOperation),
+    operation.waitFor['service.thawed']({ service: 'web' }, options),
   );
 }
 

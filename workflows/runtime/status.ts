@@ -12,7 +12,7 @@ import {
 import type { OperationActors } from '../../domain/approvals/actors.ts';
 import { MAX_DURATION_MS } from '../../domain/durations.ts';
 import {
-  operationStatusMarkdown,
+  memoFingerprint,
   formatPausedBy,
   type AnsweredQuestion,
   type Explanation,
@@ -31,6 +31,9 @@ import type { OperationInput } from '../../domain/operations/definition.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { hasEnded, type OperationState } from '../../domain/operations/states.ts';
 import { FIRST_RUN_MEMO } from '../../domain/operations/operation-id.ts';
+import type { ObservedCause } from '../../domain/operations/cause.ts';
+import { isPatched } from '../patches.ts';
+import { CauseWatch } from './cause-watch.ts';
 
 /**
  * Publishes the status where it can be read even if no worker is running: memo and search attributes.
@@ -50,9 +53,8 @@ class StatusPublisher {
   }
 
   write(explanation: Explanation): void {
-    // Compare the unescaped text, as recorded histories did: a change in when the memo is written would break replay.
     const { verified, approvedBy } = explanation;
-    const text = operationStatusMarkdown(explanation, String) + JSON.stringify({ verified, approvedBy });
+    const text = memoFingerprint(explanation) + JSON.stringify({ verified, approvedBy });
     if (text === this.#text) return;
     const once = this.#text === '' && { [FIRST_RUN_MEMO]: workflowInfo().firstExecutionRunId };
     this.#text = text;
@@ -106,15 +108,20 @@ export interface WaitDescription extends Omit<OperationWait, 'since'> {
   readonly hidesOthers?: true;
 }
 
+/** Most child operations that end sooner than this never need a user, so their parents do not watch them. */
+const SLOW_CHILD_MS = 30_000;
+
 /** An operation's current waits, and whether any of them is overdue. */
 export class OperationWaits {
   readonly #shown = new Set<OperationWait>();
   readonly #hiding = new Set<OperationWait>();
   readonly #changed: () => void;
+  readonly #causeWatch: CauseWatch;
   #late = 0;
 
   constructor(changed: () => void) {
     this.#changed = changed;
+    this.#causeWatch = new CauseWatch(changed);
   }
 
   get open(): readonly OperationWait[] {
@@ -122,6 +129,9 @@ export class OperationWaits {
   }
   get areLate(): boolean {
     return this.#late > 0;
+  }
+  get cause(): ObservedCause | undefined {
+    return this.#causeWatch.cause;
   }
 
   /** Shows the wait in the operation's status while `body` runs. `body` gets a callback that updates the wait's text. */
@@ -138,11 +148,16 @@ export class OperationWaits {
       this.#changed();
     };
     note(wait.what);
+    const stopWatching =
+      wait.child !== undefined && isPatched('watches-the-cause')
+        ? afterDelay(SLOW_CHILD_MS, `first check of ${wait.child}`, () => this.#causeWatch.start())
+        : undefined;
     try {
       return await (progressMs === undefined
         ? body(note)
         : this.expecting(progressMs, wait.what, () => body(note)));
     } finally {
+      stopWatching?.();
       open.delete(noted);
       this.#changed();
     }
@@ -150,26 +165,40 @@ export class OperationWaits {
 
   /** Runs `body`. Once it has taken longer than `progressMs`, the operation is `blocked` until it ends. */
   async expecting<T>(progressMs: number, what: string, body: () => Promise<T>): Promise<T> {
-    const clock = new CancellationScope();
-    let isLate = false;
-    const alarm = clock.run(async () => {
-      await sleep(Math.min(progressMs, MAX_DURATION_MS), {
-        summary: markdownSummary(`progress deadline of: ${what}`),
-      });
-      isLate = true;
+    const stop = afterDelay(progressMs, `progress deadline of: ${what}`, () => {
       this.#late += 1;
       this.#changed();
-    });
-    alarm.catch((error: unknown) => {
-      if (!isCancellation(error)) throw error;
+      const stopWatching = isPatched('watches-the-cause') ? this.#causeWatch.start() : undefined;
+      return () => {
+        this.#late -= 1;
+        stopWatching?.();
+      };
     });
     try {
       return await body();
     } finally {
-      if (isLate) this.#late -= 1;
-      clock.cancel();
+      stop();
     }
   }
+}
+
+/** Calls `start` after a delay. Returns a function that cancels the timer, and stops what `start` has started. */
+function afterDelay(delayMs: number, summary: string, start: () => () => void): () => void {
+  const clock = new CancellationScope();
+  let isStopped = false;
+  let stop: (() => void) | undefined;
+  const alarm = clock.run(async () => {
+    await sleep(Math.min(delayMs, MAX_DURATION_MS), { summary: markdownSummary(summary) });
+    if (!isStopped) stop = start();
+  });
+  alarm.catch((error: unknown) => {
+    if (!isCancellation(error)) throw error;
+  });
+  return () => {
+    isStopped = true;
+    stop?.();
+    clock.cancel();
+  };
 }
 
 /** The state behind an operation's `explain` and `progress` queries. */
@@ -413,6 +442,7 @@ export class OperationStatus {
         refused: this.#refusedSignals,
         idRequiredUntil: this.#idRequiredUntil,
         unsigned: this.#unsignedControls,
+        cause: this.#waits.cause,
       }),
     );
   }

@@ -83,7 +83,8 @@ async function showKnown(
 async function showOpen({ client }: TemporalSession, output: Output, operation: OperationSummary) {
   const { pollOperation } = await import('../../runs/explain.ts');
   const { formatStartedBy } = await import('../../terminal/explanation.ts');
-  const { formatUnpolledQueueWarning, formatOperationWaitLines } = await import('../../terminal/screen.ts');
+  const { formatOperationWaitLines } = await import('../../terminal/screen.ts');
+  const { formatUnpolledQueueWarning } = await import('../../../domain/operations/notices.ts');
   const { id, runId } = operation;
   const { progress, explanation, unpolled } = await pollOperation(client, id, undefined, runId);
   const noWorker = 'No Temporal worker is responding; "zonewright op explain" shows the last reported status';

@@ -154,7 +154,7 @@ test(
     const { runId } = await run.handle.describe();
     assert.equal(
       await blocked.getByRole('link', { name: 'Open in the Temporal UI' }).getAttribute('href'),
-      `https://temporal.example.com/namespaces/default/workflows/${run.id}/${runId}`,
+      `https://temporal.example.com/namespaces/default/workflows/${run.id}/${runId}/user-metadata`,
     );
     const shown = await card.innerText();
     assert.match(shown, /Health\s+unhealthy[^]*worker-1 is not ready: .*it has no network/);

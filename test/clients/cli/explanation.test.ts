@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { formatExplainOutput } from '../../../clients/terminal/explanation.ts';
-import { operationStatusMarkdown, type Explanation } from '../../../domain/explain.ts';
+import type { Explanation } from '../../../domain/explain.ts';
+import { currentDetailsMarkdown } from '../../../domain/operations/current-details.ts';
 import { delegationRecord } from '../../../domain/zone/dns/delegation.ts';
 
 const record = delegationRecord('zone03.prod.example.com', ['ns-1.example.net', 'ns-2.example.org']);
@@ -25,5 +26,5 @@ test('DNS records that the user must add are shown as a table and in zone file s
   assert.match(text, /^NAME +TYPE +TTL +VALUE$/m);
   assert.match(text, /^zone03\.prod\.example\.com +NS +3600 +ns-1\.example\.net$/m);
   // The Temporal UI shows them too, so that they can be copied from there.
-  assert.ok(operationStatusMarkdown(explanation).includes(`\n${line}\n`));
+  assert.ok(currentDetailsMarkdown(explanation, { namespace: 'prod', refused: [] }).includes(`\n${line}\n`));
 });

@@ -19,6 +19,7 @@ const QUESTION: Notification = {
   at: '2026-02-01T12:00:00.000Z',
   environment: 'prod',
   text: 'NodeJoin of zone03 asks: go on without <!channel> & co?',
+  details: ['asks: go on without <!channel> & co?', 'you can: decide <skip>'],
   zone: 'zone03',
   operation: {
     operation: 'join-zone03-01a2',
@@ -56,6 +57,7 @@ test('a Slack notification has the text, the operation and its link, and escapes
   assert.deepEqual(await sendTestNotifications(receivers, 'prod'), [{ name: 'team' }]);
   const texts = [
     '*prod*: NodeJoin of zone03 asks: go on without &lt;!channel&gt; &amp; co?\n' +
+      '  you can: decide &lt;skip&gt;\n' +
       `\`join-zone03\` · <${QUESTION.link}|Temporal UI>`,
     '*prod*: Test notification for "team": no action is needed',
   ];

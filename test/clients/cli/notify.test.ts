@@ -181,7 +181,12 @@ suite('notifications', () => {
     for (const minutes of [0, 1, 20]) await one.poll(Date.now() + minutes * 60 * SECOND);
     assert.deepEqual(
       hook.received.map(({ body }) => [body.event, body.text]),
-      [['blocked', 'ToyZone of zone10 is stuck: waits for the toy to settle']],
+      [
+        [
+          'blocked',
+          'ToyZone of zone10 is stuck: waits for the toy to settle; last check: toy.settled: NotYet',
+        ],
+      ],
     );
     await run.handle.terminate();
   });

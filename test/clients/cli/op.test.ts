@@ -229,7 +229,7 @@ test('--follow --json prints progress on stderr and one result document on stdou
   assert.ok(outcome.result.machine);
   assert.match(stderr, /✓ machine {2}launching machine toy/);
   const { runId } = await run.handle.describe();
-  const link = `https://temporal.example.com/namespaces/default/workflows/${run.id}/${runId}`;
+  const link = `https://temporal.example.com/namespaces/default/workflows/${run.id}/${runId}/user-metadata`;
   assert.ok(stderr.startsWith(`${run.id}  ${link}\n`), stderr);
 });
 

@@ -12,7 +12,8 @@ import { formatExplainOutput } from '../../../clients/terminal/explanation.ts';
 import type { Output } from '../../../clients/terminal/output.ts';
 import { NO_COLORS } from '../../../clients/terminal/progress-tree.ts';
 import { renderProgressFrame } from '../../../clients/terminal/screen.ts';
-import { operationStatusMarkdown, type Explanation } from '../../../domain/explain.ts';
+import type { Explanation } from '../../../domain/explain.ts';
+import { currentDetailsMarkdown } from '../../../domain/operations/current-details.ts';
 import { grepExpression } from '../../../domain/logs/logs.ts';
 import { parse } from '../../../domain/input/parse.ts';
 import { httpProxySchema } from '../../../domain/zone/spec/fields.ts';
@@ -121,8 +122,14 @@ suite('Markdown for the Temporal UI', () => {
   ] as const)
     test(`${JSON.stringify(reason)} is rendered literally`, () => {
       const paused = { by: 'ada', since: AT, reason };
-      const text = operationStatusMarkdown({ ...explanationWith('a'), headline: reason, waits: [], paused });
-      assert.equal(text, `**waiting** — ${shown}\n\n- paused by ada at ${AT}: ${shown}`);
+      const status = { ...explanationWith('a'), headline: reason, waits: [], paused, youCan: [] };
+      const text = currentDetailsMarkdown(status, { namespace: 'prod', refused: [] });
+      // Like every other display, it shows a line break in a reason as `\n`.
+      const oneLine = shown.replace('  ', String.raw`\\n\\n`);
+      assert.equal(
+        text,
+        `**waiting** — ${shown}\n\n- paused by ada at ${AT.slice(0, 10)} ${AT.slice(11, 19)} UTC: ${oneLine}`,
+      );
     });
 });
 

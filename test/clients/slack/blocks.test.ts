@@ -217,3 +217,47 @@ test('a wait without progress is urgent, and an ordinary wait or an abort is not
   assert.deepEqual(urgent({ ...late, state: 'waiting' }), []);
   assert.deepEqual(urgent({ ...late, state: 'aborted' }, at), []);
 });
+
+const checkOf = (error: string) => ({ activity: 'service.grow', attempt: 24, type: 'NotYet', error });
+function slackTexts(change: Partial<Explanation>) {
+  const { question: _, ...explanation } = { ...blocked, youCan: ['pause', 'abort'], ...change };
+  const one = { ...view({}), explanation };
+  const paged = threadReplies(explanation, undefined, undefined).findLast(({ isUrgent }) => isUrgent);
+  return {
+    message: renderOperationMessage(one),
+    reply: renderExplanation(one, []),
+    paged: paged?.text ?? '',
+  };
+}
+
+test('the last check survives hundreds of long waits, and cannot mention the channel', () => {
+  const many = Array.from({ length: 300 }, (_, index) => `web-${index}`);
+  const { message, reply, paged } = slackTexts({
+    waits: many.map((pod) => ({ what: `${pod} ${'&'.repeat(900)}`, since: at })),
+    retries: many.map((pod) => checkOf(`<!channel> ${pod} ${'x'.repeat(1_400)}: Insufficient cpu`)),
+  });
+  assert.deepEqual([messageRefusal(message), responseRefusal(reply)], [undefined, undefined]);
+  for (const text of [JSON.stringify(message.blocks), JSON.stringify(reply.blocks), paged]) {
+    assert.match(text, /last check: &lt;!channel&gt; web-0 .*Insufficient cpu/);
+    assert.doesNotMatch(text, /<!channel>/);
+  }
+  assert.ok(paged.length < 4_000);
+});
+
+test('the message of a wait that is on time does not change with its checks, but "explain" has them', () => {
+  const [first, second] = ['1 of 3 pods', '2 of 3 pods'].map((error) =>
+    slackTexts({ state: 'waiting', waits: [{ what: 'pods', since: at }], retries: [checkOf(error)] }),
+  );
+  assert.deepEqual(first?.message, second?.message);
+  assert.match(JSON.stringify(second?.reply), /last check: 2 of 3 pods/);
+});
+
+test('a slow rollback is urgent, and names the undo that fails', () => {
+  const retries = [
+    { ...checkOf('the subnet has dependencies'), activity: 'subnet.delete', type: 'CloudUnavailable' },
+  ];
+  assert.match(
+    slackTexts({ headline: 'undoing', retries, youCan: [] }).paged,
+    /no progress: undoing\nsubnet\.delete failing: the subnet has dependencies$/,
+  );
+});

@@ -123,7 +123,7 @@ test('buttons pause and resume an operation', async () => {
     const message = await lab.message(run.workflowId, (one) => labelsOf(one).includes(label));
     return lab.press(buttonOf(message, label), reason);
   };
-  const waits = (one: PostedMessage): boolean => /waiting for \*the toy to settle\*/.test(text(one));
+  const waits = (one: PostedMessage): boolean => /waiting for the toy to settle/.test(text(one));
   // If the operation were paused earlier, the wait would never start.
   await lab.message(run.workflowId, waits);
   assert.equal(await press('Pause', 'lunch'), 'paused before its next step');

@@ -24,7 +24,7 @@ import { readObjectText } from '../../../connections/zone-store.ts';
 import { openBrowser } from '../../../docs/pictures/browser.ts';
 import type { Explanation } from '../../../domain/explain.ts';
 import type { PayloadEncryptionSettings, PayloadKeySettings } from '../../../domain/payload-encryption.ts';
-import { zoneQueue } from '../../../domain/queues.ts';
+import { TASK_QUEUES, zoneQueue } from '../../../domain/queues.ts';
 import { operationFolder } from '../../../domain/store/operation-text.ts';
 import { obtainToolByName } from '../../../toolchain/index.ts';
 import { workflowBundle } from '../../../workers/bundle.ts';
@@ -353,6 +353,32 @@ suite('payload encryption', { timeout: deadlineMs(600) }, () => {
       assert.match(explanation.headline, new RegExp(`${PRIVATE} failure`));
       await Worker.runReplayHistory(options, { events: await rawEvents(runId) }, ID);
     }
+  });
+
+  test("a late wait's last check reaches Current Details, and Temporal stores none of its text", async () => {
+    isRetrying = true;
+    const input = {
+      actor: 'alice',
+      environment: 'prod.example.com',
+      zone: 'zone03',
+      bucket: BUCKET,
+      limitMs: 60_000,
+    };
+    const handle = await client.workflow.start('EtcdBackupRestore', {
+      taskQueue: TASK_QUEUES.workflows,
+      workflowId: ID,
+      args: [{ ...input, onFailure: 'roll-back' }],
+    });
+    await untilValue(
+      () => handle.query<{ currentDetails: string }>('__temporal_workflow_metadata'),
+      ({ currentDetails }) =>
+        new RegExp(`^..blocked[^]*etcd.snapshot failing.*${PRIVATE} retry`).test(currentDetails),
+      60,
+      500,
+    );
+    assertEncrypted(await storedBytes(handle.firstExecutionRunId), fileKey);
+    isRetrying = false;
+    await waitForOperationEnd(client, ID);
   });
 
   test('a schedule is encrypted and still listed', async () => {

@@ -75,6 +75,7 @@ decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', sp
     changes: [],
   },
   {
+    // The wait gets late, which reaches the patch 'watches-the-cause'.
     when: 'the new instances do not start and the question times out',
     answers: { 'service.grow': fails('NotYet') },
     asks: { 'failure-1': NO_ANSWER },

@@ -1,5 +1,6 @@
 import { WorkflowFailedError, type ApplicationFailure, type WorkflowHandle } from '@temporalio/client';
 import protos from '@temporalio/proto';
+import { pendingActivitiesOf } from '../../../connections/pending-work.ts';
 import type { Explanation, OperationQuestion } from '../../../domain/explain.ts';
 import type { OperationType } from '../../../domain/operations.ts';
 import { RESTORED_SIGNAL } from '../../../domain/operations/restore-marker.ts';
@@ -82,7 +83,7 @@ export class Run {
     const running = this.handleOf(workflowId);
     await untilValue(
       () => running.describe(),
-      ({ raw }) => raw.pendingActivities?.length === held(),
+      (description) => pendingActivitiesOf(description).length === held(),
     );
     const explainOf = (handle: WorkflowHandle) => () => handle.query<Explanation>('explain');
     const explain = explainOf(this.handle);
@@ -104,8 +105,9 @@ export class Run {
     )
       return [];
     await untilValue(explainOf(running), isStopping);
-    const { raw } = await running.describe();
-    return (raw.pendingActivities ?? []).filter(isCancelled).map(({ activityId }) => activityId ?? '');
+    return pendingActivitiesOf(await running.describe())
+      .filter(isCancelled)
+      .map(({ activityId }) => activityId ?? '');
   };
 
   /** Border compatibility is checked from declarations, so each activity on the zone's queue must be declared. */

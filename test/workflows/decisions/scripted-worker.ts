@@ -8,6 +8,7 @@ import {
   type ReconcileLockResult,
 } from '../../../domain/lock/messages.ts';
 import { TASK_QUEUES, zoneQueue } from '../../../domain/queues.ts';
+import { QUIET_CAUSE_WATCH } from '../quiet-cause-watch.ts';
 import { Cloud } from './cloud.ts';
 import type { Run } from './run.ts';
 
@@ -38,6 +39,7 @@ export function scriptedActivities(runOf: (workflowId: string, runId: string) =>
   };
   return {
     ...Object.fromEntries(Cloud.activities.map((name) => [name, perform(name)])),
+    ...QUIET_CAUSE_WATCH,
     'keeper.ask': async (request: LockRequest) => grantLock(await currentRun(), request),
     'keeper.release': async () => {},
     'keeper.yield': async () => {},

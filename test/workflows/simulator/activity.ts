@@ -54,6 +54,7 @@ export class Activity {
     const state = this.#isCancelRequested ? 'CANCEL_REQUESTED' : this.#environment ? 'STARTED' : 'SCHEDULED';
     return {
       activityId: this.#command.activityId,
+      activityType: { name: this.#command.activityType },
       state: PendingActivityState[`PENDING_ACTIVITY_STATE_${state}`],
     };
   }

@@ -6,6 +6,7 @@ import { lockRequestMutations } from '../../../activities/lock/lock-request-muta
 import { zoneLockDocumentKey } from '../../../domain/lock/fence.ts';
 import { isFenceValid } from '../../../domain/lock/leases.ts';
 import { toPayload } from '../simulator/payloads.ts';
+import { QUIET_CAUSE_WATCH } from '../quiet-cause-watch.ts';
 
 /** @param textOf returns the objects that the decision tables' world keeps */
 export function memoryStore(textOf) {
@@ -82,5 +83,6 @@ export function lockActivities(s3, simulator) {
   return {
     ...lockManagerMutations({ s3 }, temporal, settings),
     ...lockRequestMutations({ s3 }, temporal, settings),
+    ...QUIET_CAUSE_WATCH,
   };
 }
