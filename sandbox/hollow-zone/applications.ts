@@ -20,6 +20,8 @@ export interface Application {
   /** The share of requests that it answers with 500. */
   readonly errorRate?: number;
   readonly hangs?: true;
+  /** Its image names no other user, so a container with `runAsNonRoot` cannot start. */
+  readonly runsAsRoot?: true;
   /** It fails an HTTP readiness probe. Every other version answers `HEALTH_PATH` with 200. */
   readonly isUnhealthy?: true;
   /** How long after becoming ready it stops listening. It stays ready, as if another container had the health check. */
@@ -38,6 +40,7 @@ const APPLICATIONS: Readonly<Record<string, Application>> = {
   unhealthy: { errorRate: 1, isUnhealthy: true },
   errors: { errorRate: 1 },
   hanging: { hangs: true },
+  root: { runsAsRoot: true },
   unreachable: { closesAfterMs: 0 },
   'late-unreachable': { closesAfterMs: 8_000 },
   flaky: { errorRate: 0.02 },

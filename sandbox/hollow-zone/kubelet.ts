@@ -109,7 +109,7 @@ class HollowKubelet {
   }
 
   async #run(pod: V1Pod, signal: AbortSignal): Promise<void> {
-    const { name, image = '', ports, readinessProbe } = pod.spec?.containers[0] ?? {};
+    const { name, image = '', ports, readinessProbe, securityContext } = pod.spec?.containers[0] ?? {};
     const { startMs = READY_MS, exitsAfterMs, flapsMs, closesAfterMs, isUnhealthy } = applicationOf(image);
     const podIP = this.#nextAddress();
     const history = { restartCount: 0, lastState: {} };
@@ -124,6 +124,12 @@ class HollowKubelet {
           containerStatuses: [{ name, image, imageID: '', ready, state, ...history }],
         },
       );
+    if (securityContext?.runAsNonRoot && applicationOf(image).runsAsRoot) {
+      const message = 'container has runAsNonRoot and image will run as root';
+      const state = { waiting: { reason: 'CreateContainerConfigError', message } };
+      const containerStatuses = [{ name, image, imageID: '', ready: false, state, ...history }];
+      return this.#setConditions(pod, { Ready: false }, { phase: 'Pending', containerStatuses });
+    }
     if (pod.spec?.restartPolicy !== 'Always') {
       await report(false);
       await sleep(startMs, undefined, { signal });

@@ -195,6 +195,7 @@ export const GATE_FILES = {
   alone: {
     'test/services/hollow.test.ts': 0.4,
     'test/services/applications.test.ts': 4,
+    'test/services/blocked-causes.test.ts': 2,
     'test/services/drain.test.ts': 4.2,
     'test/services/pipeline.test.ts': 2.5,
     'test/services/pipeline-teams.test.ts': 3,

@@ -58,6 +58,12 @@ export class TemporalUiPage {
     return untilValue(refresh, (text) => wanted.test(text));
   }
 
+  /** True if the paragraph of Current Details with this text ends within the browser's window. */
+  async isVisibleInDetails(text: RegExp): Promise<boolean> {
+    const box = await this.currentDetails.getByText(text).first().boundingBox();
+    return box !== null && box.y + box.height <= (this.page.viewportSize()?.height ?? 0);
+  }
+
   /** Follows a link to another workflow, which opens in a new browser tab. */
   async followLinkInDetails(name: string): Promise<TemporalUiPage> {
     const [popup] = await Promise.all([
