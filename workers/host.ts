@@ -27,6 +27,7 @@ import { RestoreDetector } from './database-restores.ts';
 import { writeLog, planStepLoggingInterceptor } from './log.ts';
 import { workerPlanning } from './planning.ts';
 import { startProofStoreLoop } from './proof-store.ts';
+import { ScheduleCopies } from './schedule-copies.ts';
 import { runStorePruningLoop } from './store-pruning.ts';
 import { payloadEncryptionOptions } from './payload-encryption.ts';
 import { runOAuthCleanupLoop, runCertificateRenewalLoop, runStandbyListLoop } from './renewals.ts';
@@ -244,6 +245,7 @@ export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
     await startProofStoreLoop(clientsOf(config.context, 'pki'), config.context, ended.signal);
   if (config.hosts.includes('aws'))
     void runStorePruningLoop(clientsOf(config.context, 'aws').s3, config.context.store, ended.signal);
+  if (config.hosts.includes('aws')) await startScheduleCopyLoop(config, ended.signal);
   if (config.hosts.includes('workflows'))
     await Promise.race([running, registerWorkerVersion(config, bundle, ended.signal)]);
   for (const host of config.hosts)
@@ -255,6 +257,12 @@ export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
   if (detector) await detector.stopped;
   await connection.close();
   await tracing.stop();
+}
+
+async function startScheduleCopyLoop({ context }: WorkerProcessOptions, ended: AbortSignal): Promise<void> {
+  const client = await connectTemporal(context, await loadPayloadCodec(context, 'aws'));
+  const copies = new ScheduleCopies(clientsOf(context, 'aws').s3, client, context.store.bucket);
+  void copies.run(ended).finally(() => client.connection.close());
 }
 
 /** Returns after the first check. */

@@ -199,6 +199,7 @@ export class Notifier {
     await this.#monitor.refresh(this.#options.aws, now);
     return [
       ...this.#monitor.overdue(now).map((one) => ({ ...common, ...one, key: `overdue ${one.zone ?? ''}` })),
+      ...this.#monitor.stopped(now).map((one) => ({ ...common, ...one, key: `stopped ${one.zone ?? ''}` })),
       ...this.#monitor
         .problems(now)
         .map(({ zone, kind, backup = zone, text }) => ({ ...common, zone, text, key: `${kind} ${backup}` })),

@@ -2,7 +2,8 @@
 import type { AwsClients } from '../../connections/aws.ts';
 import type { DocumentCache } from '../../connections/backups/catalogue.ts';
 import { skipUnreadable } from '../../connections/state/unreadable.ts';
-import { overdueBackupText } from '../../domain/backups/freshness.ts';
+import { backupWarnings, overdueBackupText } from '../../domain/backups/freshness.ts';
+import { DAY } from '../../domain/durations.ts';
 import type { BackupAssessment } from '../../domain/etcd/assessment.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { MIN_SCHEDULE_INTERVAL_MS, type StoredSchedule, backupScheduleId } from '../../domain/schedules.ts';
@@ -25,6 +26,8 @@ interface Monitored {
   /** When the backups were last assessed, or else when the cluster was first seen. */
   readonly readAt: number;
   readonly schedule?: StoredSchedule | undefined;
+  /** The schedule as it was last seen, even if it has been deleted since. */
+  readonly lastSchedule?: StoredSchedule | undefined;
   readonly assessment?: BackupAssessment;
   /** Why the last attempt to assess the backups failed. */
   readonly failure?: string;
@@ -72,7 +75,14 @@ export class BackupMonitor {
         skipUnreadable(readScheduleCopy(aws, this.#context.store.bucket, backupScheduleId(zone)), () => {}),
         assessBackupsWith(aws, this.#context, { ...cluster, cache }),
       ]);
-      return { cluster, cache, readAt: now, schedule, assessment };
+      return {
+        cluster,
+        cache,
+        readAt: now,
+        schedule,
+        lastSchedule: schedule ?? known.lastSchedule,
+        assessment,
+      };
     } catch (error) {
       return { ...known, failure: reasonOf(error) };
     }
@@ -87,6 +97,20 @@ export class BackupMonitor {
       if (schedule === undefined || schedule.paused) return [];
       const text = overdueBackupText(cluster, schedule, assessment?.own ?? [], now);
       return text === undefined ? [] : [{ zone: cluster.zone, text }];
+    });
+  }
+
+  /** Backups that have been overdue for a day because their schedule is paused or deleted. That raises no alarm. */
+  stopped(now: number = Date.now()): OverdueBackup[] {
+    return (this.#monitored ?? []).flatMap(({ cluster, schedule, lastSchedule, assessment }) => {
+      if (lastSchedule === undefined || schedule?.paused === false) return [];
+      const backups = assessment?.own ?? [];
+      const isOverdueAt = (at: number) => overdueBackupText(cluster, lastSchedule, backups, at) !== undefined;
+      if (!isOverdueAt(now) || !isOverdueAt(now - DAY)) return [];
+      const [warning] = backupWarnings(cluster, schedule, backups, now);
+      return [
+        { zone: cluster.zone, text: `${cluster.zone} has had no proven backup for over a day: ${warning}` },
+      ];
     });
   }
 

@@ -29,15 +29,8 @@ export async function readZoneWatchSettings(
   return watch;
 }
 
-/** Reads schedules, sorted by id. @param targets the zones and environments whose schedules to return */
-export async function readSchedules(
-  s3: S3Client,
-  bucket: string,
-  targets: readonly string[],
-  signal: AbortSignal,
-  onUnreadable: OnUnreadable,
-): Promise<StoredSchedule[]> {
-  const keys = await allPages<string>(async (ContinuationToken) => {
+export function listScheduleKeys(s3: S3Client, bucket: string, signal: AbortSignal): Promise<string[]> {
+  return allPages<string>(async (ContinuationToken) => {
     const command = new ListObjectsV2Command({
       Bucket: bucket,
       Prefix: SCHEDULES_FOLDER,
@@ -46,6 +39,17 @@ export async function readSchedules(
     const page = await s3.send(command, { abortSignal: signal });
     return { items: (page.Contents ?? []).map(({ Key = '' }) => Key), next: page.NextContinuationToken };
   });
+}
+
+/** Reads schedules, sorted by id. @param targets the zones and environments whose schedules to return */
+export async function readSchedules(
+  s3: S3Client,
+  bucket: string,
+  targets: readonly string[],
+  signal: AbortSignal,
+  onUnreadable: OnUnreadable,
+): Promise<StoredSchedule[]> {
+  const keys = await listScheduleKeys(s3, bucket, signal);
   const all = await pMap(
     keys,
     async (key) => {
