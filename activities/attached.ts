@@ -7,7 +7,11 @@ import { etcdOfAllMembers, type Attachment } from '../domain/attached-cluster.ts
 import { ZonewrightError } from '../domain/errors.ts';
 import { backupsPrefix } from '../domain/etcd/backup.ts';
 import type { ClusterWithApiServer } from './attached-objects.ts';
-import { createFencingTokenReader, createZoneLockCheckCache } from './cloud/fences.ts';
+import {
+  createEndedOperationCheck,
+  createFencingTokenReader,
+  createZoneLockCheckCache,
+} from './cloud/fences.ts';
 import { backupMutations, type ProveBackupInput } from './etcd/backup-mutations.ts';
 import { findMemberEndpoints } from './etcd/source-member.ts';
 import type { SnapshotInput } from './etcd/take-snapshot.ts';
@@ -55,7 +59,10 @@ export function createAttachedClusterActivities(cluster: AttachedClusterSettings
   return {
     ...guardMutationsWithZoneLock(
       mutations,
-      createZoneLockCheckCache(createFencingTokenReader(cluster.s3, cluster.bucket)),
+      createZoneLockCheckCache(
+        createFencingTokenReader(cluster.s3, cluster.bucket),
+        createEndedOperationCheck(cluster.s3, cluster.bucket),
+      ),
     ),
     ...asReadOnlyActivities({ 'objects.plan': onObjects('objects.plan') }),
   };

@@ -25,7 +25,11 @@ import { scheduleMutations } from './zone/schedule-mutations.ts';
 import { servicesRecordMutations } from './service/record-mutations.ts';
 import { storeMutations } from './store/store-mutations.ts';
 import type { WorkerAwsClients } from './cloud/aws/clients.ts';
-import { createFencingTokenReader, createZoneLockCheckCache } from './cloud/fences.ts';
+import {
+  createEndedOperationCheck,
+  createFencingTokenReader,
+  createZoneLockCheckCache,
+} from './cloud/fences.ts';
 import { planStore } from './cloud/store/plans.ts';
 import { authorityHandler } from './pki/authority-handler.ts';
 import {
@@ -150,12 +154,15 @@ export const createPkiHandlers = (
   'machine-certificates': machineCertificatesHandler(clients, settings),
 });
 
+const leaseChecks = ({ s3 }: WorkerAwsClients, { bucket }: StoreSettings) =>
+  createZoneLockCheckCache(createFencingTokenReader(s3, bucket), createEndedOperationCheck(s3, bucket));
+
 /** Creates the activities of the `aws` task queue. */
 export function createActivities(clients: WorkerAwsClients, settings: ActivitySettings) {
   const handlers = createAwsHandlers(clients, settings);
   // Cleanup also lists and deletes CAs and certificates that were left behind, which needs no access to the CA keys.
   const swept = { ...handlers, ...createPkiHandlers(clients, settings) };
-  const permits = createZoneLockCheckCache(createFencingTokenReader(clients.s3, settings.bucket));
+  const permits = leaseChecks(clients, settings);
   return {
     ...createActivitiesForResourceKinds(handlers, { ...settings, permits }),
     ...guardMutationsWithZoneLock(createMutations(clients, swept, settings), permits),
@@ -188,7 +195,7 @@ export const createTemporalActivities = (
       ...adoptionMutations(clients, temporal, settings),
       ...scheduleMutations(clients, temporal, settings),
     },
-    createZoneLockCheckCache(createFencingTokenReader(clients.s3, settings.bucket)),
+    leaseChecks(clients, settings),
   ),
 });
 

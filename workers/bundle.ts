@@ -11,6 +11,7 @@ import { withPortableModuleNames } from './module-names.ts';
 export const QUERY_GUARD_INTERCEPTOR_PATH = modulePath('workflows/runtime/query-guard.ts');
 export const CLOSING_GUARD_INTERCEPTOR_PATH = modulePath('workflows/runtime/closing-guard.ts');
 export const SIGNAL_GUARD_INTERCEPTOR_PATH = modulePath('workflows/runtime/signal-guard.ts');
+export const REVIVAL_GUARD_INTERCEPTOR_PATH = modulePath('workflows/runtime/revival-guard.ts');
 const TRACING = modulePath('workflows/runtime/tracing.ts');
 const BUNDLERS = ['workers/bundle.ts', 'workers/module-names.ts', 'bin/installation.ts'];
 
@@ -60,6 +61,7 @@ async function build(interceptors: readonly string[]): Promise<string> {
       CLOSING_GUARD_INTERCEPTOR_PATH,
       SIGNAL_GUARD_INTERCEPTOR_PATH,
       TRACING,
+      REVIVAL_GUARD_INTERCEPTOR_PATH,
       ...interceptors.map(modulePath),
     ],
     preloadModules: [modulePath('workflows/runtime/shared-modules.ts')],

@@ -3,8 +3,14 @@
  * no trace outside that database, so a user may have terminated any of them after the backup.
  */
 import type { S3Client } from '@aws-sdk/client-s3';
-import { ScheduleNotFoundError, WorkflowNotFoundError, type Client } from '@temporalio/client';
+import {
+  ScheduleNotFoundError,
+  WorkflowNotFoundError,
+  type Client,
+  type WorkflowExecutionInfo,
+} from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
+import pMap from 'p-map';
 import { isAlreadyExists } from '../activities/cloud/aws/errors.ts';
 import {
   deleteVersionUnlessLocked,
@@ -14,11 +20,14 @@ import {
   type S3ObjectLocation,
   type StoredObject,
 } from '../activities/cloud/store/objects.ts';
-import { getNamespaceId, timeOfFinalRecord } from '../activities/lock/temporal-namespace.ts';
+import { timeOfFinalRecord } from '../activities/cloud/store/final-records.ts';
+import { getNamespaceId } from '../activities/lock/temporal-namespace.ts';
 import { MINUTE } from '../domain/durations.ts';
 import { operations, type OperationType } from '../domain/operations.ts';
-import { firstRunIdOf, operationIdOf } from '../domain/operations/operation-id.ts';
+import { operationIdOfRun } from '../domain/operations/operation-id.ts';
+import { BOUNDED_CONCURRENCY } from '../domain/pagination.ts';
 import {
+  ALREADY_ENDED_SIGNAL,
   RESTORE_MARKER_SCHEDULE,
   RESTORED_SIGNAL,
   restoreMarkerKey,
@@ -28,6 +37,7 @@ import {
 import { SEARCH_ATTRIBUTES } from '../domain/operations/search-attributes.ts';
 import { parseStoredJsonText } from '../domain/store/formats.ts';
 import { writeLog } from './log.ts';
+import { timeOfScheduleDeletion } from './schedule-copies.ts';
 
 const INTERVAL_MS = 10_000;
 /** Temporal may have just started, and a restore may have brought back many operations. */
@@ -68,7 +78,9 @@ export class RestoreDetector {
     const startedAt = Date.now();
     try {
       await this.#temporal.withAbortSignal(signal, async () => {
-        if (await this.#hasHadOpenOperation()) await this.#compareAndRaise(signal, minAgeMs);
+        if (!(await this.#hasHadOpenOperation())) return;
+        await this.#compareAndRaise(signal, minAgeMs);
+        if (this.#checkedAt === 0) await this.#tellEndedOperations(signal);
       });
       this.#checkedAt = startedAt;
     } catch (error) {
@@ -91,7 +103,7 @@ export class RestoreDetector {
     const stored = await readObject(this.#s3, name, signal);
     const marker = stored && parseStoredJsonText(restoreMarkerSchema, stored.text, `"${name.key}"`);
     const inTemporal = await this.#countInTemporal();
-    if (marker && (inTemporal ?? 0) < marker.count) await this.#tellOperations(marker, signal);
+    if (marker && (await this.#isBehind(inTemporal, marker))) await this.#tellOperations(marker, signal);
     else if (marker && Math.abs(Date.now() - Date.parse(marker.at)) < minAgeMs) return;
     const count = Math.max(inTemporal ?? 0, marker?.count ?? 0) + 1;
     await this.#temporal.withDeadline(Date.now() + WRITE_TIMEOUT_MS, () =>
@@ -100,10 +112,14 @@ export class RestoreDetector {
     await this.#writeToStore(name, { format: 1, count, at: new Date().toISOString() }, stored, signal);
   }
 
+  /** Returns `undefined` if the schedule is missing. */
   async #countInTemporal(): Promise<number | undefined> {
     try {
-      const { state } = await this.#temporal.schedule.getHandle(RESTORE_MARKER_SCHEDULE).describe();
-      return Number(/\d+$/.exec(state.note ?? '')?.[0] ?? 0);
+      const { state, action } = await this.#temporal.schedule.getHandle(RESTORE_MARKER_SCHEDULE).describe();
+      // The UI replaces the note when it pauses or resumes a schedule. Workers of 0.6.0 use only the note.
+      const inNote = /by this count: (\d+)$/.exec(state.note ?? '')?.[1];
+      const inAction = /^count-(\d+)$/.exec(action.workflowId ?? '')?.[1];
+      return Math.max(Number(inNote ?? 0), Number(inAction ?? 0));
     } catch (error) {
       if (error instanceof ScheduleNotFoundError) return undefined;
       throw error;
@@ -112,13 +128,27 @@ export class RestoreDetector {
 
   async #writeToTemporal(count: number, isNew: boolean): Promise<void> {
     const note = `Never runs. zonewright detects a restore of Temporal's database by this count: ${count}`;
-    if (!isNew) return this.#temporal.schedule.getHandle(RESTORE_MARKER_SCHEDULE).pause(note);
-    await this.#temporal.schedule.create({
-      scheduleId: RESTORE_MARKER_SCHEDULE,
+    const schedule = {
       spec: {},
-      action: { type: 'startWorkflow', workflowType: 'None', taskQueue: 'none' },
+      // The timeout ends a run that a user has triggered.
+      action: {
+        type: 'startWorkflow',
+        workflowType: 'None',
+        taskQueue: 'none',
+        workflowId: `count-${count}`,
+        workflowExecutionTimeout: '1 second',
+      },
       state: { paused: true, note },
-    });
+    } as const;
+    if (isNew) await this.#temporal.schedule.create({ scheduleId: RESTORE_MARKER_SCHEDULE, ...schedule });
+    else await this.#temporal.schedule.getHandle(RESTORE_MARKER_SCHEDULE).update(() => schedule);
+  }
+
+  /** True if Temporal has lost the count that the zone store has, and no user has deleted it. */
+  async #isBehind(inTemporal: number | undefined, marker: RestoreMarker): Promise<boolean> {
+    if (inTemporal !== undefined) return inTemporal < marker.count;
+    const deletedAt = await timeOfScheduleDeletion(this.#temporal, RESTORE_MARKER_SCHEDULE);
+    return deletedAt === undefined || deletedAt.getTime() < Date.parse(marker.at) - WRITE_TIMEOUT_MS;
   }
 
   async #writeToStore(
@@ -138,25 +168,43 @@ export class RestoreDetector {
   }
 
   /** The backup is older than the marker, so an operation that started after the marker is not from the backup. */
-  async #tellOperations({ at }: RestoreMarker, signal: AbortSignal): Promise<void> {
-    const query = `${IS_OPERATION} AND ${IS_RUNNING} AND StartTime <= '${at}'`;
-    for await (const { workflowId, type } of this.#temporal.workflow.list({ query })) {
-      try {
-        if (await this.#isRefusedByLock(workflowId, type, signal)) continue;
-        await this.#temporal.workflow.getHandle(workflowId).signal(RESTORED_SIGNAL);
+  #tellOperations({ at }: RestoreMarker, signal: AbortSignal): Promise<void> {
+    return this.#forOpenOperations(
+      `${IS_OPERATION} AND ${IS_RUNNING} AND StartTime <= '${at}'`,
+      async (run) => {
+        const hasEnded = await this.#tellIfEnded(run, signal);
+        // A run on a Temporal worker of 0.6.0 ignores that signal. If it has ended and needs the zone lock, it is refused.
+        if (hasEnded && operations[run.type as OperationType]?.conflicts !== 'nothing') return;
+        await this.#temporal.workflow.getHandle(run.workflowId).signal(RESTORED_SIGNAL);
         const message = "this operation comes from a restored backup of Temporal's database";
-        writeLog({ level: 'WARN', message, operation: workflowId });
-      } catch (error) {
-        if (!(error instanceof WorkflowNotFoundError)) throw error;
-      }
-    }
+        writeLog({ level: 'WARN', message, operation: run.workflowId });
+      },
+    );
   }
 
-  /** The zone lock refuses an operation that has ended, so no question is needed. */
-  async #isRefusedByLock(workflowId: string, type: string, signal: AbortSignal): Promise<boolean> {
-    if (operations[type as OperationType]?.conflicts === 'nothing') return false;
-    const firstRunId = firstRunIdOf(await this.#temporal.workflow.getHandle(workflowId).describe());
-    const operation = operationIdOf(workflowId, firstRunId);
-    return (await timeOfFinalRecord(this.#s3, this.#bucket, operation, signal)) !== undefined;
+  /** The count does not rise when an operation ends normally, so the restore of a backup from just before is not noticed. */
+  #tellEndedOperations(signal: AbortSignal): Promise<void> {
+    return this.#forOpenOperations(`${IS_OPERATION} AND ${IS_RUNNING}`, (run) =>
+      this.#tellIfEnded(run, signal),
+    );
+  }
+
+  async #tellIfEnded({ workflowId }: WorkflowExecutionInfo, signal: AbortSignal): Promise<boolean> {
+    const run = await this.#temporal.workflow.getHandle(workflowId).describe();
+    const operation = operationIdOfRun(run);
+    if (!(await timeOfFinalRecord(this.#s3, this.#bucket, operation, signal))) return false;
+    await this.#temporal.workflow.getHandle(workflowId, run.runId).signal(ALREADY_ENDED_SIGNAL, operation);
+    return true;
+  }
+
+  async #forOpenOperations(
+    query: string,
+    tell: (run: WorkflowExecutionInfo) => Promise<unknown>,
+  ): Promise<void> {
+    const tellIfOpen = (run: WorkflowExecutionInfo) =>
+      tell(run).catch((error: unknown) => {
+        if (!(error instanceof WorkflowNotFoundError)) throw error;
+      });
+    await pMap(this.#temporal.workflow.list({ query }), tellIfOpen, BOUNDED_CONCURRENCY);
   }
 }

@@ -342,6 +342,14 @@ export const PATCHES = {
     release: '0.7.0',
     before: 'Older runs do not show the last check of a late wait, or a blocked child, in Current Details.',
   },
+  'guards-resets': {
+    release: '0.7.0',
+    before: 'Older runs go on after a reset, and roll back if they come back after their end.',
+  },
+  'restored-run-keeps-changes': {
+    release: '0.7.0',
+    before: "Older runs roll back without a question if a step fails after a restore of Temporal's database.",
+  },
 } as const satisfies Record<string, Patch>;
 
 export type PatchId = keyof typeof PATCHES;

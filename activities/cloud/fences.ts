@@ -11,7 +11,10 @@ import {
 } from '../../domain/lock/fence.ts';
 import { lockStateSchema, isFenceValid, type CurrentLease } from '../../domain/lock/leases.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
+import { OPERATION_INDEX_FOLDER } from '../../domain/store/operation-index.ts';
+import { finalRecordKey } from '../../domain/store/operation-text.ts';
 import type { MutationCheck } from './mutation-guard.ts';
+import { timeOfFinalRecord } from './store/final-records.ts';
 import { readObject } from './store/objects.ts';
 
 /** Reads a zone's current fencing token and lock holder from the zone store, without caching. */
@@ -72,11 +75,22 @@ export const FENCE_CHECK_TTL_MS = 2_000;
  * more than `FENCE_CHECK_TTL_MS` ago, even if the process was suspended in between.
  *
  * The check throws `Fenced` if the lease has ended, or if the request writes a zone store object that the lease does
- * not cover. An operation without a lock passes for all other requests.
+ * not cover. An operation without a lock passes for all other requests, until it has written its final record.
  */
-export function createZoneLockCheck(readFence: FencingTokenReader | undefined, lease: Lease): MutationCheck {
-  const mustBeOpen = 'none' in lease ? () => Promise.resolve() : openLeaseCheck(readFence, lease);
+export function createZoneLockCheck(
+  readFence: FencingTokenReader | undefined,
+  lease: Lease,
+  hasEnded?: EndedOperationCheck,
+): MutationCheck {
+  const mustBeOpen = reusedForAWhile((request, signal) =>
+    'none' in lease
+      ? assertHasNotEnded(hasEnded, lease.none, request, signal)
+      : assertFencingTokenIsCurrent(readFence, lease, `send ${request}`, signal),
+  );
   return async (request, key = '') => {
+    // An attempt to write the record can be repeated, and its entry in the index comes after it.
+    if ('none' in lease && (key === finalRecordKey(lease.none) || key.startsWith(OPERATION_INDEX_FOLDER)))
+      return;
     const zone = zoneToLockForStoreKey(key);
     const isCovered = 'zone' in lease && lease.zone === zone && lockCoversKey(lease, key);
     if (zone === undefined || isCovered) return mustBeOpen(request);
@@ -88,9 +102,29 @@ export function createZoneLockCheck(readFence: FencingTokenReader | undefined, l
   };
 }
 
-function openLeaseCheck(
-  readFence: FencingTokenReader | undefined,
-  lease: Fence,
+/** Says whether an operation has written its final record. */
+export type EndedOperationCheck = (operation: string, signal: AbortSignal) => Promise<boolean>;
+
+export const createEndedOperationCheck =
+  (s3: S3Client, bucket: string): EndedOperationCheck =>
+  async (operation, signal) =>
+    (await timeOfFinalRecord(s3, bucket, operation, signal)) !== undefined;
+
+/** @throws {ZonewrightError} `Fenced` for an operation that a reset or a restore of Temporal's database has revived */
+async function assertHasNotEnded(
+  hasEnded: EndedOperationCheck | undefined,
+  operation: string,
+  request: string,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!(await hasEnded?.(operation, signal))) return;
+  throw new ZonewrightError('Fenced', `Cannot send ${request}: operation "${operation}" has already ended`, {
+    details: { hasEnded: true },
+  });
+}
+
+function reusedForAWhile(
+  check: (request: string, signal: AbortSignal) => Promise<void>,
 ): (request: string) => Promise<void> {
   const { signal } = new AbortController();
   let elapsedMs = (): number => Infinity;
@@ -98,7 +132,7 @@ function openLeaseCheck(
     // A loop, because the read itself may be slow, or the process may be suspended during it.
     while (elapsedMs() > FENCE_CHECK_TTL_MS) {
       const timer = stopwatch();
-      await assertFencingTokenIsCurrent(readFence, lease, `send ${request}`, signal);
+      await check(request, signal);
       elapsedMs = timer;
     }
   };
@@ -109,11 +143,18 @@ export type ZoneLockCheckFactory = (lease: Lease) => MutationCheck;
 /** Maximum number of cached lease checks. Evicting one only costs another read of the fence. */
 const MAX_CACHED_CHECKS = 100;
 
-/** Returns a cache of lease checks for this process, so that activities under one lease share their fence reads. */
-export function createZoneLockCheckCache(readFence: FencingTokenReader | undefined): ZoneLockCheckFactory {
+/**
+ * Returns a cache of lease checks for this process, so that activities under one lease share their fence reads.
+ *
+ * @param hasEnded absent for a worker that may not read records. Without a lock, such a worker only adds to a backup.
+ */
+export function createZoneLockCheckCache(
+  readFence: FencingTokenReader | undefined,
+  hasEnded?: EndedOperationCheck,
+): ZoneLockCheckFactory {
   const cache = new Map<string, { readonly fence: Fence; readonly mustHold: MutationCheck }>();
   return (lease) => {
-    if ('none' in lease) return createZoneLockCheck(readFence, lease);
+    if ('none' in lease) return createZoneLockCheck(readFence, lease, hasEnded);
     const key = `${lease.zone} ${lease.turn?.operation ?? ''}`;
     const known = cache.get(key);
     if (known && isSameFence(known.fence, lease)) return known.mustHold;

@@ -26,6 +26,7 @@ import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { staleOperationDetector } from './temporal-namespace.ts';
 import { getOperationLiveness } from './operation-liveness.ts';
 import { passOrPreemptHolders } from './preemption.ts';
+import { resetQueries } from './reset-queries.ts';
 import { scaleUpMutations } from './scale-up-mutations.ts';
 import type { UrgentWaits } from '../../domain/lock/urgency.ts';
 
@@ -42,6 +43,7 @@ export const lockRequestMutations = (
   urgentWaits?: UrgentWaits,
 ) => ({
   ...scaleUpMutations({ s3 }, temporal, { pollMs, bucket }),
+  ...resetQueries({ s3 }, temporal, bucket),
 
   /** Requests the zone lock, and requests it again if the lock manager loses the request. Runs until cancelled. */
   'keeper.ask': asActivity('request the zone lock', async (request: LockRequest): Promise<never> => {

@@ -1,10 +1,8 @@
-import { HeadObjectCommand } from '@aws-sdk/client-s3';
 import type { Client } from '@temporalio/client';
 import { staleEpochReason } from '../../domain/lock/epoch.ts';
 import type { LockRequest, LockHolder, LockState, OperationLiveness } from '../../domain/lock/leases.ts';
-import { operationFolder } from '../../domain/store/operation-text.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
+import { timeOfFinalRecord } from '../cloud/store/final-records.ts';
 
 /**
  * Returns the id of the client's Temporal namespace. It is unique per installation and survives a database restore.
@@ -13,17 +11,6 @@ import { undefinedIfNotFound } from '../cloud/aws/errors.ts';
 export async function getNamespaceId({ workflowService, options }: Client): Promise<string> {
   const { namespaceInfo } = await workflowService.describeNamespace({ namespace: options.namespace });
   return namespaceInfo?.id ?? '';
-}
-
-/** Returns when the operation wrote its final record, if it has. */
-export async function timeOfFinalRecord(
-  s3: WorkerAwsClients['s3'],
-  bucket: string,
-  operation: string,
-  abortSignal: AbortSignal,
-): Promise<Date | undefined> {
-  const record = new HeadObjectCommand({ Bucket: bucket, Key: `${operationFolder(operation)}1.json` });
-  return (await undefinedIfNotFound(s3.send(record, { abortSignal })))?.LastModified;
 }
 
 interface Closing {

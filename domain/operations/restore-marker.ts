@@ -15,8 +15,11 @@ export const RESTORE_MARKERS_FOLDER = `${OPERATIONS_FOLDER}.temporal/`;
 export const restoreMarkerKey = (namespaceId: string): string =>
   `${RESTORE_MARKERS_FOLDER}marker-${namespaceId}.json`;
 
-/** The paused Temporal schedule whose note holds the count. Unlike a workflow, it adds nothing to the list of runs. */
+/** The paused Temporal schedule that holds the count. Unlike a workflow, it adds nothing to the list of runs. */
 export const RESTORE_MARKER_SCHEDULE = 'zonewright-restore-marker';
 
 /** The signal that tells an operation that it comes from a restored database. */
 export const RESTORED_SIGNAL = 'databaseRestored';
+
+/** The signal that tells such an operation that it has already written its final record. Its data is the operation id. */
+export const ALREADY_ENDED_SIGNAL = 'alreadyEnded';

@@ -1,5 +1,8 @@
 import { kinds, type Kind } from '../resources/index.ts';
 
+/** Removes what interrupted operations have left, inside and outside of zones. */
+export const CLEAN_UP_COMMAND = 'zonewright op clean-up --remove --zones';
+
 /** An operation that left resources behind, and that was terminated or is no longer known to Temporal. */
 export interface InterruptedOperation {
   /** The operation id, as in tags and records. */
@@ -8,9 +11,9 @@ export interface InterruptedOperation {
   readonly type: string;
   readonly zone?: string;
   /**
-   * `terminated` and `timed out`: it ended without undoing its steps. In the other cases Temporal no longer knows it:
-   * its record says that it ended (`forgotten`) or that its resources were to be kept (`kept`), or it has no record
-   * (`unknown`).
+   * `terminated` and `timed out`: it ended without undoing its steps. In the other cases it has left resources,
+   * and its record says that it ended (`forgotten`) or that they were to be kept (`kept`), or it has no record and
+   * Temporal does not know it (`unknown`).
    */
   readonly outcome: 'terminated' | 'timed out' | 'forgotten' | 'kept' | 'unknown';
   readonly endedAt?: string;

@@ -5,6 +5,9 @@ export const OPERATIONS_FOLDER = 'operations/';
 /** The folder of an operation's plan, records and the state that one run passes to the next. */
 export const operationFolder = (operation: string): string => `${OPERATIONS_FOLDER}${operation}/`;
 
+/** Once this object exists, the operation has ended. */
+export const finalRecordKey = (operation: string): string => `${operationFolder(operation)}1.json`;
+
 /** True for a record's key, but not for the plan that is stored in the same folder. */
 export const isOperationRecordKey = (key: string): boolean => /\/\d+\.json$/.test(key);
 

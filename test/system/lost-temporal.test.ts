@@ -114,9 +114,8 @@ suite('a zone whose Temporal database is lost', { timeout: 1_200_000 }, () => {
     assert.match(await ended(), /Aborted/);
     const records = await keysBelow('operations/');
     await restoreCopy();
-    // In the restored database the operation is running again. Its undo steps and writes are refused.
-    await abort();
-    assert.match(await ended(), /Aborted/);
+    // In the restored database the operation is running again, until it is told that it has ended.
+    assert.match(await ended(), /has already ended/);
     assert.deepEqual(await keysBelow('operations/'), records);
     const { zones } = await json<{ zones: { zone: string; promoted: boolean }[] }>('zone', 'list');
     assert.equal(zones.find(({ zone }) => zone === ZONE)?.promoted, true);

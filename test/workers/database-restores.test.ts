@@ -7,7 +7,7 @@ import { untilValue } from '../waiting.ts';
 import { openEnvironment } from './environment.ts';
 import { startWorker } from './worker.ts';
 
-test('a worker tells an open operation about a database that lacks its mark, before it is ready', async (t) => {
+test('a worker tells an open operation about a database with an older mark, and no button of the UI fakes that', async (t) => {
   const { toys, close } = await openEnvironment('restores-store');
   const workers = [await startWorker(['--host', 'workflows,keeper'], toys.env)];
   t.after(async () => {
@@ -28,7 +28,21 @@ test('a worker tells an open operation about a database that lacks its mark, bef
   assert.doesNotMatch(workers[0].log(), /restored/);
   assert.doesNotMatch((await zonewright(['schedule', 'list'], { env: toys.env })).stdout, /marker/);
 
-  await toys.client.schedule.getHandle(RESTORE_MARKER_SCHEDULE).delete();
+  const marker = toys.client.schedule.getHandle(RESTORE_MARKER_SCHEDULE);
+  for (const press of [
+    () => marker.unpause('why is it paused? 0'),
+    () => marker.trigger(),
+    () => marker.delete(),
+  ]) {
+    await press();
+    workers.push(await startWorker(['--host', 'keeper'], toys.env));
+    assert.equal(await workers.at(-1).stop(), 0);
+    assert.doesNotMatch(workers.at(-1).log(), /restored/, String(press));
+  }
+
+  // This is how 0.6.0 wrote an earlier count.
+  const action = { type: 'startWorkflow', workflowType: 'None', taskQueue: 'none' };
+  await marker.update(() => ({ spec: {}, action, state: { paused: true, note: 'by this count: 1' } }));
   workers.push(await startWorker(['--host', 'keeper'], toys.env));
-  assert.match(workers[1].log(), /comes from a restored backup[^]*worker ready/);
+  assert.match(workers.at(-1).log(), /comes from a restored backup[^]*worker ready/);
 });

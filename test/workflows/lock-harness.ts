@@ -10,6 +10,7 @@ import { lockManagerMutations } from '../../activities/lock/lock-mutations.ts';
 import { guardMutationsWithZoneLock } from '../../activities/runtime/wrappers.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
 import {
+  createEndedOperationCheck,
   createFencingTokenReader,
   createZoneLockCheck,
   createZoneLockCheckCache,
@@ -57,6 +58,7 @@ export class LockHarness {
   readonly #bucket: string;
   /** True when the store is the stage's own. */
   readonly #ownsStore: boolean;
+  readonly calls: string[] = [];
   #workers: readonly Worker[] = [];
   #running: Promise<unknown> = Promise.resolve();
   /** By workflow id: the operation has reached its mutation, and the test has released it. */
@@ -98,7 +100,11 @@ export class LockHarness {
         taskQueue: TASK_QUEUES.workflows,
         workflowBundle,
         workerDeploymentOptions: pinnedDeploymentOptions(workflowBundleVersion(workflowBundle)),
-        activities: { ...workflowWorkerActivities().activities, 'toy.act': this.#act() },
+        activities: {
+          ...workflowWorkerActivities().activities,
+          'toy.act': this.#act(),
+          ...this.#mutations(),
+        },
       }),
       Worker.create({
         ...common,
@@ -123,6 +129,21 @@ export class LockHarness {
     ]);
     this.#running = Promise.all(this.#workers.map((worker) => worker.run()));
     await registerTemporalWorkerVersion(env.client, workflowBundleVersion(workflowBundle));
+  }
+
+  /** Mutations that check their lease, and note their calls. */
+  #mutations() {
+    const { s3 } = this.#cloud.clients;
+    const [readFence, hasEnded] = [
+      createFencingTokenReader(s3, this.#bucket),
+      createEndedOperationCheck(s3, this.#bucket),
+    ];
+    const note = asActivity('note the call', async ({ lease }) => {
+      await createZoneLockCheck(readFence, lease, hasEnded)('what the toy does');
+      const { activityType, workflowExecution } = Context.current().info;
+      this.calls.push(`${workflowExecution?.workflowId} ${activityType}`);
+    });
+    return { 'toy.create': note, 'toy.grow': note, 'toy.shift': note };
   }
 
   /** The toy mutation. It blocks until the test releases it, and then checks its lease. */

@@ -134,7 +134,7 @@ suite('the zone lock manager', () => {
     await reset(handle);
     assert.match(
       await failureOf(stage.client.workflow.getHandle(handle.workflowId)),
-      /"reset-again\.\w+" has lost its lock on zone "reset"/,
+      /"reset-again\.\w+" again: this operation has already ended/,
     );
   });
 

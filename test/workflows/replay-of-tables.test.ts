@@ -20,8 +20,10 @@ const NOT_REPLAYED: Readonly<Record<Branch, Partial<Record<PatchId, string>>>> =
   old: {
     'border-falls-back': 'Only the plans of 0.7.0 have what leads to the call.',
     'replacement-falls-back': 'Only the plans of 0.7.0 have what leads to the call.',
+    'guards-resets': 'The time-skipping server of the tables cannot reset a workflow.',
+    'restored-run-keeps-changes': 'No table of an earlier release has a step that fails after a restore.',
   },
-  new: {},
+  new: { 'guards-resets': '`resets.test.ts` replays it, from a real server.' },
 };
 
 const PREVIOUS = Object.keys(RELEASE_COMMITS).slice(-2) as Release[];

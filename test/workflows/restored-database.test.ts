@@ -111,7 +111,7 @@ test('after a restore, operations ask whether they held the lock, waited for it 
     assert.match(await endOf(waiter), /^\d+$/);
 
     assert.equal(await endOf(handleOf('scheduled')), 'stepped,stepped');
-    assert.match(await endOf(handleOf('ended-finished')), /has lost its lock/);
+    assert.match(await endOf(handleOf('ended-finished')), /has already ended/);
     assert.equal((await markers()).length, 1, 'old versions are deleted');
   });
 });

@@ -3,7 +3,11 @@ import { createHash } from 'node:crypto';
 import { existsSync, globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
-import { CLOSING_GUARD_INTERCEPTOR_PATH, QUERY_GUARD_INTERCEPTOR_PATH } from '../../workers/bundle.ts';
+import {
+  CLOSING_GUARD_INTERCEPTOR_PATH,
+  QUERY_GUARD_INTERCEPTOR_PATH,
+  REVIVAL_GUARD_INTERCEPTOR_PATH,
+} from '../../workers/bundle.ts';
 
 const root = join(import.meta.dirname, '../..');
 const SOURCES = [
@@ -20,7 +24,11 @@ export async function toyBundle(
   entry = 'test/workflows/toys.ts',
   interceptors = [QUERY_GUARD_INTERCEPTOR_PATH],
 ): Promise<{ readonly codePath: string }> {
-  const workflowInterceptorModules = [...interceptors, CLOSING_GUARD_INTERCEPTOR_PATH];
+  const workflowInterceptorModules = [
+    ...interceptors,
+    CLOSING_GUARD_INTERCEPTOR_PATH,
+    REVIVAL_GUARD_INTERCEPTOR_PATH,
+  ];
   const hash = createHash('sha256')
     .update(entry)
     .update(workflowInterceptorModules.map((path) => relative(root, path)).join());

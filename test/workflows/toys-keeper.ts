@@ -1,5 +1,5 @@
 /** Toy operations that lock a zone or one service of it, and the real lock manager. */
-import { scheduleActivity, condition, defineSignal, setHandler } from '@temporalio/workflow';
+import { scheduleActivity, condition, defineSignal, setHandler, sleep } from '@temporalio/workflow';
 import { z } from 'zod';
 import { operationInput } from '../../domain/operations/definition.ts';
 import { runOperation } from '../../workflows/runtime/run-operation.ts';
@@ -91,6 +91,23 @@ export function ToySteps(raw) {
       await condition(() => isOpen);
       const step = () => operation.waitIfPaused().then(() => 'stepped');
       return Promise.all([step(), step()]);
+    },
+  );
+}
+
+/** Runs these mutations in turn, and then waits for the signal `open`. With the service `lockless`, it takes no lock. */
+export function ToyMutator(raw) {
+  let isOpen = false;
+  setHandler(defineSignal('open'), () => void (isOpen = true));
+  return runOperation(
+    raw.service === 'lockless' ? { ...row, conflicts: 'nothing' } : row,
+    raw,
+    async (operation, { role }) => {
+      // A command that directly follows the local activity at the start can precede the news of a reset.
+      await sleep(1);
+      for (const name of role.split(' '))
+        await scheduleActivity(name, [{ lease: operation.lease }], SHORT_ACTIVITY_OPTIONS);
+      await operation.status.whileWaiting({ what: 'the signal' }, () => condition(() => isOpen));
     },
   );
 }

@@ -9,9 +9,6 @@ import {
   workflowInfo,
   sleep,
 } from '@temporalio/workflow';
-import type { OperationActors } from '../../domain/approvals/actors.ts';
-import type { ContinueAsNewStatus } from '../../domain/explain.ts';
-import type { Fence } from '../../domain/lock/fence.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { continueAsNewStateName } from '../../domain/store/operation-text.ts';
 import type { OperationInput } from '../../domain/operations/definition.ts';
@@ -24,7 +21,11 @@ import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
 import type { SavedUndoStack } from './undo.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import type { ReleaseScope } from '../../domain/approvals/scope.ts';
+import {
+  parseSavedState,
+  serializeSavedState,
+  type SavedState,
+} from '../../domain/operations/saved-state.ts';
 
 /** History length, in events, at which an operation continues as new. Work between two checks adds a few hundred. */
 const MAX_EVENTS = 1_000;
@@ -33,17 +34,6 @@ const MAX_EVENTS = 1_000;
 export function isHistoryLong(most = MAX_EVENTS): boolean {
   const { historyLength, continueAsNewSuggested } = workflowInfo();
   return historyLength >= most || continueAsNewSuggested;
-}
-
-/** The state that one run passes to the next. */
-interface SavedState {
-  readonly status: ContinueAsNewStatus;
-  readonly actors?: OperationActors;
-  readonly release?: ReleaseScope | undefined;
-  readonly undos: SavedUndoStack;
-  readonly fence?: Fence | undefined;
-  /** The workflow's checkpoint. */
-  readonly left: unknown;
 }
 
 const nameOf = ({ id }: Operation, runs: number) => ({ operation: id, of: continueAsNewStateName(runs) });
@@ -62,15 +52,15 @@ export async function continueAsNewIfHistoryIsLong<Checkpoint extends object>(
   if (!isHistoryLong(most)) return;
   const { status, undos, fence, input } = operation;
   const runs = (input.earlier?.runs ?? 0) + 1;
-  const saved: SavedState = {
+  const text = serializeSavedState({
     status: status.past,
     actors: status.actors,
     release: operation.authorization.release,
     undos: undos.left,
     fence,
     left: checkpoint,
-  };
-  const text = JSON.stringify(saved);
+    hasForgottenSteps: operation.hasForgottenSteps || undefined,
+  });
   const pages = await writeTextToStoreInPages(nameOf(operation, runs), text, (page, summary) =>
     operation.mutate['page.write'](page, summary),
   );
@@ -91,9 +81,9 @@ export async function restoreStateAfterContinueAsNew(
   admission: ZoneLockClient,
   earlier: Earlier,
 ): Promise<void> {
-  const { status, actors, release, undos, fence, left } = await CancellationScope.nonCancellable(() =>
-    readSavedState(operation, earlier),
-  );
+  const saved = await CancellationScope.nonCancellable(() => readSavedState(operation, earlier));
+  const { status, actors, release, undos, fence, left } = saved;
+  if (saved.hasForgottenSteps) operation.hasForgottenSteps = true;
   operation.status.restore(status);
   if (actors !== undefined) operation.status.setActors(actors);
   operation.authorization.release = release;
@@ -112,7 +102,10 @@ const READ_AGAIN_MS = { first: 2_000, most: 10 * MINUTE };
  * Reads the saved state, and waits for as long as that fails. Failing the workflow would lose its undo stack, and a
  * failed workflow task would only replay the failed read.
  */
-async function readSavedState(operation: Operation, { runs, pages, sha256 }: Earlier): Promise<SavedState> {
+async function readSavedState(
+  operation: Operation,
+  { runs, pages, sha256 }: Earlier,
+): Promise<SavedState<SavedUndoStack>> {
   const { scheduleToCloseTimeout: _patient, ...options } = SHORT_ACTIVITY_OPTIONS;
   for (let delayMs = READ_AGAIN_MS.first; ; delayMs = Math.min(2 * delayMs, READ_AGAIN_MS.most)) {
     let problem = 'it was modified';
@@ -120,7 +113,7 @@ async function readSavedState(operation: Operation, { runs, pages, sha256 }: Ear
       const text = await readTextFromStoreInPages(nameOf(operation, runs), pages, (page, summary) =>
         scheduleReadOnlyActivity['page.read'](page, { ...options, summary }),
       );
-      if (sha256Hex(text) === sha256) return JSON.parse(text) as SavedState;
+      if (sha256Hex(text) === sha256) return parseSavedState(text);
     } catch (error) {
       if (!(error instanceof TemporalFailure)) throw error;
       problem = reasonOf(error);

@@ -4,6 +4,7 @@ import type { SweepScope } from '../../activities/cloud/aws/found.ts';
 import { splitIntoPages } from '../../domain/store/operation-text.ts';
 import { reasonOf, appendToFirstLine } from '../../domain/failures/failure.ts';
 import { KINDS_HANDLED_ON_BORDER, type Kind, type PlanOf } from '../../domain/resources/index.ts';
+import { CLEAN_UP_COMMAND } from '../../domain/operations/terminated.ts';
 import { isPatched } from '../patches.ts';
 import { scheduleMutation, type MutationInput } from './activities.ts';
 import { ABORTED_OPERATION_STATUS_LINE, abortReasonText } from './controls.ts';
@@ -104,6 +105,14 @@ async function guardRollback(
       );
 }
 
+/** After a restore of Temporal's database, only a user's abort rolls back what the operation has done. */
+const keepsAfterRestore = ({ afterRestore, undos }: Operation, failure: TemporalFailure): boolean =>
+  afterRestore.forbidsRollback &&
+  undos.entries.length + undos.parts.length > 0 &&
+  !isCancellation(failure) &&
+  !isKept(failure) &&
+  isPatched('restored-run-keeps-changes');
+
 /** Rolls back a failed or aborted operation. Returns the failure that the workflow throws. */
 export async function finishFailedOperation(
   operation: Operation,
@@ -111,8 +120,9 @@ export async function finishFailedOperation(
 ): Promise<TemporalFailure> {
   const { status, undos } = operation;
   const guard = undos.guards.steps;
-  const isGuarded = guard !== undefined && !isKept(failure) && isPatched('own-undo-keeps-what-works');
-  const error = isGuarded ? await guardRollback(operation, failure, guard) : failure;
+  const cause = keepsAfterRestore(operation, failure) ? markFailureAsNoRollback(failure) : failure;
+  const isGuarded = guard !== undefined && !isKept(cause) && isPatched('own-undo-keeps-what-works');
+  const error = isGuarded ? await guardRollback(operation, cause, guard) : cause;
   const kept = isKept(error);
   const outcome = kept ? 'kept' : isCancellation(error) ? 'aborted' : 'rolled back';
   operation.end(error);
@@ -192,8 +202,11 @@ async function logFailure(callback: () => Promise<void>): Promise<void> {
 }
 
 /** Describes for the user what the rollback did with the resources that the operation created. */
-function rollbackText({ status, undos, stops, leftInPlace }: Operation, kept: boolean): string {
+function rollbackText(operation: Operation, kept: boolean): string {
+  const { status, undos, stops, leftInPlace } = operation;
   const { stays, entries } = undos;
+  if (operation.hasForgottenSteps && !stops.isAtCommitPoint)
+    return `${kept ? 'created resources were kept' : 'the steps that it remembers were undone'}; what it did before Temporal was reset or restored may remain, and "${CLEAN_UP_COMMAND}" removes it`;
   if (stops.isAtCommitPoint) return `it cannot be undone: ${status.noReturn}; run it again to finish it`;
   if (kept) return 'created resources were kept';
   if (stays.length > 0) {
@@ -264,6 +277,7 @@ async function writeRecord(operation: Operation, end: Readonly<Record<string, un
     startedAt,
     endedAt: new Date().toISOString(),
     decisions: status.decisions,
+    ...(operation.hasForgottenSteps && { hasForgottenSteps: true }),
     ...(isLong ? {} : { steps }),
     ...end,
   };

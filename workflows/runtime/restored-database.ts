@@ -12,15 +12,19 @@ const SITUATION =
   "Temporal's database was restored from a backup, and a user may have terminated this operation after that backup.";
 const NOT_CONTINUED = "The operation was not continued after the restore of Temporal's database";
 
+type RestoredOperation = QuestionContext & { hasForgottenSteps: boolean };
+
 export class RestoreConfirmation {
-  readonly #operation: QuestionContext;
+  readonly #operation: RestoredOperation;
   /** True from the signal about a restore until the user has answered. */
   isNeeded = false;
   /** True while the operation does not hold the zone lock that it needs. It then asks when it is granted the lock. */
   awaitsLock: boolean;
   #isAsking = false;
+  /** True from the signal about a restore until a user has said that the operation is to continue. */
+  #isUnconfirmed = false;
 
-  constructor(operation: QuestionContext) {
+  constructor(operation: RestoredOperation) {
     this.#operation = operation;
     this.awaitsLock = operation.row.conflicts !== 'nothing';
   }
@@ -30,6 +34,7 @@ export class RestoreConfirmation {
     setHandler(restoredSignal, () => {
       if (!isPatched('asks-after-database-restore'))
         return status.refuseSignal(restoredSignal.name, UNKNOWN_SIGNAL_REASON);
+      this.#isUnconfirmed = this.#operation.hasForgottenSteps = true;
       // A schedule or a watch would start the same work again after a termination.
       this.isNeeded = !(
         isStartedBySchedule(input.actor) ||
@@ -51,8 +56,17 @@ export class RestoreConfirmation {
     );
   }
 
+  /**
+   * True if a failure must not be rolled back, because its cause may be a step that had already succeeded. An operation of a
+   * watch that holds the zone lock is the exception: the fence refuses its undos if it had ended.
+   */
+  get forbidsRollback(): boolean {
+    return this.isNeeded || (this.#isUnconfirmed && this.#operation.row.conflicts === 'nothing');
+  }
+
   /** Asks before the first step under a newly granted lock. */
   async askBeforeStart(): Promise<void> {
+    this.#operation.hasForgottenSteps = true;
     const choice = await askUser(this.#operation, {
       id: 'revived',
       text: `${SITUATION} Continue it?`,
@@ -60,7 +74,7 @@ export class RestoreConfirmation {
       default: 'abort',
     });
     if (choice !== 'continue') throw createDeclinedFailure(NOT_CONTINUED);
-    this.isNeeded = false;
+    this.isNeeded = this.#isUnconfirmed = false;
   }
 
   /**
@@ -78,7 +92,7 @@ export class RestoreConfirmation {
         choices: ['continue', 'keep'],
         default: 'keep',
       });
-      this.isNeeded = false;
+      this.isNeeded = this.#isUnconfirmed = false;
       if (choice !== 'continue')
         this.#operation.end(markFailureAsNoRollback(createDeclinedFailure(NOT_CONTINUED)));
     } finally {

@@ -34,6 +34,8 @@ export class RunControl implements QuestionContext {
   /** Set while the zone is of no use to any other operation, however urgent. */
   keepsLock = false;
   isPreempted = false;
+  /** True after a reset or a restore of Temporal's database: the operation may have run steps whose undos it lacks. */
+  hasForgottenSteps = false;
   /** True once the operation has planned without the zone lock. The zone may have changed since. */
   hasPlannedWithoutLock = false;
   /** If set, `askOnFailure` waits through this function for the decision about a failed step. */

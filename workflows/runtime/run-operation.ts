@@ -34,6 +34,7 @@ import { finishFailedOperation, finishSucceededOperation } from './ending.ts';
 import { readHandWrittenInput } from './hand-written-input.ts';
 import { Operation, type RollbackOutcome } from './operation.ts';
 import { ownParent } from './parent.ts';
+import { guardAgainstRevival } from './revived-runs.ts';
 import { restoreStateAfterContinueAsNew } from './continue-as-new.ts';
 
 /** The result of a workflow's `plan` part. */
@@ -93,6 +94,7 @@ export async function runOperation<S extends InputSchema, R, Plan, Checkpoint>(
   if (afterFailure) operation.afterFailure((end) => afterFailure(operation, input, end));
   installOperationHandlers(status, () => root.cancel(), operation.authorization.authorizeControl);
   operation.afterRestore.installHandler();
+  guardAgainstRevival(operation);
   root.cancelRequested.catch(() => {
     if (operation.stops.abort() === 'now' && status.phase === 'running')
       status.undoing(ABORTED_OPERATION_STATUS_LINE);

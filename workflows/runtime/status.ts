@@ -224,6 +224,7 @@ export class OperationStatus {
   #whyPauseWaits: string | undefined;
   #actors: OperationActors = {};
   #isStale = false;
+  #isAbandoned = false;
 
   constructor(input: OperationInput & { readonly zone?: string | undefined }) {
     this.#input = input;
@@ -380,6 +381,13 @@ export class OperationStatus {
     this.#publish();
   }
 
+  /** Ends the operation in the middle of its steps, so that its waits and its question never close by themselves. */
+  abandon(error: string): void {
+    this.#isAbandoned = true;
+    [this.#question, this.#paused, this.#noReturn] = [undefined, undefined, undefined];
+    this.end('failed', error);
+  }
+
   explain(): Explanation {
     const snapshot = this.#snapshot();
     const { waits, question, paused, noReturn } = snapshot;
@@ -408,7 +416,7 @@ export class OperationStatus {
       phase: this.#phase,
       undoing: this.#undoing,
       error: this.#error,
-      waits: this.#waits.open,
+      waits: this.#isAbandoned ? [] : this.#waits.open,
       isLate: this.#waits.areLate,
       question: this.#question,
       paused: this.#paused,

@@ -55,6 +55,7 @@ import { escapeMarkdown } from '../../domain/text/markdown.ts';
 import { isPatched } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
+import { handleResets } from '../runtime/revival-guard.ts';
 import { isLockRefusal } from '../runtime/failure-types.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { activityFailureReason } from './watch-checks.ts';
@@ -84,6 +85,8 @@ const mustContinueAsNew = ({ memory }: State): boolean =>
 
 export async function poolWatch(raw: unknown): Promise<void> {
   const given = parseWatchInput(stateSchema, raw);
+  // What the watch saw before a reset is no reason to act now.
+  handleResets(() => continueAsNew({ zone: given.zone }));
   // Any Temporal client can start this workflow, but only an earlier run may say how long a node has been unneeded.
   const state = workflowInfo().continuedFromExecutionRunId ? given : stateSchema.parse({ zone: given.zone });
   upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [state.zone] });

@@ -32,6 +32,7 @@ import { watchByEvents } from '../compat/zone-watch-by-events.ts';
 import { isPatched, retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
+import { handleResets } from '../runtime/revival-guard.ts';
 import { pollingOptions } from '../runtime/retries.ts';
 import { OpenRepairs } from './open-repairs.ts';
 import { activityFailureReason, pollMachineStates, ZoneMonitor } from './watch-checks.ts';
@@ -47,6 +48,8 @@ import {
 
 export const zoneWatch = async (raw: unknown, carried?: unknown): Promise<void> => {
   const state = parseZoneWatchState(raw);
+  // What the watch saw before a reset is no reason to act now.
+  handleResets(() => continueAsNew(raw, carried));
   upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [state.zone] });
   retirePatch('two-witnesses');
   if (isPatched('watch-follows-state')) {

@@ -43,6 +43,16 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
       ),
   },
   {
+    // Takes the patch restored-run-keeps-changes.
+    when: 'a scheduled backup comes from a restored database, and finds that it had already stored its snapshot',
+    input: { actor: 'schedule:backup-zone03' },
+    restored: 'etcd.snapshot',
+    answers: { 'backup.settle': fails('Conflict', 'it exists with other content') },
+    then: 'Conflict',
+    message: /created resources were kept; .* may remain/,
+    left: [BACKUP],
+  },
+  {
     when: 'the border is replaced after the delivery of the key',
     answers: {
       'etcd.prove': (_, { calls }) =>

@@ -1,0 +1,65 @@
+/**
+ * What an operation does when it is reset, or comes back after its end. It goes on only if it can repeat everything that
+ * it has forgotten. Otherwise it ends and undoes nothing, because a rollback could remove what is now in use.
+ */
+import { ApplicationFailure, setHandler, TemporalFailure } from '@temporalio/workflow';
+import type { FailureType } from '../../domain/errors.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { hasEnded } from '../../domain/operations/states.ts';
+import { CLEAN_UP_COMMAND } from '../../domain/operations/terminated.ts';
+import { TASK_QUEUES } from '../../domain/queues.ts';
+import { isPatched } from '../patches.ts';
+import { scheduleActivityWithoutLockLease } from './activities.ts';
+import { UNKNOWN_SIGNAL_REASON } from './controls.ts';
+import { alreadyEndedSignal } from './messages.ts';
+import type { Operation } from './operation.ts';
+import { STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
+import { endRun, handleEndedOperation, handleResets } from './revival-guard.ts';
+
+export function guardAgainstRevival(operation: Operation): void {
+  const { status } = operation;
+  const refuseEnded = (): void => {
+    // An operation that is closing has written that record itself.
+    if (!hasEnded(status.phase)) endRun(alreadyEndedFailure(operation));
+  };
+  handleResets(() => checkReset(operation));
+  handleEndedOperation(() => isPatched('guards-resets') && refuseEnded());
+  setHandler(alreadyEndedSignal, (id) => {
+    // The Temporal UI offers this signal too.
+    if (id === operation.id && isPatched('guards-resets')) refuseEnded();
+    else status.refuseSignal(alreadyEndedSignal.name, UNKNOWN_SIGNAL_REASON);
+  });
+}
+
+/** Returns if the operation may go on. */
+async function checkReset(operation: Operation): Promise<void> {
+  const check = () =>
+    scheduleActivityWithoutLockLease['keeper.checkReset'](
+      { operation: operation.id },
+      { ...STATE_WRITE_ACTIVITY_OPTIONS, taskQueue: TASK_QUEUES.keeper, summary: 'checking the reset' },
+    );
+  const found = await check().catch((error: unknown) => {
+    if (!(error instanceof TemporalFailure)) throw error;
+    return { kind: 'cannot go on', because: `it cannot be checked (${reasonOf(error)})` } as const;
+  });
+  if (found.kind === 'ended') throw alreadyEndedFailure(operation);
+  if (found.kind === 'repeats steps') operation.hasForgottenSteps = true;
+  if (found.kind !== 'cannot go on') return;
+  throw abandon(
+    operation,
+    'Leftover',
+    `Cannot continue after the reset: ${found.because}. The operation has ended as if it were terminated, and nothing was undone; run "${CLEAN_UP_COMMAND}", and then start it again`,
+  );
+}
+
+const alreadyEndedFailure = (operation: Operation): ApplicationFailure =>
+  abandon(
+    operation,
+    'Conflict',
+    `Cannot run "${operation.id}" again: this operation has already ended; its workflow was reset, or Temporal was restored from a backup. Its outcome stands, and nothing was undone; to repeat it, start a new operation`,
+  );
+
+function abandon({ status }: Operation, type: FailureType, message: string): ApplicationFailure {
+  status.abandon(message);
+  return ApplicationFailure.nonRetryable(message, type);
+}
