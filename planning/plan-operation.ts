@@ -30,7 +30,7 @@ export const loadOperationModule = <T extends OperationType>(type: T): Promise<O
 /**
  * Validates a short input, checks that the operation is possible, and returns its plan. It changes nothing.
  *
- * @returns several requests only if `options.count` asks for them
+ * @returns several requests only if `options.count` or `options.searchesZones` asks for them
  * @throws {InvalidInput} if the type or the input is invalid
  * @throws {ClientError} if the operation is not possible, for example because the zone does not exist
  */

@@ -22,4 +22,6 @@ export interface PlanningOptions {
   readonly cadence?: Cadence | undefined;
   /** How many machines join, each in an operation of its own. */
   readonly count?: number | undefined;
+  /** Set if a clean-up also covers what is half done in the zones, with an operation for each. */
+  readonly searchesZones?: boolean | undefined;
 }

@@ -4,7 +4,7 @@ import { DEREGISTERED_ANNOTATION } from '../../domain/discovery/values.ts';
 import { NotYet } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { JOINING_TAINT } from '../../domain/resources/node-admission.ts';
-import { CORDONED_BY_ANNOTATION } from '../../domain/resources/node-cordon.ts';
+import { ALREADY_CORDONED, CORDONED_BY_ANNOTATION, isSpotDrain } from '../../domain/resources/node-cordon.ts';
 import { OUT_OF_SERVICE_TAINT } from '../../domain/resources/node-out-of-service.ts';
 import { nodeAcceptsPods, NO_PODS_LABEL } from '../../domain/zone/spec/node-labels.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
@@ -115,12 +115,6 @@ const isAdmitted = (plan: AdmissionPlan, node: V1Node): boolean =>
   Object.entries(plan.labels).every(([key, value]) => node.metadata?.labels?.[key] === value);
 
 type CordonPlan = PlanOf<'node-cordon'>;
-
-/** Annotation suffix for a node that was already cordoned before the operation. The undo leaves it cordoned. */
-const ALREADY_CORDONED = ' (it was cordoned before)';
-
-/** The id of a SpotInterruption workflow, which drains without the zone lock. */
-const isSpotDrain = (operation: string): boolean => operation.startsWith('spot-');
 
 /**
  * Handler that cordons a node. The same patch records the operation, so only that operation uncordons it.

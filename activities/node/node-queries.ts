@@ -7,6 +7,7 @@ import {
   type NodeState,
   type ClusterStateOptions,
 } from '../../domain/cluster.ts';
+import { operationThatCordoned } from '../../domain/resources/node-cordon.ts';
 import { summarizeNodeDrain, type NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
 import { needsEviction, type PodView } from '../../domain/zone/kubernetes/pods.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
@@ -162,11 +163,13 @@ async function expectedSurgePods(
 function nodeState(node: V1Node, pods: ReadonlyMap<string, readonly PodView[]>): NodeState {
   const name = node.metadata?.name ?? '';
   const unready = nodeNotReadyReason(node);
+  const cordonedBy = operationThatCordoned(node.metadata?.annotations);
   return {
     node: name,
     instanceId: instanceIdOfNode(node) ?? '',
     ...(unready === undefined ? {} : { unready }),
     cordoned: node.spec?.unschedulable === true,
+    ...(cordonedBy === undefined ? {} : { cordonedBy }),
     ...summarizeNodeWorkload(pods.get(name) ?? []),
   };
 }

@@ -1,17 +1,15 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
-import { WorkflowNotFoundError, type Client, type WorkflowExecutionInfo } from '@temporalio/client';
-import { defaultPayloadConverter, type Payload } from '@temporalio/common';
 import {
-  decode,
-  visit,
-  walkGetWorkflowExecutionHistoryResponse,
-} from '@temporalio/common/lib/internal-non-workflow/index.js';
-import type { temporal } from '@temporalio/proto';
+  WorkflowNotFoundError,
+  type Client,
+  type WorkflowExecutionDescription,
+  type WorkflowExecutionInfo,
+} from '@temporalio/client';
 import { z } from 'zod';
 import type { InterruptedOperation } from '../../domain/operations/terminated.ts';
 import type { ContinueAsNewStatus, StepView } from '../../domain/explain.ts';
-import { operationFolder, continueAsNewStateName } from '../../domain/store/operation-text.ts';
+import { continueAsNewStateName, finalRecordKey } from '../../domain/store/operation-text.ts';
 import { firstRunIdOf, operationIdOfRun, workflowIdOf } from '../../domain/operations/operation-id.ts';
 import type { OperationInput } from '../../domain/operations/definition.ts';
 import { reasonSuffix } from '../../domain/text/actors.ts';
@@ -19,9 +17,12 @@ import { printable } from '../../domain/text/printable.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { skipUnreadable } from '../../connections/state/unreadable.ts';
 import { FORMAT_METADATA, parseStoredJsonText } from '../../domain/store/formats.ts';
-import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts';
+import { FAILURES, ZonewrightError } from '../../domain/errors.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { parseSavedState } from '../../domain/operations/saved-state.ts';
+import { fetchDecodedHistory, firstPayload, type HistoryEvent } from './histories.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { isAlreadyExists } from '../cloud/aws/errors.ts';
+import { fromCloudError, isAlreadyExists } from '../cloud/aws/errors.ts';
 import { putObject, readObject } from '../cloud/store/objects.ts';
 import { indexOperationRecord } from '../cloud/store/operation-index.ts';
 import { readAllTextPagesOrThrow, planStore } from '../cloud/store/plans.ts';
@@ -51,7 +52,7 @@ export const cleanUpMutations = (
     runId: string,
   ) {
     const signal = Context.current().cancellationSignal;
-    const name = { bucket, key: `${operationFolder(operation)}1.json` };
+    const name = { bucket, key: finalRecordKey(operation) };
     if (await readObject(s3, name, signal)) return;
     const history = await fetchDecodedHistory(temporal, workflowId, runId);
     const { earlier, ...input } = inputIn(history);
@@ -98,40 +99,71 @@ export const cleanUpMutations = (
     if (earlier === undefined) return { decisions: [], steps: [] };
     const text = { operation, of: continueAsNewStateName(earlier.runs) };
     const signal = Context.current().cancellationSignal;
-    const left = await readAllTextPagesOrThrow(planStore(s3, bucket), text, earlier.pages, signal);
-    return (JSON.parse(left) as { readonly account: ContinueAsNewStatus }).account;
+    const pages = readAllTextPagesOrThrow(planStore(s3, bucket), text, earlier.pages, signal);
+    return (await pages.then(parseSavedState)).status;
+  }
+
+  /** Returns the operation of a terminated run, unless a reset has let it go on. */
+  async function completeRecord({
+    workflowId,
+    runId,
+  }: WorkflowExecutionInfo): Promise<InterruptedOperation[]> {
+    // The list lacks the id of the first run, if this run was terminated before it wrote its memo.
+    const run = await temporal.workflow.getHandle(workflowId, runId).describe();
+    if (await isRunning(temporal, run)) return [];
+    const one = cutOffOf(run);
+    const ending = await readEnding({ s3, bucket }, one.operation, Context.current().cancellationSignal);
+    if (ending === undefined)
+      await writeRecord(one, runId).catch((error: unknown) => {
+        if (isRetryable(error)) throw error;
+        // One operation must not keep the clean-up from the others.
+        Context.current().log.warn(`Cannot write the record of "${one.operation}": ${reasonOf(error)}`);
+      });
+    return ending === undefined || ['terminated', 'timed out'].includes(ending.outcome) ? [one] : [];
   }
 
   return {
     /**
-     * Writes missing operation records. Returns the interrupted operations, newest first, followed by operations that
-     * left resources behind but are no longer known to Temporal.
+     * Writes missing operation records. Returns the operations that have left resources outside of zones, and the other
+     * interrupted operations, newest first.
      */
     'records.complete': asActivity(
       'write missing operation records',
       async ({ most, environment }: CleanUpInput): Promise<readonly InterruptedOperation[]> => {
-        const found: InterruptedOperation[] = [];
+        const found = new Map<string, InterruptedOperation>();
         for await (const info of temporal.workflow.list({ query: QUERY })) {
-          const one = cutOffOf(info);
-          if (await isRunning(temporal, info)) continue; // it was reset and is running again
-          await writeRecord(one, info.runId);
-          found.push(one);
-          if (found.length === most) return found;
+          // Temporal lists a run for a while after it has deleted it.
+          for (const one of await completeRecord(info).catch(ifNotFound([]))) found.set(one.operation, one);
+          if (found.size === most) break;
         }
         const signal = Context.current().cancellationSignal;
-        const others = await findExpiredOpsWithLeftovers(
-          handlers,
-          temporal,
-          { s3, bucket, environment },
-          signal,
-        );
-        return [...found, ...others].slice(0, most);
+        const where = { s3, bucket, environment };
+        const withLeftovers: InterruptedOperation[] = [];
+        for (const operation of await findOwnersOfLeftovers(handlers, environment, signal))
+          if (!found.has(operation))
+            withLeftovers.push(...(await describeIfEnded(temporal, where, operation, signal)));
+        return [
+          ...[...found.values()].slice(0, Math.max(0, most - withLeftovers.length)),
+          ...withLeftovers,
+        ].slice(0, most);
       },
     ),
   };
 };
 
-function cutOffOf(info: WorkflowExecutionInfo): InterruptedOperation {
+const isRetryable = (error: unknown): boolean => {
+  const known = error instanceof ZonewrightError ? error : fromCloudError('write the record', error);
+  return known !== undefined && FAILURES[known.type].retryable;
+};
+
+const ifNotFound =
+  <T>(value: T) =>
+  (error: unknown): T => {
+    if (error instanceof WorkflowNotFoundError) return value;
+    throw error;
+  };
+
+function cutOffOf(info: WorkflowExecutionDescription): InterruptedOperation {
   const [zone] = info.searchAttributes[SEARCH_ATTRIBUTES.zone] ?? [];
   return {
     operation: operationIdOfRun(info),
@@ -143,7 +175,7 @@ function cutOffOf(info: WorkflowExecutionInfo): InterruptedOperation {
   };
 }
 
-async function isRunning(temporal: Client, info: WorkflowExecutionInfo): Promise<boolean> {
+async function isRunning(temporal: Client, info: WorkflowExecutionDescription): Promise<boolean> {
   const { operation, workflowId, type } = cutOffOf(info);
   const holder = { operation, workflowId, firstRunId: firstRunIdOf(info), type };
   return (await getOperationLiveness(temporal, [holder])).get(operation) === 'at work';
@@ -161,14 +193,12 @@ interface SearchScope {
   readonly environment: string;
 }
 
-/** Finds operations that left resources outside any zone and are no longer known to Temporal. */
-async function findExpiredOpsWithLeftovers(
+/** Lists the operations that have resources outside of zones. */
+async function findOwnersOfLeftovers(
   handlers: OutermostHandlers,
-  temporal: Client,
-  where: SearchScope,
+  environment: string,
   signal: AbortSignal,
-): Promise<InterruptedOperation[]> {
-  const { environment } = where;
+): Promise<Set<string>> {
   const left = await Promise.all(
     Object.values(handlers).map(({ leftovers }) =>
       leftovers === 'with its parent' ? [] : leftovers({ environment }, { signal }),
@@ -177,87 +207,79 @@ async function findExpiredOpsWithLeftovers(
   const mine = left
     .flat()
     .filter(({ zone, operation }) => zone === undefined && !operation?.startsWith(INSTALLATION_ID_PREFIX));
-  const found: InterruptedOperation[] = [];
-  for (const operation of new Set(mine.flatMap((one) => one.operation ?? [])))
-    if (!(await isKnown(temporal, operation)))
-      found.push(await readRecordedOutcome(where, operation, signal));
-  return found;
+  return new Set(mine.flatMap((one) => one.operation ?? []));
 }
 
-/** True if Temporal has a workflow run of the operation. Tries the latest run first, then searches older ones. */
-async function isKnown(temporal: Client, operation: string): Promise<boolean> {
-  const workflowId = workflowIdOf(operation);
-  try {
-    if (operationIdOfRun(await temporal.workflow.getHandle(workflowId).describe()) === operation) return true;
-  } catch (error) {
-    if (error instanceof WorkflowNotFoundError) return false;
-    throw error;
-  }
-  for await (const run of temporal.workflow.list({
-    query: visibilityEqualsCondition('WorkflowId', workflowId),
-  }))
-    if (operationIdOfRun(run) === operation) return true;
-  return false;
+/** Returns nothing for an operation that is running. */
+async function describeIfEnded(
+  temporal: Client,
+  where: SearchScope,
+  operation: string,
+  signal: AbortSignal,
+): Promise<InterruptedOperation[]> {
+  const latest = await temporal.workflow
+    .getHandle(workflowIdOf(operation))
+    .describe()
+    .catch(ifNotFound(undefined));
+  const run = latest && operationIdOfRun(latest) === operation ? latest : undefined;
+  if (run?.status.name === 'RUNNING') return [];
+  const recorded = await readRecordedOutcome(where, operation, signal);
+  return [recorded.outcome === 'unknown' && run ? cutOffOf(run) : recorded];
 }
 
-const endingSchema = z.object({ type: z.string(), outcome: z.string() });
+const endingSchema = z.object({
+  type: z.string(),
+  outcome: z.string(),
+  hasForgottenSteps: z.boolean().optional(),
+});
+
+function readEnding(
+  { s3, bucket }: Omit<SearchScope, 'environment'>,
+  operation: string,
+  signal: AbortSignal,
+): Promise<z.output<typeof endingSchema> | undefined> {
+  const key = finalRecordKey(operation);
+  const reading = readObject(s3, { bucket, key }, signal).then(
+    (object) => object && parseStoredJsonText(endingSchema, object.text, `record "${key}"`),
+  );
+  return skipUnreadable(reading, ({ message }) => Context.current().log.warn(message));
+}
 
 /**
  * Reads an operation's outcome from its record in the zone store. Without a readable record the outcome is `unknown`,
  * because the operation might still be running on another Temporal server.
  */
 export async function readRecordedOutcome(
-  { s3, bucket }: SearchScope,
+  where: SearchScope,
   operation: string,
   signal: AbortSignal,
 ): Promise<InterruptedOperation> {
-  const key = `${operationFolder(operation)}1.json`;
-  const reading = readObject(s3, { bucket, key }, signal).then(
-    (object) => object && parseStoredJsonText(endingSchema, object.text, `record "${key}"`),
-  );
-  const ending = await skipUnreadable(reading, ({ message }) => Context.current().log.warn(message));
+  const ending = await readEnding(where, operation, signal);
   const about = { operation, workflowId: workflowIdOf(operation) };
   if (ending === undefined) return { ...about, type: 'unknown', outcome: 'unknown' };
-  return { ...about, type: ending.type, outcome: ending.outcome === 'kept' ? 'kept' : 'forgotten' };
+  // After a restore of Temporal's database, keeping is the default and not a user's choice.
+  const isKept = ending.outcome === 'kept' && !ending.hasForgottenSteps;
+  return { ...about, type: ending.type, outcome: isKept ? 'kept' : 'forgotten' };
 }
 
 // The helpers below reconstruct the record of an interrupted operation from its workflow history.
 
-type Event = temporal.api.history.v1.IHistoryEvent;
-type Payloads = temporal.api.common.v1.IPayloads | null | undefined;
-
-/** Fetches a run's events, and applies the client's codec to their payloads, which `fetchHistory` does not. */
-async function fetchDecodedHistory(client: Client, workflowId: string, runId: string): Promise<Event[]> {
-  const history = await client.workflow.getHandle(workflowId, runId).fetchHistory();
-  const { payloadCodecs } = client.options.loadedDataConverter;
-  await visit({ history }, walkGetWorkflowExecutionHistoryResponse, {
-    transformPayloads: (payloads) => decode(payloadCodecs, payloads),
-    transformPayload: async (payload) => (await decode(payloadCodecs, [payload]))[0]!,
-  });
-  return history.events ?? [];
-}
-
-const firstPayload = <T>(payloads: Payloads): T | undefined => {
-  const [payload] = payloads?.payloads ?? [];
-  return payload && defaultPayloadConverter.fromPayload<T>(payload as Payload);
-};
-
-const timeOf = ({ eventTime }: Event): string =>
+const timeOf = ({ eventTime }: HistoryEvent): string =>
   new Date(Number(eventTime?.seconds ?? 0) * 1_000).toISOString();
 
 /** Returns the workflow's input. */
-const inputIn = (events: readonly Event[]): Partial<OperationInput> =>
+const inputIn = (events: readonly HistoryEvent[]): Partial<OperationInput> =>
   firstPayload(events[0]?.workflowExecutionStartedEventAttributes?.input) ?? {};
 
 /** Describes how the workflow ended: a timeout, or who terminated it and why. */
-function endIn(events: readonly Event[]): string {
+function endIn(events: readonly HistoryEvent[]): string {
   const terminated = events.at(-1)?.workflowExecutionTerminatedEventAttributes;
   if (!terminated) return 'the workflow timed out';
   return `terminated by ${printable(terminated.identity || 'an unknown user')}${reasonSuffix(terminated.reason ?? '')}`;
 }
 
 /** Rebuilds an operation's steps from its history. An unfinished create might have taken effect, so it is `left`. */
-function stepsIn(events: readonly Event[]): StepView[] {
+function stepsIn(events: readonly HistoryEvent[]): StepView[] {
   const steps = new Map<string, StepView>();
   const scheduled = new Map<string, { readonly step: string; readonly verb: string }>();
   for (const event of events) {

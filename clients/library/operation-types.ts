@@ -1559,12 +1559,12 @@ export interface OperationResults {
     }[];
   };
   readonly CleanUp: {
-    /** Operations that were terminated or timed out and now have a record, and those that Temporal no longer knows. */
+    /** Operations that were terminated or timed out and now have a record, and other ended ones that have left resources. */
     readonly cutOff: readonly {
       readonly zone?: string;
       /** The operation id, as in tags and records. */
       readonly operation: string;
-      /** `terminated` and `timed out`: it ended without undoing its steps. In the other cases Temporal no longer knows it: its record says that it ended (`forgotten`) or that its resources were to be kept (`kept`), or it has no record (`unknown`). */
+      /** `terminated` and `timed out`: it ended without undoing its steps. In the other cases it has left resources, and its record says that it ended (`forgotten`) or that they were to be kept (`kept`), or it has no record and Temporal does not know it (`unknown`). */
       readonly outcome: 'forgotten' | 'kept' | 'terminated' | 'timed out' | 'unknown';
     }[];
     /** Resources that the interrupted operations left behind, except a zone's, which are deleted with the zone or node. */

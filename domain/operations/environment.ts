@@ -5,6 +5,15 @@ import type { Kind } from '../resources/index.ts';
 import type { InterruptedOperation } from './terminated.ts';
 import * as short from './short-inputs.ts';
 
+const leftCordonSchema = z.strictObject({
+  zone: z.string().min(1),
+  node: z.string().min(1),
+  instanceId: z.string(),
+  /** The operation that cordoned the node, and is no longer running. */
+  operation: z.string().min(1),
+});
+export type LeftCordon = z.output<typeof leftCordonSchema>;
+
 export const environmentOperations = {
   CleanUp: {
     summary:
@@ -22,6 +31,8 @@ export const environmentOperations = {
     input: operationInput.extend({
       /** Remove the leftovers. Default: only report them. */
       remove: z.boolean().default(false),
+      /** Drains to undo. */
+      uncordon: z.array(leftCordonSchema).optional(),
       limitMs: timeLimitMsSchema.default(HOUR),
     }),
   },
@@ -38,7 +49,7 @@ export interface RemainingResource {
 }
 
 export interface CleanUpResult {
-  /** Operations that were terminated or timed out and now have a record, and those that Temporal no longer knows. */
+  /** Operations that were terminated or timed out and now have a record, and other ended ones that have left resources. */
   readonly cutOff: readonly Pick<InterruptedOperation, 'operation' | 'outcome' | 'zone'>[];
   /** Resources that the interrupted operations left behind, except a zone's, which are deleted with the zone or node. */
   readonly left: readonly RemainingResource[];

@@ -18,3 +18,17 @@ export const nodeCordon = defineResourceKind({
 
 /** Annotation that names the operation that cordoned a node. Only that operation uncordons it. */
 export const CORDONED_BY_ANNOTATION = 'zonewright.dev/cordoned-by';
+
+/** Annotation suffix for a node that was already cordoned before the operation. The undo leaves it cordoned. */
+export const ALREADY_CORDONED = ' (it was cordoned before)';
+
+/** The id of a SpotInterruption workflow, which drains without the zone lock. */
+export const isSpotDrain = (operation: string): boolean => operation.startsWith('spot-');
+
+/** The operation whose undo would uncordon a node with these annotations. A spot node's drain is never undone. */
+export function operationThatCordoned(
+  annotations: Readonly<Record<string, string>> = {},
+): string | undefined {
+  const by = annotations[CORDONED_BY_ANNOTATION]?.replace(ALREADY_CORDONED, '');
+  return by === undefined || isSpotDrain(by) ? undefined : by;
+}

@@ -19,6 +19,8 @@ import { workflowBundle } from '../../workers/bundle.ts';
 import type { CleanUpResult } from '../../domain/operations/environment.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { ACCOUNT, REGION } from '../sandbox/aws-proxy-fixture.ts';
+import { operationIdOfRun } from '../../domain/operations/operation-id.ts';
+import { toyBundle } from '../workflows/toy-bundle.ts';
 import { explain } from '../workflows/toy-runtime.ts';
 import { silenceSdkLogs } from '../workflows/sdk-logs.ts';
 import { startCloud, type Cloud } from './emulator.ts';
@@ -149,6 +151,37 @@ suite('cleaning up after terminated operations', () => {
     assert.ok(first.removed >= 5);
     const second = await cleanUp({ remove: true });
     assert.deepEqual([second.left, second.removed], [[], 0]);
+  });
+
+  test('writes the records of operations that had continued as new, also past one whose saved state is lost', async () => {
+    const workflowBundle = await toyBundle('test/workflows/toys-runs.ts');
+    const options = { connection: env.nativeConnection, taskQueue: 'toys', workflowBundle };
+    const worker = await Worker.create({ ...options, ...workflowWorkerActivities() });
+    await worker.runUntil(async () => {
+      for (const reason of ['waits', 'stalls', 'damaged']) {
+        const args = [{ actor: 'alice', environment: 'test', reason }];
+        const handle = await env.client.workflow.start('ToyRuns', {
+          taskQueue: 'toys',
+          workflowId: reason,
+          args,
+        });
+        const isInSecondRun = ({ runId, historyLength }) =>
+          runId !== handle.firstExecutionRunId && historyLength > 3;
+        await untilValue(() => handle.describe(), isInSecondRun);
+        await handle.terminate();
+      }
+    });
+    const damaged = operationIdOfRun(await env.client.workflow.getHandle('damaged').describe());
+    const name = { bucket, key: `${operationFolder(damaged)}run-1-0.txt` };
+    await putObject(cloud.clients.s3, name, '{}', undefined, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    await untilValue(
+      () => cleanUp({}),
+      ({ cutOff }) => cutOff.length === 4,
+    );
+    for (const id of ['waits', 'stalls']) {
+      const record = await findOperationRecord(cloud.clients, bucket, id);
+      assert.deepEqual([record?.outcome, record?.steps.map(({ step }) => step)], ['terminated', ['first']]);
+    }
   });
 
   test('lists leftovers of operations that Temporal no longer has, and deletes those of rolled-back ones', async () => {

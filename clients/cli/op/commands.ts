@@ -25,6 +25,7 @@ const addCleanUpCommand = (op: CliCommand): CliCommand =>
     op
       .command('clean-up')
       .option('--remove', 'delete the leftover resources (default: only list them)')
+      .option('--zones', 'also find half-done work in the zones; with --remove, show the plans that end it')
       .option(
         '--every <duration>',
         'create or update a schedule with this interval instead of running now',
@@ -34,6 +35,10 @@ const addCleanUpCommand = (op: CliCommand): CliCommand =>
         'find resources left by terminated operations, and write missing operation records to the zone store',
       )
       .example('op clean-up', 'List the leftovers')
+      .example(
+        'op clean-up --remove --zones',
+        'Also undo half-done joins, drains and rolls, and destroy half-created zones',
+      )
       .example('op clean-up --remove --every 24h', 'Delete leftovers once a day'),
   );
 

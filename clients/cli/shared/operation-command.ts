@@ -56,6 +56,7 @@ const fromShortInput =
       what: COMMAND,
       cadence: cadenceFromOptions(options),
       count: options['count'] as number | undefined,
+      searchesZones: type === 'CleanUp' && options['zones'] === true,
     }).catch((error: unknown) => Promise.reject(withFlagNames(error, command)));
   };
 

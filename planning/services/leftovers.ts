@@ -7,9 +7,9 @@ import { lockStateSchema, type LockHolder } from '../../domain/lock/leases.ts';
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { serviceLeftovers, type ServiceLeftovers } from '../../domain/services/state/leftovers.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { readZoneStateForManifest } from '../../planning/zones/zone-state.ts';
-import { findByWorkflowId } from '../../planning/running-operation.ts';
-import { describeRunningServices } from '../../planning/services/running-services.ts';
+import { readZoneStateForManifest } from '../zones/zone-state.ts';
+import { findByWorkflowId } from '../running-operation.ts';
+import { describeRunningServices } from './running-services.ts';
 
 const CHANGES_SERVICES: readonly string[] = ['RollingServiceUpdate', 'ApplyServices', 'EtcdRestore'];
 

@@ -1,0 +1,110 @@
+/** Finds what operations that are no longer running have left half done in the zones, from the state as it is now. */
+import { z } from 'zod';
+import { withAws } from '../../connections/aws.ts';
+import type { TemporalSession } from '../../connections/session.ts';
+import { readDocument } from '../../connections/zone-store.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import type { OperationType } from '../../domain/operations.ts';
+import type { LeftCordon } from '../../domain/operations/environment.ts';
+import { workflowIdOf } from '../../domain/operations/operation-id.ts';
+import type { ServiceLeftovers } from '../../domain/services/state/leftovers.ts';
+import { finalRecordKey } from '../../domain/store/operation-text.ts';
+import { unfinishedMachines } from '../../domain/zone/state/unfinished.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
+import { findByWorkflowId } from '../running-operation.ts';
+import { readServiceLeftovers } from '../services/leftovers.ts';
+import { queryClusterState } from './inspect.ts';
+import { listZoneManifests } from './zone-manifests.ts';
+
+/** Something that is half done, and the operation that ends it. */
+export interface UnfinishedWork {
+  readonly what: string;
+  readonly type: OperationType;
+  readonly input: object;
+  readonly command: string;
+}
+
+export interface ZoneLeftovers {
+  readonly work: UnfinishedWork[];
+  readonly cordons: LeftCordon[];
+  /** What could not be searched, and why. */
+  readonly unchecked: string[];
+}
+
+export async function findZoneLeftovers(session: TemporalSession): Promise<ZoneLeftovers> {
+  const found: ZoneLeftovers = { work: [], cordons: [], unchecked: [] };
+  const { context } = session;
+  const manifests = await withAws(context, (aws) =>
+    listZoneManifests(aws, context.store.bucket, ({ message }) => found.unchecked.push(message)),
+  );
+  for (const manifest of manifests) {
+    if (manifest.state !== 'active') {
+      found.work.push(...(await unfinishedZone(session, manifest)));
+      continue;
+    }
+    found.work.push(...(await abandonedMachines(session, manifest)));
+    try {
+      found.cordons.push(...(await leftCordons(session, manifest)));
+      found.work.push(...(await readServiceLeftovers(session, manifest)).map(serviceWork(manifest)));
+    } catch (error) {
+      found.unchecked.push(`cannot search the nodes and services of ${manifest.zone}: ${reasonOf(error)}`);
+    }
+  }
+  return found;
+}
+
+const isRunning = async ({ client }: TemporalSession, operation: string): Promise<boolean> =>
+  (await findByWorkflowId(client, workflowIdOf(operation) || operation))?.operation === operation;
+
+async function unfinishedZone(
+  session: TemporalSession,
+  { zone, state, operation }: ZoneManifest,
+): Promise<UnfinishedWork[]> {
+  if (state === 'destroyed' || (operation !== undefined && (await isRunning(session, operation)))) return [];
+  const what = `${zone} is half ${state === 'creating' ? 'created' : 'destroyed'}`;
+  return [{ what, type: 'DestroyZone', input: { zone }, command: `zonewright zone destroy ${zone}` }];
+}
+
+const outcomeSchema = z.looseObject({ outcome: z.string().optional() });
+
+async function abandonedMachines(
+  session: TemporalSession,
+  manifest: ZoneManifest,
+): Promise<UnfinishedWork[]> {
+  const [{ zone }, { context }] = [manifest, session];
+  const work: UnfinishedWork[] = [];
+  for (const { machine, operation, isReplacement } of unfinishedMachines(manifest)) {
+    if (await isRunning(session, operation)) continue;
+    // An operation of an earlier release does not record that its machine works.
+    const object = { bucket: context.store.bucket, key: finalRecordKey(operation) };
+    const record = await withAws(context, (aws) => readDocument(aws, object, outcomeSchema, 'record'));
+    if (record?.outcome === 'done') continue;
+    work.push({
+      what: `${machine} of ${zone} has not finished joining`,
+      type: isReplacement ? 'NodeReplace' : 'NodeRemove',
+      input: { zone, node: machine },
+      command: `zonewright node ${isReplacement ? 'replace' : 'remove'} ${zone} ${machine}`,
+    });
+  }
+  return work;
+}
+
+async function leftCordons(session: TemporalSession, { zone }: ZoneManifest): Promise<LeftCordon[]> {
+  const { nodes = [], nodesUnseen } = await queryClusterState(session.client, zone);
+  if (nodesUnseen !== undefined) throw new Error(nodesUnseen);
+  const cordons: LeftCordon[] = [];
+  for (const { node, instanceId, cordonedBy: operation } of nodes)
+    if (operation !== undefined && !(await isRunning(session, operation)))
+      cordons.push({ zone, node, instanceId, operation });
+  return cordons;
+}
+
+const serviceWork =
+  ({ zone }: ZoneManifest) =>
+  ({ service, left, command }: ServiceLeftovers): UnfinishedWork => {
+    const what = `${service} of ${zone} has ${left.join(', ')}`;
+    const [, , verb = ''] = command.split(' ');
+    return verb === 'rm'
+      ? { what, command, type: 'ApplyServices', input: { zone, remove: service } }
+      : { what, command, type: 'RollingServiceUpdate', input: { zone, service, [verb]: true } };
+  };
