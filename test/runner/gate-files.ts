@@ -146,6 +146,7 @@ export const GATE_FILES = {
     'test/zone/etcd-restore.test.ts': 2.3,
     'test/zone/restore-services.test.ts': 4.8,
     'test/zone/missing-automation.test.ts': 0.5,
+    'test/zone/buttons.test.ts': 10,
     'test/zone/disturbed.test.ts': 26.6,
   },
   // The steps of a story use one zone in this order, and the last step destroys it. See `test/zone/stories.ts`.

@@ -2,6 +2,7 @@
 import { copyFileSync, existsSync, globSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { backup, DatabaseSync } from 'node:sqlite';
 import { terminateProcesses } from '../../sandbox/processes.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
 import { good, sandbox } from './cli.ts';
@@ -33,9 +34,19 @@ export const loseTemporal = (): Promise<void> => whileDown(remove);
 export async function copyTemporal(): Promise<() => Promise<void>> {
   const copy = join(mkdtempSync(join(tmpdir(), 'zonewright-temporal-')), 'copy.db');
   await whileDown(() => copyTo(database(), copy));
-  return () =>
-    whileDown(() => {
-      remove();
-      copyTo(copy, database());
-    }, 'workers');
+  return () => restore(copy);
 }
+
+/** Like `copyTemporal`, while Temporal runs, as the installed control plane does it. */
+export async function copyRunningTemporal(): Promise<() => Promise<void>> {
+  const copy = join(mkdtempSync(join(tmpdir(), 'zonewright-temporal-')), 'copy.db');
+  using source = new DatabaseSync(database(), { readOnly: true });
+  await backup(source, copy, { rate: 2 ** 31 - 1 });
+  return () => restore(copy);
+}
+
+const restore = (copy: string): Promise<void> =>
+  whileDown(() => {
+    remove();
+    copyTo(copy, database());
+  }, 'workers');

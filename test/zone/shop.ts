@@ -6,7 +6,7 @@ import { inside, kubectl } from '../system/machines.ts';
 
 const SERVE = 'mkdir -p /tmp/w; echo $VERSION $WORD | tee /tmp/w/index.html; httpd -f -p 8080 -h /tmp/w';
 
-function applyArguments(zone, version, work) {
+export function applyArguments(zone, version, work = 'sleep 9999') {
   const running = (name, script) =>
     deployment(name, {
       spec: { replicas: 1 },
