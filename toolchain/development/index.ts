@@ -17,6 +17,7 @@ import { packer } from './packer.ts';
 import { pebble } from './pebble.ts';
 import { postgresql, temporalServer, temporalSqlTool } from './temporal-cluster.ts';
 import { temporalTestServer } from './temporal-test-server.ts';
+import { temporalUi } from './temporal-ui.ts';
 import type { Tool } from '../tool.ts';
 import { zlint } from './zlint.ts';
 import { traefik, wrk } from './traefik.ts';
@@ -26,6 +27,7 @@ export const DEVELOPMENT_TOOLS = {
   'temporal-test-server': temporalTestServer,
   'temporal-server': temporalServer,
   'temporal-sql-tool': temporalSqlTool,
+  'temporal-ui': temporalUi,
   postgresql,
   java,
   maven,

@@ -25,6 +25,7 @@ export const OPTIONAL_TOOLS: readonly ToolName[] = [
   'slim-root',
   'temporal-server',
   'temporal-sql-tool',
+  'temporal-ui',
   'traefik',
   'wrk',
   'zlint',

@@ -13,17 +13,30 @@ const STAND_INS: Readonly<Record<string, string>> = {
   postgres: 'postgres',
   'temporalio/server': 'temporal',
   'temporalio/admin-tools': 'temporal',
+  'temporalio/ui': 'ui',
 };
 
 const localName = (standIn: string): string => `localhost/${standIn}-stand-in`;
 
 /** Loads the stand-ins from the tool cache, and gives them the names of the images that have one. */
 export async function loadStandIns(engine: ContainerEngine, images: readonly string[]): Promise<void> {
-  const names = ['slim-root', 'node', 'postgresql', 'temporal-server', 'temporal-sql-tool'] as const;
-  const { 'slim-root': root, postgresql, ...programs } = await obtainAllTools(names, { pinned: true });
+  const names = [
+    'slim-root',
+    'node',
+    'postgresql',
+    'temporal-server',
+    'temporal-sql-tool',
+    'temporal-ui',
+  ] as const;
+  const {
+    'slim-root': root,
+    postgresql,
+    'temporal-ui': ui,
+    ...programs
+  } = await obtainAllTools(names, { pinned: true });
   const prefix = dirname(dirname(realpathSync(postgresql)));
   const npm = npmFolder();
-  const mounts = Object.entries({ ...programs, npm, postgresql: prefix }).map(
+  const mounts = Object.entries({ ...programs, npm, postgresql: prefix, ui: dirname(ui) }).map(
     ([name, path]) => `--volume=${path}:/tools/${name}:ro`,
   );
   const sources = [CONTAINERFILE, join(import.meta.dirname, 'postgres-entrypoint.sh')];

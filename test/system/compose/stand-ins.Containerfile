@@ -27,3 +27,9 @@ RUN /usr/sbin/useradd --uid 1000 temporal && cp /tools/temporal-server /tools/te
 WORKDIR /etc/temporal
 USER temporal
 CMD ["sh", "-c", "TEMPORAL_BROADCAST_ADDRESS=$(hostname -i) exec temporal-server start"]
+
+FROM localhost/slim-root AS ui
+ENV PATH=/usr/local/bin:/usr/bin:/bin
+WORKDIR /home/ui-server
+RUN cp -r /tools/ui/. . && chmod -R a+rX . && mv wget /usr/local/bin/
+ENTRYPOINT ["./start-ui-server.sh"]
