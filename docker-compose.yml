@@ -120,6 +120,7 @@ services:
       - config-zone-proxy:/volumes/zone-proxy
       - config-slack:/volumes/slack
       - config-metrics:/volumes/metrics
+      - config-ui:/volumes/ui
 
   postgresql:
     image: postgres:16.10-bookworm
@@ -204,10 +205,15 @@ services:
     restart: unless-stopped
     environment:
       TEMPORAL_ADDRESS: temporal:7233
-      TEMPORAL_DEFAULT_NAMESPACE: ${ZONEWRIGHT_NAMESPACE:-default}
+    # The image's own entrypoint, with the context's namespace, which Compose cannot read.
+    entrypoint: [sh, -c, 'TEMPORAL_DEFAULT_NAMESPACE=$$(cat /config/namespace) exec ./start-ui-server.sh']
+    volumes: ['config-ui:/config:ro']
     ports:
       - 127.0.0.1:${UI_PORT:-8080}:8080
     depends_on:
+      configure:
+        condition: service_completed_successfully
+        required: false
       temporal:
         condition: service_healthy
     healthcheck:
@@ -390,5 +396,6 @@ volumes:
   config-zone-proxy:
   config-slack:
   config-metrics:
+  config-ui:
   sandbox:
   toolchain:

@@ -119,6 +119,17 @@ test('each service gets the context of "init" with its own key and role, and non
   assert.deepEqual(host.contextOf('pki').people, people);
 });
 
+test('the UI gets only the namespace, from the context or from a .env file of release 0.2.0', (t) => {
+  const host = createHost(t, { 'temporal.namespace': 'acme' });
+  const namespace = (): string => readFileSync(join(host.volumes, 'ui/namespace'), 'utf8');
+  host.configure(ENV);
+  assert.deepEqual([readdirSync(join(host.volumes, 'ui')), namespace()], [['namespace'], 'acme']);
+  host.mount('project/secrets/zone-proxy.crt');
+  host.mount('project/secrets/zone-proxy.key');
+  host.configure(OLD_ENV);
+  assert.equal(namespace(), 'prod');
+});
+
 test('payload keys and the price list are copied, and Slack secrets go only to the bot', (t) => {
   const host = createHost(t, {
     payloadEncryption: { keys: [{ id: 'key-3f9a61c07b2e', file: `${HOME}/payload.key` }] },

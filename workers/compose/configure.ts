@@ -147,6 +147,7 @@ export function configureServices(env: Variables, mounts: string, volumes: strin
     replaceFiles(join(volume, 'contexts'), { 'compose.yaml': stringify(context) });
     giveToImageUser(volume);
   }
+  replaceFiles(join(volumes, 'ui'), { namespace: settings.context.temporal.namespace });
 }
 
 if (import.meta.main) {
