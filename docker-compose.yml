@@ -1,5 +1,9 @@
-# zonewright's control plane: Temporal with PostgreSQL and its UI, one container for each worker role, and the zone proxy.
-# Settings come from `.env` and from your context. The manual is docs/control-plane/running.md#docker-compose.
+# Without `.env`: a demo that needs no AWS account, and ends with a stuck roll in the Temporal UI (docs/start/sandbox.md#with-docker-compose).
+#
+#   docker compose up
+#
+# With `.env`: zonewright's control plane, which is Temporal with PostgreSQL and its UI, one container for each worker role, and
+# the zone proxy. Settings come from `.env` and from your context. The manual is docs/control-plane/running.md#docker-compose.
 #
 #   cp .env.example .env    # and fill it in
 #   docker compose up --build --detach
@@ -9,6 +13,11 @@
 #   docker compose exec sandbox clients/cli/zonewright zone create examples/zone.yaml
 
 name: zonewright
+
+# Keeps a service of the control plane from starting without settings.
+x-control-plane: &control-plane
+  file: workers/compose/switch.yml
+  service: control-plane${POSTGRES_PASSWORD+-with-settings}
 
 # Each release has its own tag, so building a new one keeps the image that "workers-previous" needs.
 x-image: &image
@@ -48,9 +57,39 @@ x-server-health: &server-health
   start_period: 60s
 
 services:
+  # The light demo, with its own Temporal and UI. It builds no image, and shares no volume, network or port with the control plane.
+  demo:
+    extends:
+      file: workers/compose/switch.yml
+      service: demo${POSTGRES_PASSWORD+-with-settings}
+    image: node:24.21.0-bookworm-slim
+    init: true
+    command: [node, /src/bin/container-demo.mjs, --compose]
+    volumes:
+      - .:/src:ro
+      - demo-cache:/root/.cache
+    # On a network of the project, a second "up" under Podman 4.3 would recreate the container, and so replay the demo.
+    network_mode: bridge
+    # The links that the demo prints have this port.
+    ports:
+      - 127.0.0.1:22602:8233
+    healthcheck:
+      test:
+        - CMD
+        - node
+        - --eval
+        - "fs.accessSync('/tmp/demo/ready'); fetch('http://127.0.0.1:8233').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"
+      interval: 10s
+      timeout: 10s
+      retries: 3
+      # The first start downloads the tools.
+      start_period: 40m
+    stop_grace_period: 10s
+
   # The only service that builds the image, and the only one that sees all secrets.
   configure:
     <<: *image
+    extends: *control-plane
     build:
       context: .
       target: workers
@@ -58,7 +97,7 @@ services:
     user: root
     network_mode: none
     environment:
-      CONTEXT_NAME: ${CONTEXT_NAME}
+      CONTEXT_NAME: ${CONTEXT_NAME:-}
       TEMPORAL_PORT: ${TEMPORAL_PORT:-7233}
       ZONE_PROXY_PORT: ${ZONE_PROXY_PORT:-7234}
       # A variable without a value is passed on from .env.
@@ -123,11 +162,13 @@ services:
       - config-ui:/volumes/ui
 
   postgresql:
+    extends: *control-plane
     image: postgres:16.10-bookworm
-    restart: unless-stopped
+    # Without a password, a new database exits with an error that a restart cannot cure.
+    restart: ${POSTGRES_PASSWORD:+unless-stopped}
     environment:
       POSTGRES_USER: temporal
-      POSTGRES_PASSWORD: ${POSTGRES_PASSWORD}
+      POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:-}
     volumes:
       - postgresql:/var/lib/postgresql/data
     healthcheck:
@@ -139,13 +180,14 @@ services:
 
   # Creates Temporal's databases, or upgrades their schemas. Each step skips what is already done.
   temporal-schema:
+    extends: *control-plane
     image: temporalio/admin-tools:1.30.1
     environment:
       SQL_PLUGIN: postgres12
       SQL_HOST: postgresql
       SQL_PORT: 5432
       SQL_USER: temporal
-      SQL_PASSWORD: ${POSTGRES_PASSWORD}
+      SQL_PASSWORD: ${POSTGRES_PASSWORD:-}
     entrypoint: [sh, -ec]
     command:
       - |
@@ -161,6 +203,7 @@ services:
 
   # Temporal must run each minor version in turn: raise this image and admin-tools by at most one in a release.
   temporal:
+    extends: *control-plane
     image: temporalio/server:1.30.1
     restart: unless-stopped
     environment:
@@ -168,7 +211,7 @@ services:
       DB_PORT: 5432
       POSTGRES_SEEDS: postgresql
       POSTGRES_USER: temporal
-      POSTGRES_PWD: ${POSTGRES_PASSWORD}
+      POSTGRES_PWD: ${POSTGRES_PASSWORD:-}
       BIND_ON_IP: 0.0.0.0
       # Cannot change once the database exists.
       NUM_HISTORY_SHARDS: 4
@@ -190,6 +233,7 @@ services:
   # Registers the context's namespace and the search attributes. Temporal opens its port before it answers, so this retries.
   temporal-namespace:
     <<: *image
+    extends: *control-plane
     restart: on-failure:10
     environment: *server-environment
     command: [clients/cli/main.ts, temporal, setup, --retention, '${TEMPORAL_RETENTION:-30d}']
@@ -201,6 +245,7 @@ services:
         condition: service_healthy
 
   ui:
+    extends: *control-plane
     image: temporalio/ui:2.42.1
     restart: unless-stopped
     environment:
@@ -224,6 +269,7 @@ services:
 
   workers-workflows:
     <<: *server
+    extends: *control-plane
     command: [workers/main.ts, --host, workflows]
     volumes: ['config-workflows:/config:ro']
     healthcheck:
@@ -243,6 +289,7 @@ services:
 
   workers-aws:
     <<: *server
+    extends: *control-plane
     command: [workers/main.ts, --host, aws]
     environment:
       <<: *server-environment
@@ -255,6 +302,7 @@ services:
 
   workers-pki:
     <<: *server
+    extends: *control-plane
     command: [workers/main.ts, --host, pki]
     volumes: ['config-pki:/config:ro']
     healthcheck:
@@ -264,6 +312,7 @@ services:
   # Grants zone locks. It is a separate process, so that lock requests never wait behind other activities.
   workers-keeper:
     <<: *server
+    extends: *control-plane
     command: [workers/main.ts, --host, keeper]
     volumes: ['config-keeper:/config:ro']
     healthcheck:
@@ -273,6 +322,7 @@ services:
   # Borders reach Temporal only through this proxy, each with its own client certificate.
   zone-proxy:
     <<: *server
+    extends: *control-plane
     command: [workers/zone-proxy.ts]
     # Writable, because a proxy with its own CA renews its certificate.
     volumes: ['config-zone-proxy:/config']
@@ -388,6 +438,7 @@ configs:
     content: '{}'
 
 volumes:
+  demo-cache:
   postgresql:
   config-workflows:
   config-aws:

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, matchesGlob, resolve } from 'node:path';
 import { test } from 'node:test';
@@ -137,6 +137,8 @@ test("third-party images are pinned, and the Node image has the toolchain's vers
     if (!image.startsWith('zonewright-')) assert.match(image, /:\d+\.\d+/, name);
   }
   assert.match(read('Dockerfile'), new RegExp(`^FROM node:${TOOLS.node.version}-`, 'm'));
+  assert.ok(read('Dockerfile').includes(`FROM ${compose.services['demo']?.image} AS`), 'demo');
+  assert.equal(compose.services['ui']?.image, `temporalio/ui:${TOOLS['temporal-ui'].version}`);
 });
 
 test('.dockerignore is an allowlist, so stray files such as secrets stay out of the image', () => {
@@ -195,7 +197,7 @@ test('"configure" gets the AWS key and the volume of each service, and no other 
 
 test('long-running services have a health check, and one-off services have a dependent', () => {
   for (const [name, { restart, healthcheck }] of services) {
-    if (restart === 'unless-stopped' || name === 'sandbox')
+    if (restart?.includes('unless-stopped') || ['demo', 'sandbox'].includes(name))
       assert.ok(healthcheck, `${name} has no health check`);
     else
       assert.ok(
@@ -225,14 +227,14 @@ test(
     const spec = await obtainToolByName('compose-spec');
     const { stdout, stderr } = await read(join(root, 'docker-compose.yml'));
     // The parser ignores the environment, and warns about variables without a default.
-    const unset = new Set(
-      [...stderr.matchAll(/The \\"(\w+)\\" variable is not set/g)].map(([, name = '']) => name),
-    );
-    assert.deepEqual([...unset].toSorted(), ['CONTEXT_NAME', 'POSTGRES_PASSWORD']);
+    assert.doesNotMatch(stderr, /variable is not set/);
     const model = JSON.parse(stdout) as { services: Record<string, unknown> };
     assert.deepEqual(Object.keys(model.services).toSorted(), Object.keys(compose.services).toSorted());
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-compose-'));
     try {
+      cpSync(join(root, 'workers/compose'), join(folder, 'workers/compose'), { recursive: true });
+      writeFileSync(join(folder, 'intact.yml'), text);
+      await read(join(folder, 'intact.yml'));
       for (const [from, to] of [
         ['privileged: true', 'privilegd: true'],
         ['condition: service_healthy', 'condition: service_well'],

@@ -230,6 +230,7 @@ export const GATE_FILES = {
     'test/system/upgrade-from-0.6.0.test.ts': 27,
     'test/system/stock-host.test.ts': 28.1,
     'test/system/container-demo.test.ts': 1.3,
+    'test/system/compose-demo.test.ts': 3,
     'test/faults/hostile.test.ts': 4.8,
   },
 } as const satisfies Record<string, Readonly<Record<string, number>>>;

@@ -38,6 +38,7 @@ import { until } from '../waiting.ts';
 const ROOT = join(import.meta.dirname, '../..');
 const DOMAIN = 'prod.example.com';
 const PROXY_HOST = 'zones.example.com';
+const NAMESPACE = 'acme';
 const PROJECT = 'zonewright-test';
 /** The schema versions of Temporal 1.29.1, which release 0.2.0 ran. */
 const OLD_SCHEMAS = [
@@ -56,6 +57,7 @@ const skip = await skipWithout(
   'postgresql',
   'temporal-server',
   'temporal-sql-tool',
+  'temporal-ui',
 );
 
 suite('docker-compose.yml', { skip }, () => {
@@ -65,7 +67,7 @@ suite('docker-compose.yml', { skip }, () => {
   let cli: Cli;
   let oldCli: Cli;
   let image: string;
-  let addresses: Record<'temporal' | 'proxy', string>;
+  let addresses: Record<'temporal' | 'proxy' | 'ui', string>;
   let oldVersion: string;
   const keys = new Map<WorkerRole, ReturnType<typeof instanceCredentials>>();
   const variables: Record<string, string> = {};
@@ -141,7 +143,8 @@ suite('docker-compose.yml', { skip }, () => {
     const gateway = (await engine.podman('network', 'inspect', format, `${PROJECT}_default`)).trim();
     const endpoint = `http://${gateway}:${await aws.front.listen(gateway, 0)}`;
     const proxy = `${PROXY_HOST}:${portOf(addresses.proxy)}`;
-    await cli.good('init', folder, '--region', REGION, '--domain', DOMAIN, '--zone-proxy', proxy);
+    const flags = ['--region', REGION, '--domain', DOMAIN, '--zone-proxy', proxy, '--namespace', NAMESPACE];
+    await cli.good('init', folder, ...flags);
     const context = parseDocument(readFileSync(home('contexts/prod.yaml'), 'utf8'));
     context.setIn(['temporal', 'address'], addresses.temporal);
     context.setIn(['aws', 'endpoint'], endpoint);
@@ -155,7 +158,7 @@ suite('docker-compose.yml', { skip }, () => {
       variables[`${VARIABLE_PREFIXES[role]}AWS_SESSION_TOKEN`] = key.sessionToken;
     }
     const { store, environment } = parse(context.toString()) as ContextFile;
-    const temporal = { address: addresses.temporal, namespace: 'default' };
+    const temporal = { address: addresses.temporal, namespace: NAMESPACE };
     mkdirSync(join(folder, 'old/contexts'), { recursive: true });
     writeFileSync(
       join(folder, 'old/contexts/prod.yaml'),
@@ -165,7 +168,7 @@ suite('docker-compose.yml', { skip }, () => {
 
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), 'zonewright-compose-'));
-    addresses = await freeAddresses(['temporal', 'proxy']);
+    addresses = await freeAddresses(['temporal', 'proxy', 'ui']);
     const env = {
       ZONEWRIGHT_CONTEXT: 'prod',
       ZONEWRIGHT_SANDBOX_HOME: join(folder, 'no-sandbox'),
@@ -178,14 +181,13 @@ suite('docker-compose.yml', { skip }, () => {
       CONTEXT_HOME: home(),
       POSTGRES_PASSWORD: 'password1',
       TEMPORAL_PORT: portOf(addresses.temporal),
+      UI_PORT: portOf(addresses.ui),
       ZONE_PROXY_BIND: '127.0.0.1',
       ZONE_PROXY_PORT: portOf(addresses.proxy),
     });
     engine = await ContainerEngine.start(join(folder, 'engine'));
     aws = await startAwsProxy();
     await buildImages();
-    await createOldDatabase();
-    await setUpAccount();
   });
 
   afterEach(async (t) => {
@@ -226,6 +228,17 @@ suite('docker-compose.yml', { skip }, () => {
     assert.equal((await inImage(script)).trim(), '1000');
   });
 
+  test('with a .env that is not filled in, "up" fails, and the database says why and stays down', async () => {
+    const example = readFileSync(join(ROOT, '.env.example'), 'utf8');
+    // The example's own CONTEXT_HOME does not exist, which Docker refuses before it starts anything.
+    const unfilled = `${example}CONTEXT_HOME=${folder}\n`;
+    await assert.rejects(composeWith(unfilled, ['up', '--detach', '--no-build', '--pull=never']));
+    const format = '--format={{.State.Status}} {{.RestartCount}}';
+    const state = (): Promise<string> => engine.podman('inspect', format, containerOf('postgresql'));
+    await until('the database to stay down', 30, async () => (await state()) === 'exited 0\n');
+    assert.match(await composeWith(unfilled, ['logs', 'postgresql']), /password is not specified/);
+  });
+
   async function visibilitySchemaVersion(): Promise<string> {
     const query = [
       '-At',
@@ -237,6 +250,8 @@ suite('docker-compose.yml', { skip }, () => {
   }
 
   test('the stack upgrades the database of release 0.2.0 and starts, with the previous workflow worker', async () => {
+    await createOldDatabase();
+    await setUpAccount();
     variables['COMPOSE_PROFILES'] = 'previous';
     assert.equal(await visibilitySchemaVersion(), '1.9');
     await up('workers-previous', 'workers-aws', 'workers-pki', 'workers-keeper', 'zone-proxy');
@@ -261,7 +276,9 @@ suite('docker-compose.yml', { skip }, () => {
   async function versionThatCompleted(id: string): Promise<string | null | undefined> {
     const connection = await Connection.connect({ address: addresses.temporal });
     try {
-      const { status, raw } = await new Client({ connection }).workflow.getHandle(id).describe();
+      const { status, raw } = await new Client({ connection, namespace: NAMESPACE }).workflow
+        .getHandle(id)
+        .describe();
       assert.equal(status.name, 'COMPLETED');
       return raw.workflowExecutionInfo?.versioningInfo?.deploymentVersion?.buildId;
     } finally {
@@ -368,6 +385,45 @@ suite('docker-compose.yml', { skip }, () => {
       'workers-workflows',
     );
     assert.equal(await versionThatCompleted('wipe-zone05'), oldVersion);
+  });
+
+  const running = async (): Promise<string[]> =>
+    (await engine.podman('ps', '--format={{.Names}}')).split('\n').filter(Boolean).toSorted();
+  const SERVERS = [
+    'postgresql',
+    'temporal',
+    'ui',
+    'workers-aws',
+    'workers-keeper',
+    'workers-pki',
+    'workers-workflows',
+    'zone-proxy',
+  ].map(containerOf);
+
+  test('a plain "up" starts the control plane and no demo, and the UI opens the context\'s namespace', async () => {
+    await up();
+    assert.deepEqual(await running(), SERVERS);
+    const askUi = async (path: string): Promise<string> =>
+      (await fetch(`http://${addresses.ui}/api/v1/${path}`)).text();
+    assert.match(await askUi('settings'), /"DefaultNamespace":"acme"/);
+    assert.match(await askUi('namespaces/acme/workflows'), /wipe-zone05/);
+  });
+
+  test('without the settings, "up" and "down --volumes" leave a control plane and its database alone', async () => {
+    await composeWith('', ['up', '--no-start', '--pull=never', '--remove-orphans']);
+    assert.match(await engine.podman('ps', '--all', '--format={{.Names}}'), /-demo-1/);
+    await composeWith('', ['down', '--volumes']);
+    assert.deepEqual(await running(), SERVERS);
+  });
+
+  test('"up --scale" replicates a worker, and "down" removes every container', async () => {
+    await up('--scale=workers-pki=2', 'workers-pki');
+    assert.ok((await running()).includes(`${PROJECT}-workers-pki-2`));
+    await compose('down');
+    assert.equal(await engine.podman('ps', '--all', '--quiet'), '');
+    // No container protects the volume now.
+    await composeWith('', ['down', '--volumes']);
+    await engine.podman('volume', 'exists', `${PROJECT}_postgresql`);
   });
 
   test('"configure" accepts a .env file of release 0.2.0 with a warning, and refuses an empty one', async () => {

@@ -51,7 +51,7 @@ test(
       'run',
       '--detach',
       '--name=demo',
-      `--volume=${npmCache}:/root/.npm`,
+      `--volume=${npmCache}:/root/.cache/npm`,
       `--volume=${join(cacheRoot(), 'tools')}:/root/.cache/zonewright/tools:ro`,
       ...args,
     );

@@ -12,12 +12,16 @@ import { bringSandboxUp } from '../../../sandbox/up.ts';
 import { isAlive } from '../../../sandbox/processes.ts';
 import { obtainToolByName } from '../../../toolchain/index.ts';
 import { runCommand } from '../../../toolchain/run.ts';
-import { commandLine } from '../shell/invocation.ts';
+import { commandLine, formatCommandsWithComments } from '../shell/invocation.ts';
 import { DEMO_LOAD, DEMO_SERVICE, indentLines, type Chapter, type DemoZone } from './demo.ts';
 import type { DemoNarrator } from './narrator.ts';
 
 const INSTANCES = 6;
 const NAMESPACE = 'shop';
+/** By default, a roll waits for an answer for 15 minutes, and a user may come back to the demo much later. */
+const QUESTION_DEADLINE = '30d';
+
+const rollId = (zone: string): string => `roll-${zone}-${DEMO_SERVICE}`;
 
 export const WHAT_IS_SIMULATED = [
   '  Real: the workflows, Temporal, etcd, the Kubernetes control plane, HAProxy and an S3 server.',
@@ -27,6 +31,24 @@ export const WHAT_IS_SIMULATED = [
 
 export const howToGetFullDemo = (): string =>
   `The full demo also bakes an image, creates a zone, and joins and removes machines. It needs root on Debian or Ubuntu:\n  sudo env "PATH=$PATH" ${commandLine(['start'])}`;
+
+/** The end of the demo under Docker Compose, with commands for a shell outside the container. */
+export function composeNextSteps(zone: string): string {
+  const command = (...args: string[]): string => commandLine(args, 'docker compose exec demo zonewright');
+  return [
+    '',
+    'One roll has finished, one backup is proven, and one roll is stuck. See it in the Temporal UI:',
+    `  ${blockedOperationsLink(loadContext())}`,
+    'In another terminal, in the folder of docker-compose.yml:',
+    ...formatCommandsWithComments([
+      [command('op', 'explain', rollId(zone)), 'ask why it is stuck'],
+      [command('op', 'decide', rollId(zone), 'roll-back'), 'answer it'],
+      [command('etcd', 'backups', zone), 'list the backups'],
+      ['docker compose down demo', 'end the demo'],
+    ]),
+    'This is only the demo. With a .env file, "docker compose up" starts your control plane instead.',
+  ].join('\n');
+}
 
 interface LightDemo {
   readonly narrator: DemoNarrator;
@@ -39,7 +61,6 @@ interface LightDemo {
 export async function lightChapters(demo: LightDemo): Promise<readonly Chapter[]> {
   const { zone } = demo.zone;
   const roll = ['service', 'roll', zone, DEMO_SERVICE, '--yes', '--image'];
-  const operation = `roll-${zone}-${DEMO_SERVICE}`;
   const show = (line: string): Promise<void> => showKubectl(demo, line);
   return [
     {
@@ -70,10 +91,18 @@ export async function lightChapters(demo: LightDemo): Promise<readonly Chapter[]
       title:
         '4/4 Roll to a version that is healthy but answers with 500: the traffic moves back, and the roll waits for you',
       name: 'stuck roll',
-      args: [...roll, 'web:errors', '--on-failure', 'ask', '--detach'],
+      args: [
+        ...roll,
+        'web:errors',
+        '--on-failure',
+        'ask',
+        '--question-deadline',
+        QUESTION_DEADLINE,
+        '--detach',
+      ],
       underLoad: true,
       isBadRelease: true,
-      after: () => explainStuckRoll(demo, operation),
+      after: () => explainStuckRoll(demo, rollId(zone)),
     },
   ];
 }

@@ -3,6 +3,7 @@
  * the user is not root. With `--once` it takes everything down afterwards. A failed request makes it exit with 1.
  */
 import { join } from 'node:path';
+import { Option } from 'commander';
 import { formatDuration } from '../../../domain/durations.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
@@ -23,6 +24,8 @@ interface StartCommandOptions {
   readonly zoneOnly?: boolean;
   readonly verbose?: boolean;
   readonly file?: string;
+  /** Set by the service `demo` of docker-compose.yml, whose user types commands outside the container. */
+  readonly compose?: boolean;
 }
 
 interface Demo {
@@ -61,6 +64,7 @@ export function addStartCommand(program: CliCommand, build: () => CliCommand): v
     .option('--file <zone-file>', 'the zone to create (default: the example zone)')
     .option('--zone-only', 'stop once the zone is created')
     .option('--verbose', 'also print the plans and every step')
+    .addOption(new Option('--compose').hideHelp())
     .description('run the demo: create a zone in a local sandbox and run six workflows on it')
     .example('start', 'Run the demo and leave the zone running')
     .example('start --once --verbose', 'Print every step, and clean up afterwards')
@@ -124,7 +128,7 @@ async function runLightDemo(demo: Demo): Promise<ExitCode> {
   const { narrator, options } = demo;
   const { readSandboxState, sandboxHome } = await import('../../../sandbox/state.ts');
   const { demoZoneOf } = await import('./demo.ts');
-  const { howToGetFullDemo, lightChapters } = await import('./light-demo.ts');
+  const { composeNextSteps, howToGetFullDemo, lightChapters } = await import('./light-demo.ts');
   narrator.print(`Temporal UI: ${readSandboxState()?.temporalUi ?? ''}`);
   const manifest = await activeZone(demo.read);
   if (manifest === undefined)
@@ -139,7 +143,8 @@ async function runLightDemo(demo: Demo): Promise<ExitCode> {
     once: options.once === true,
   });
   const code = await runChapters(demo, manifest, summaryOf(manifest), chapters);
-  narrator.print(`\n${howToGetFullDemo()}`);
+  if (options.compose !== true) narrator.print(`\n${howToGetFullDemo()}`);
+  else if (code === EXIT.done) narrator.print(composeNextSteps(manifest.zone));
   return code;
 }
 
@@ -215,7 +220,7 @@ async function printHints(
   { narrator, options, light, userContext }: Demo,
   manifest: ZoneManifest,
 ): Promise<void> {
-  if (options.once === true) return;
+  if (options.once === true || options.compose === true) return;
   const { lightKubeconfig, readSandboxState, sandboxHome } = await import('../../../sandbox/state.ts');
   const { obtainToolByName } = await import('../../../toolchain/index.ts');
   const { formatDemoNextSteps, demoZoneOf } = await import('./demo.ts');
