@@ -7,6 +7,8 @@ import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { etagWriteCondition, putObject, readObject } from '../activities/cloud/store/objects.ts';
 import { listScheduleKeys } from '../activities/cloud/store/schedules.ts';
+import { readLockRecord } from '../activities/cloud/store/locks.ts';
+import { getNamespaceId } from '../activities/lock/temporal-namespace.ts';
 import { findSchedule } from '../connections/state/schedules.ts';
 import { MINUTE } from '../domain/durations.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
@@ -40,6 +42,9 @@ export class ScheduleCopies {
   readonly #s3: S3Client;
   readonly #temporal: Client;
   readonly #bucket: string;
+  readonly #startedAt = new Date();
+  /** Each schedule as this process first saw it. */
+  readonly #firstSeen = new Map<string, StoredSchedule>();
   #synced = { list: '', at: 0 };
 
   constructor(s3: S3Client, temporal: Client, bucket: string) {
@@ -49,7 +54,11 @@ export class ScheduleCopies {
   }
 
   async run(ended: AbortSignal): Promise<void> {
-    while (await sleep(INTERVAL_MS, true, { signal: ended, ref: false }).catch(() => false)) {
+    for (
+      let ms = 0;
+      await sleep(ms, true, { signal: ended, ref: false }).catch(() => false);
+      ms = INTERVAL_MS
+    ) {
       const signal = AbortSignal.any([ended, AbortSignal.timeout(MINUTE)]);
       try {
         await this.#temporal.withAbortSignal(signal, () => this.#syncIfChanged(signal));
@@ -73,17 +82,23 @@ export class ScheduleCopies {
     if (failures.length > 0) throw failures[0];
   }
 
+  async #isManagedElsewhere(zone: string, signal: AbortSignal): Promise<boolean> {
+    const { namespace } = (await readLockRecord(this.#s3, this.#bucket, zone, signal)).holding;
+    return namespace !== undefined && namespace !== (await getNamespaceId(this.#temporal));
+  }
+
   /** The copy is read first, and written only if it is unchanged, so that a command's newer copy stays. */
   async #sync(key: string, signal: AbortSignal): Promise<void> {
     const name = { bucket: this.#bucket, key };
     const stored = await readObject(this.#s3, name, signal);
     if (stored === undefined) return;
     const copy = parseStoredJsonText(storedScheduleSchema, stored.text, `schedule "${key}"`);
+    if (await this.#isManagedElsewhere(copy.zone, signal)) return;
     const live = await findSchedule(this.#temporal.schedule, copy.id);
     if (live === undefined) {
-      // A schedule that Temporal has lost keeps its copy, and so its alarm.
+      // A schedule that Temporal has lost keeps its copy, and so does one that a move to another Temporal had deleted.
       const deletedAt = await timeOfScheduleDeletion(this.#temporal, copy.id);
-      if (deletedAt === undefined || deletedAt <= stored.modifiedAt) return;
+      if (deletedAt === undefined || deletedAt <= stored.modifiedAt || deletedAt <= this.#startedAt) return;
       await this.#s3.send(new DeleteObjectCommand({ Bucket: name.bucket, Key: key }), {
         abortSignal: signal,
       });
@@ -92,7 +107,10 @@ export class ScheduleCopies {
         message: `schedule ${copy.id} was deleted in Temporal, so its copy is deleted too`,
       });
     }
-    const wanted = withStateOf(live, copy);
+    if (!this.#firstSeen.has(copy.id)) this.#firstSeen.set(copy.id, live);
+    // Temporal may have been restored before this process started. An older state must not turn the alarm off.
+    const mayBeOlder = stored.modifiedAt < this.#startedAt && isEqualJson(this.#firstSeen.get(copy.id), live);
+    const wanted = mayBeOlder ? { ...copy, paused: copy.paused && live.paused } : withStateOf(live, copy);
     if (isEqualJson(wanted, copy)) return;
     await putObject(this.#s3, name, JSON.stringify(wanted), etagWriteCondition(stored.etag), { signal });
     writeLog({
