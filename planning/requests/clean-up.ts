@@ -30,7 +30,7 @@ export async function prepare(
       const other = await planOperation(sources, type, input);
       if (other.already === undefined) others.push(other);
     } catch (error) {
-      found.unchecked.push(`cannot plan "${command}": ${reasonOf(error)}`);
+      found.warnings.push(`cannot plan "${command}": ${reasonOf(error)}`);
     }
   }
   const inZones = zonesText(found, remove);
@@ -64,14 +64,14 @@ function cleanUpRequest({ context }: RequestDependencies, remove: boolean): Oper
   };
 }
 
-function zonesText({ work, cordons, unchecked }: ZoneLeftovers, remove: boolean): string {
+function zonesText({ work, cordons, warnings }: ZoneLeftovers, remove: boolean): string {
   const lines = [
     ...cordons.map(({ zone, node, operation }, at) => {
       const end = remove && at < MAX_CORDONS ? 'this clean-up undoes that' : '--remove undoes that';
       return `${operation} has left ${node} of ${zone} cordoned; ${end}`;
     }),
     ...work.map(({ what, command }) => `${what}; ${remove ? 'next comes' : 'to end that, run'} "${command}"`),
-    ...unchecked.map((text) => `warning: ${text}`),
+    ...warnings.map((text) => `warning: ${text}`),
   ];
   return lines.length > 0 ? lines.join('\n') : 'No zone, join, drain or change of a service is half done';
 }

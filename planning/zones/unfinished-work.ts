@@ -27,27 +27,27 @@ export interface UnfinishedWork {
 export interface ZoneLeftovers {
   readonly work: UnfinishedWork[];
   readonly cordons: LeftCordon[];
-  /** What could not be searched, and why. */
-  readonly unchecked: string[];
+  /** What could not be searched, and what is left to a user. */
+  readonly warnings: string[];
 }
 
 export async function findZoneLeftovers(session: TemporalSession): Promise<ZoneLeftovers> {
-  const found: ZoneLeftovers = { work: [], cordons: [], unchecked: [] };
+  const found: ZoneLeftovers = { work: [], cordons: [], warnings: [] };
   const { context } = session;
   const manifests = await withAws(context, (aws) =>
-    listZoneManifests(aws, context.store.bucket, ({ message }) => found.unchecked.push(message)),
+    listZoneManifests(aws, context.store.bucket, ({ message }) => found.warnings.push(message)),
   );
   for (const manifest of manifests) {
     if (manifest.state !== 'active') {
-      found.work.push(...(await unfinishedZone(session, manifest)));
+      await noteUnfinishedZone(session, manifest, found);
       continue;
     }
-    found.work.push(...(await abandonedMachines(session, manifest)));
+    await noteAbandonedMachines(session, manifest, found);
     try {
       found.cordons.push(...(await leftCordons(session, manifest)));
       found.work.push(...(await readServiceLeftovers(session, manifest)).map(serviceWork(manifest)));
     } catch (error) {
-      found.unchecked.push(`cannot search the nodes and services of ${manifest.zone}: ${reasonOf(error)}`);
+      found.warnings.push(`cannot search the nodes and services of ${manifest.zone}: ${reasonOf(error)}`);
     }
   }
   return found;
@@ -56,37 +56,47 @@ export async function findZoneLeftovers(session: TemporalSession): Promise<ZoneL
 const isRunning = async ({ client }: TemporalSession, operation: string): Promise<boolean> =>
   (await findByWorkflowId(client, workflowIdOf(operation) || operation))?.operation === operation;
 
-async function unfinishedZone(
+async function noteUnfinishedZone(
   session: TemporalSession,
   { zone, state, operation }: ZoneManifest,
-): Promise<UnfinishedWork[]> {
-  if (state === 'destroyed' || (operation !== undefined && (await isRunning(session, operation)))) return [];
-  const what = `${zone} is half ${state === 'creating' ? 'created' : 'destroyed'}`;
-  return [{ what, type: 'DestroyZone', input: { zone }, command: `zonewright zone destroy ${zone}` }];
+  found: ZoneLeftovers,
+): Promise<void> {
+  if (state === 'destroyed' || (operation !== undefined && (await isRunning(session, operation)))) return;
+  const command = `zonewright zone destroy ${zone}`;
+  // A user may have stopped the destruction in order to save the zone's data.
+  if (state === 'destroying')
+    found.warnings.push(`the destruction of ${zone} has stopped; to finish it, run "${command}"`);
+  else found.work.push({ what: `${zone} is half created`, type: 'DestroyZone', input: { zone }, command });
 }
 
 const outcomeSchema = z.looseObject({ outcome: z.string().optional() });
 
-async function abandonedMachines(
+async function noteAbandonedMachines(
   session: TemporalSession,
   manifest: ZoneManifest,
-): Promise<UnfinishedWork[]> {
+  found: ZoneLeftovers,
+): Promise<void> {
   const [{ zone }, { context }] = [manifest, session];
-  const work: UnfinishedWork[] = [];
-  for (const { machine, operation, isReplacement } of unfinishedMachines(manifest)) {
+  const writers = [manifest.operation, manifest.sharedWith, ...(manifest.passed ?? [])].flatMap(
+    (one) => one ?? [],
+  );
+  for (const { machine, operation, isReplacement, isLaunched } of unfinishedMachines(manifest)) {
     if (await isRunning(session, operation)) continue;
     // An operation of an earlier release does not record that its machine works.
     const object = { bucket: context.store.bucket, key: finalRecordKey(operation) };
     const record = await withAws(context, (aws) => readDocument(aws, object, outcomeSchema, 'record'));
-    if (record?.outcome === 'done') continue;
-    work.push({
-      what: `${machine} of ${zone} has not finished joining`,
-      type: isReplacement ? 'NodeReplace' : 'NodeRemove',
-      input: { zone, node: machine },
-      command: `zonewright node ${isReplacement ? 'replace' : 'remove'} ${zone} ${machine}`,
-    });
+    if (isLaunched && record?.outcome === 'done') continue;
+    const what = `${machine} of ${zone} has not finished ${isReplacement ? 'its replacement' : 'joining'}`;
+    if ((await Promise.all(writers.map((one) => isRunning(session, one)))).includes(true))
+      found.warnings.push(`${what}, and an operation that is running may be changing it`);
+    else
+      found.work.push({
+        what,
+        type: isReplacement ? 'NodeReplace' : 'NodeRemove',
+        input: { zone, node: machine },
+        command: `zonewright node ${isReplacement ? 'replace' : 'remove'} ${zone} ${machine}`,
+      });
   }
-  return work;
 }
 
 async function leftCordons(session: TemporalSession, { zone }: ZoneManifest): Promise<LeftCordon[]> {

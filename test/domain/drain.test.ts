@@ -64,6 +64,11 @@ test("summarizeNodeDrain() lists a node's pods that are evicted, stay, are lost 
   });
 });
 
+test('a drain does not ask about the test pod of a join', () => {
+  const probe = pod('join-worker-3-4be2c16f', { controller: undefined, labels: { app: 'zonewright-check' } });
+  assert.deepEqual(summarizeNodeDrain([probe], [], NOW).lost, []);
+});
+
 const EXPRESSIONS: readonly (readonly [LabelSelector['matchExpressions'], boolean])[] = [
   [[{ key: 'app', operator: 'In', values: ['web', 'db'] }], true],
   [[{ key: 'app', operator: 'In', values: ['db'] }], false],

@@ -90,7 +90,7 @@ async function playRound(t, press, afterwards = (runs) => withOutcomes(t, runs))
     const runs = await afterwards(await Promise.all(group.map((one) => startAndPress(one, version, press))));
     await answers();
     await assertOutcomesAreTrue(runs);
-    const { stdout } = await good('op', 'clean-up', '--remove', '--zones', '--yes');
+    const { stdout } = await good('op', 'clean-up', '--remove', '--zones', '--yes', '--wait', '4m');
     t.diagnostic(stdout.replaceAll(/^.* (terminated|forgotten)\b.*\n/gm, ''));
     await assertOutcomesAreTrue(runs);
     await assertNothingIsLeft(runs);

@@ -5,6 +5,7 @@ import {
   evictionRefusal,
   type DisruptionBudgetView,
 } from './disruption-budgets.ts';
+import { PROBE_POD_LABELS } from '../../network-policy/zone-traffic.ts';
 import type { NodeData } from '../state/node-data.ts';
 import { isPodFinished, needsEviction, isPodServing, type PodView } from './pods.ts';
 
@@ -67,7 +68,12 @@ export function summarizeNodeDrain(
         : { pod: pod.pod, by: 'eviction', because };
     }),
     evict: names(moving),
-    lost: names(moving.filter(({ controller }) => controller === undefined)),
+    // An interrupted join leaves its test pod.
+    lost: names(
+      moving.filter(
+        ({ controller, labels }) => controller === undefined && labels['app'] !== PROBE_POD_LABELS.app,
+      ),
+    ),
     emptied: names(moving.filter(({ emptied }) => emptied)),
     services: [...new Set(moving.flatMap(({ service }) => service ?? []))].toSorted(),
     stay: names(pods.filter((pod) => !needsEviction(pod) && !isPodFinished(pod))),

@@ -1,14 +1,16 @@
 /** What a zone's manifest shows of operations that have not finished. */
 import { parseMachineName } from '../layout/machine-names.ts';
-import { nodeAdmissionStepId } from '../steps/machine-steps.ts';
+import { instanceStep, nodeAdmissionStepId } from '../steps/machine-steps.ts';
 import { machineNames, type ZoneManifest } from './zone-manifest.ts';
 
 export interface UnfinishedMachine {
   readonly machine: string;
-  /** The operation that began its latest step. */
+  /** The operation that launched its instance, or was about to. */
   readonly operation: string;
-  /** True if it was to take over from another machine, which is gone. */
+  /** True if it was to take over the slot of another machine, with that machine's volume or address. */
   readonly isReplacement: boolean;
+  /** True if it has an instance and no unfinished step. Only its health check may then be missing. */
+  readonly isLaunched: boolean;
 }
 
 /** The machines of an active zone that have not finished joining. */
@@ -16,12 +18,18 @@ export function unfinishedMachines(manifest: ZoneManifest): UnfinishedMachine[] 
   const { made, unprovenSlots = {} } = manifest;
   return machineNames(manifest).flatMap((machine) => {
     const entries = made.filter(({ step }) => step.startsWith(`machines/${machine}/`));
+    const has = (wanted: string): boolean =>
+      entries.some(({ step, ref }) => step === wanted && ref !== undefined);
     const slot = unprovenSlots[machine];
-    const isUnfinished =
-      parseMachineName(machine)?.role === 'worker'
-        ? !entries.some(({ step, ref }) => step === nodeAdmissionStepId(machine) && ref !== undefined)
-        : slot !== undefined || entries.some(({ ref }) => ref === undefined);
-    const operation = entries.at(-1)?.owner.operation ?? '';
-    return isUnfinished ? [{ machine, operation, isReplacement: slot?.previous !== undefined }] : [];
+    const isLaunched = has(instanceStep(machine)) && entries.every(({ ref }) => ref !== undefined);
+    const isWorker = parseMachineName(machine)?.role === 'worker';
+    if (isWorker ? has(nodeAdmissionStepId(machine)) : isLaunched && slot === undefined) return [];
+    const instance = entries.find(({ step }) => step === instanceStep(machine));
+    const latest = instance ?? entries.find(({ ref }) => ref === undefined);
+    // A join that has ended before its instance step began owns all entries, and was the manifest's last writer.
+    const operation = latest?.owner.operation ?? manifest.operation ?? '';
+    const isReplacement =
+      slot?.previous !== undefined || entries.some(({ owner }) => owner.operation !== operation);
+    return [{ machine, operation, isReplacement, isLaunched }];
   });
 }
