@@ -1,7 +1,9 @@
 import { Context } from '@temporalio/activity';
-import type { Client } from '@temporalio/client';
-import { operationIdOfRun } from '../../domain/operations/operation-id.ts';
+import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
+import { firstRunIdOf, operationIdOfRun } from '../../domain/operations/operation-id.ts';
 import {
+  changeKeyOf,
+  CHILD_TERMINATED_SIGNAL,
   judgeDiscardedChanges,
   type DiscardedChange,
   type ResetVerdict,
@@ -21,19 +23,24 @@ export const resetQueries = ({ s3 }: Pick<WorkerAwsClients, 's3'>, temporal: Cli
     'check the reset',
     async ({ operation }: { readonly operation: string }): Promise<ResetVerdict> => {
       const { info, cancellationSignal } = Context.current();
-      if (await timeOfFinalRecord(s3, bucket, operation, cancellationSignal)) return { kind: 'ended' };
       const { workflowId, runId } = info.workflowExecution!;
       const { events } = await temporal.workflow.getHandle(workflowId, runId).fetchHistory();
-      const reset = events?.findLast((event) => baseRunOf(event) !== undefined);
+      const resets = uncheckedResets(events ?? []);
+      const [reset] = resets;
       const base = reset && baseRunOf(reset);
+      const later = base === undefined ? [] : await runsClosedAfter(temporal, workflowId, base, runId);
+      for (const run of later) if (operationIdOfRun(run) !== operation) await tellParent(temporal, run);
+      if (await timeOfFinalRecord(s3, bucket, operation, cancellationSignal)) return { kind: 'ended' };
       if (base === undefined) return { kind: 'discards nothing' };
-      const discarded = (await fetchDecodedHistory(temporal, workflowId, base)).slice(
-        Number(reset?.eventId) - 1,
-      );
+      if (resets.length > 1)
+        return { kind: 'cannot go on', because: 'it was reset again before the check of a reset' };
+      const point = Number(reset?.eventId);
+      const discarded = (await fetchDecodedHistory(temporal, workflowId, base)).slice(point - 1);
       const wasOpen = discarded.at(-1)?.workflowExecutionTerminatedEventAttributes?.identity === RESETTER;
-      if (!wasOpen || (await hasLaterRun(temporal, operation, { workflowId, base, runId })))
+      // If an earlier reset had replaced the base run, its history lacks the operation's latest changes.
+      if (!wasOpen || later.some((run) => operationIdOfRun(run) === operation))
         return { kind: 'cannot go on', because: 'the run that was reset had already closed' };
-      return judgeDiscardedChanges(discarded.flatMap((event) => changeOf(event, Number(reset?.eventId))));
+      return judgeDiscardedChanges(discarded.flatMap((event) => changeOf(event, point)));
     },
   ),
 });
@@ -41,33 +48,60 @@ export const resetQueries = ({ s3 }: Pick<WorkerAwsClients, 's3'>, temporal: Cli
 const baseRunOf = (event: HistoryEvent): string | undefined =>
   event.workflowTaskFailedEventAttributes?.baseRunId || undefined;
 
-function changeOf(event: HistoryEvent, repeatedTask: number): DiscardedChange[] {
-  // The run had been reset itself, and what that reset discarded is in yet another history.
-  if (baseRunOf(event) !== undefined) return [{ type: 'an earlier reset' }];
-  const child = event.startChildWorkflowExecutionInitiatedEventAttributes;
-  if (child) return [{ type: child.workflowType?.name ?? '', isChild: true }];
-  const activity = event.activityTaskScheduledEventAttributes;
-  const type = activity?.activityType?.name ?? '';
-  if (!firstPayload<{ readonly lease?: unknown } | null>(activity?.input)?.lease && type !== 'keeper.yield')
-    return [];
-  return [{ type, isNext: Number(activity?.workflowTaskCompletedEventId) === repeatedTask }];
+/** The resets since this activity last completed. */
+function uncheckedResets(events: readonly HistoryEvent[]): HistoryEvent[] {
+  const { activityType } = Context.current().info;
+  const isCheck = (id: unknown): boolean =>
+    events[Number(id) - 1]?.activityTaskScheduledEventAttributes?.activityType?.name === activityType;
+  const checked = events.findLastIndex((event) =>
+    isCheck(event.activityTaskCompletedEventAttributes?.scheduledEventId),
+  );
+  return events.slice(checked + 1).filter((event) => baseRunOf(event) !== undefined);
 }
 
-/** True if an earlier reset had replaced the base run, so that its history lacks the operation's latest changes. */
-async function hasLaterRun(
+function changeOf(event: HistoryEvent, repeatedTask: number): DiscardedChange[] {
+  // The run had been reset itself, and what that reset discarded is in yet another history.
+  if (baseRunOf(event) !== undefined) return [{ type: 'an earlier reset', key: '' }];
+  const child = event.startChildWorkflowExecutionInitiatedEventAttributes;
+  if (child) return [{ type: child.workflowType?.name ?? '', key: '' }];
+  const activity = event.activityTaskScheduledEventAttributes;
+  const type = activity?.activityType?.name ?? '';
+  const input = firstPayload<{ readonly lease?: unknown } | null>(activity?.input);
+  if (!input?.lease && type !== 'keeper.yield') return [];
+  const isNext = Number(activity?.workflowTaskCompletedEventId) === repeatedTask;
+  return [{ type, key: changeKeyOf(type, input), isNext }];
+}
+
+/** The other runs with this workflow id that have closed after the base run. */
+async function runsClosedAfter(
   temporal: Client,
-  operation: string,
-  { workflowId, base, runId }: Readonly<Record<'workflowId' | 'base' | 'runId', string>>,
-): Promise<boolean> {
+  workflowId: string,
+  base: string,
+  ownRun: string,
+): Promise<WorkflowExecutionDescription[]> {
   const describe = (run: string) => temporal.workflow.getHandle(workflowId, run).describe();
   const { closeTime = new Date() } = await describe(base);
   const closedLater = `(ExecutionStatus = 'Running' OR CloseTime > '${closeTime.toISOString()}')`;
   const query = `${visibilityEqualsCondition('WorkflowId', workflowId)} AND ${closedLater}`;
-  for await (const listed of temporal.workflow.list({ query })) {
-    if ([base, runId].includes(listed.runId)) continue;
+  const runs: WorkflowExecutionDescription[] = [];
+  for await (const { runId } of temporal.workflow.list({ query })) {
+    if ([base, ownRun].includes(runId)) continue;
     // The list lags behind, and lacks the id of the first run.
-    const run = await describe(listed.runId);
-    if (operationIdOfRun(run) === operation && (run.closeTime ?? new Date()) > closeTime) return true;
+    const run = await describe(runId);
+    if ((run.closeTime ?? new Date()) > closeTime) runs.push(run);
   }
-  return false;
+  return runs;
+}
+
+/** A reset terminates the open run with the same workflow id, and Temporal lets that run's parent wait for ever. */
+async function tellParent(temporal: Client, run: WorkflowExecutionDescription): Promise<void> {
+  const { parentExecution, status } = run;
+  if (parentExecution === undefined || status.name !== 'TERMINATED') return;
+  try {
+    await temporal.workflow
+      .getHandle(parentExecution.workflowId, parentExecution.runId ?? undefined)
+      .signal(CHILD_TERMINATED_SIGNAL, firstRunIdOf(run));
+  } catch (error) {
+    if (!(error instanceof WorkflowNotFoundError)) throw error;
+  }
 }

@@ -6,6 +6,7 @@ import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lockRequestMutations } from '../../activities/lock/lock-request-mutations.ts';
+import { resetQueries } from '../../activities/lock/reset-queries.ts';
 import { lockManagerMutations } from '../../activities/lock/lock-mutations.ts';
 import { guardMutationsWithZoneLock } from '../../activities/runtime/wrappers.ts';
 import { storeMutations } from '../../activities/store/store-mutations.ts';
@@ -59,6 +60,8 @@ export class LockHarness {
   /** True when the store is the stage's own. */
   readonly #ownsStore: boolean;
   readonly calls: string[] = [];
+  /** The zones for whose operations the check of a reset fails. */
+  readonly uncheckable = new Set<string>();
   #workers: readonly Worker[] = [];
   #running: Promise<unknown> = Promise.resolve();
   /** By workflow id: the operation has reached its mutation, and the test has released it. */
@@ -116,6 +119,10 @@ export class LockHarness {
             othersMs: Infinity,
             rollbackMs: 1_000,
           }),
+          'keeper.checkReset': async (input) => {
+            if (this.uncheckable.has(input.operation.split('.')[0])) throw new Error('the keeper is down');
+            return resetQueries({ s3 }, env.client, this.#bucket)['keeper.checkReset'](input);
+          },
         },
       }),
       Worker.create({

@@ -27,15 +27,15 @@ const finish = async (handle) => {
 };
 
 /** Returns the handle of the first run, once it waits. */
-async function begin(service, mutations) {
+async function begin(service, mutations, type = 'ToyMutator') {
   const zone = `zone${++serial}`;
-  const { firstExecutionRunId } = await stage.client.workflow.start('ToyMutator', {
+  const { firstExecutionRunId } = await stage.client.workflow.start(type, {
     taskQueue: TASK_QUEUES.workflows,
     workflowId: zone,
     args: [{ actor: 'alice', environment: 'test', zone, service, role: mutations }],
   });
   const handle = stage.client.workflow.getHandle(zone, firstExecutionRunId);
-  await untilItWaits(handle);
+  if (type !== 'UpgradeZone') await untilItWaits(handle);
   return handle;
 }
 
@@ -115,3 +115,39 @@ for (const service of ['lockless', undefined])
       });
     },
   );
+
+suite('a reset that meets something else', { concurrency: true }, () => {
+  test('does not let a deferred abort roll back across a commit point', async () => {
+    const handle = await begin(undefined, '', 'ToyCommitter');
+    await handle.signal('abort');
+    assert.match(
+      await outcomeOf(await resetTo(handle, await pointBefore(handle, 'toy.grow'))),
+      /would not repeat/,
+    );
+    assert.equal(callsOf(handle), 'toy.create toy.grow');
+  });
+
+  test('shows its wait for the keeper, and a second reset does not skip the check of the first', async () => {
+    const handle = await begin(undefined, 'toy.grow toy.shift');
+    stage.uncheckable.add(handle.workflowId);
+    const next = await resetTo(handle, await pointBefore(handle, 'toy.grow'));
+    await until('the wait', 60, async () =>
+      /keeper worker to check/.test((await next.query('explain')).headline),
+    );
+    const last = await resetTo(next, (await resetPoints(next)).at(-1));
+    stage.uncheckable.delete(handle.workflowId);
+    assert.match(await outcomeOf(last), /reset again before the check/);
+    assert.equal(callsOf(handle), 'toy.grow toy.shift');
+  });
+
+  test('of an ended child ends the wait for a later child with the same workflow id', async () => {
+    const parent = await begin(undefined, '', 'UpgradeZone');
+    const latest = stage.client.workflow.getHandle(`${parent.workflowId}-child`);
+    await untilItWaits(latest);
+    const first = stage.client.workflow.getHandle(latest.workflowId, (await latest.describe()).runId);
+    await finish(first);
+    await untilItWaits(latest);
+    await resetTo(first, (await resetPoints(first))[1]);
+    assert.match(await outcomeOf(parent), /terminated by the reset of an earlier run/);
+  });
+});

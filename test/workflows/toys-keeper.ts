@@ -2,6 +2,7 @@
 import { scheduleActivity, condition, defineSignal, setHandler, sleep } from '@temporalio/workflow';
 import { z } from 'zod';
 import { operationInput } from '../../domain/operations/definition.ts';
+import { runChildOperationOnce } from '../../workflows/runtime/child-operations.ts';
 import { runOperation } from '../../workflows/runtime/run-operation.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../../workflows/runtime/retries.ts';
 import { toyDefinitionOf } from './toys-row.ts';
@@ -111,3 +112,25 @@ export function ToyMutator(raw) {
     },
   );
 }
+
+/** Waits for the signal `open` behind a commit point. Its rollback runs `toy.shift`. */
+export function ToyCommitter(raw) {
+  let isOpen = false;
+  setHandler(defineSignal('open'), () => void (isOpen = true));
+  return runOperation(row, raw, async (operation) => {
+    const act = (name) => scheduleActivity(name, [{ lease: operation.lease }], SHORT_ACTIVITY_OPTIONS);
+    await act('toy.create');
+    operation.afterFailure(async () => void (operation.hasCommitted || (await act('toy.shift'))));
+    await operation.passCommitPoint('the old one is deleted', async () => {
+      await act('toy.grow');
+      await operation.status.whileWaiting({ what: 'the signal' }, () => condition(() => isOpen));
+    });
+  });
+}
+
+/** Runs two children under one workflow id. The type is one whose children count as zonewright's. */
+export const UpgradeZone = (raw) =>
+  runOperation({ ...row, conflicts: 'nothing' }, raw, async (operation, { zone }) => {
+    const child = { type: 'ToyMutator', id: `${zone}-child`, input: { zone, role: 'toy.grow' } };
+    for (const what of ['first', 'second']) await runChildOperationOnce(operation, { ...child, what });
+  });

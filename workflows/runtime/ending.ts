@@ -18,6 +18,7 @@ import { writeTextToStoreInPages } from './stored-text.ts';
 import type { Operation } from './operation.ts';
 import { undoChildOperations } from './child-operations.ts';
 import { whyUndoIsRefused, type FailedUndo, type UndoGuard } from './questions.ts';
+import { hasUnrepeatedCreations } from './revival-guard.ts';
 import { STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
 import {
   failedUndoThatNeeds,
@@ -105,11 +106,13 @@ async function guardRollback(
       );
 }
 
-/** After a restore of Temporal's database, only a user's abort rolls back what the operation has done. */
-const keepsAfterRestore = ({ afterRestore, undos }: Operation, failure: TemporalFailure): boolean =>
-  afterRestore.forbidsRollback &&
+/**
+ * A rollback that has forgotten a resource could delete what that resource points at. After a restore of Temporal's database
+ * that is unknown, so only a user's abort rolls back.
+ */
+const mustKeepChanges = ({ afterRestore, undos }: Operation, failure: TemporalFailure): boolean =>
+  (hasUnrepeatedCreations() || (afterRestore.forbidsRollback && !isCancellation(failure))) &&
   undos.entries.length + undos.parts.length > 0 &&
-  !isCancellation(failure) &&
   !isKept(failure) &&
   isPatched('restored-run-keeps-changes');
 
@@ -120,7 +123,7 @@ export async function finishFailedOperation(
 ): Promise<TemporalFailure> {
   const { status, undos } = operation;
   const guard = undos.guards.steps;
-  const cause = keepsAfterRestore(operation, failure) ? markFailureAsNoRollback(failure) : failure;
+  const cause = mustKeepChanges(operation, failure) ? markFailureAsNoRollback(failure) : failure;
   const isGuarded = guard !== undefined && !isKept(cause) && isPatched('own-undo-keeps-what-works');
   const error = isGuarded ? await guardRollback(operation, cause, guard) : cause;
   const kept = isKept(error);

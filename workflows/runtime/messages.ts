@@ -9,6 +9,7 @@ import {
 } from '../../domain/lock/messages.ts';
 import { ANSWER_MESSAGES, CONTROLS } from '../../domain/operations/control-messages.ts';
 import { WITHDRAW_SIGNAL } from '../../domain/automatic-repair.ts';
+import { CHILD_TERMINATED_SIGNAL } from '../../domain/operations/resets.ts';
 import { ALREADY_ENDED_SIGNAL, RESTORED_SIGNAL } from '../../domain/operations/restore-marker.ts';
 
 /** Queries that every operation answers. Clients call them by name. */
@@ -22,6 +23,7 @@ export const controlSignals = CONTROL_NAMES.map((name) => defineSignal<[unknown]
 
 export const restoredSignal = defineSignal(RESTORED_SIGNAL);
 export const alreadyEndedSignal = defineSignal<[operation: unknown]>(ALREADY_ENDED_SIGNAL);
+export const childTerminatedSignal = defineSignal<[runId: unknown]>(CHILD_TERMINATED_SIGNAL);
 export const withdrawSignal = defineSignal(WITHDRAW_SIGNAL);
 
 /** Messages between a zone's lock manager and the operations on that zone. */

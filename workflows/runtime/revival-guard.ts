@@ -6,26 +6,37 @@
 import {
   ApplicationFailure,
   CancellationScope,
+  ChildWorkflowFailure,
   condition,
+  setHandler,
+  TerminatedFailure,
+  type StartChildWorkflowExecutionInput,
   type WorkflowInterceptorsFactory,
   type WorkflowInternalsInterceptor,
 } from '@temporalio/workflow';
-// oxlint-disable-next-line no-restricted-imports -- see resetDetector
+// oxlint-disable-next-line no-restricted-imports -- the SDK has no public way to see a reset
 import { getActivator } from '@temporalio/workflow/lib/global-attributes.js';
+import { changeKeyOf } from '../../domain/operations/resets.ts';
 import { isPatched } from '../patches.ts';
+import { childTerminatedSignal } from './messages.ts';
 
 // Each workflow has its own copy of this module.
-let isReset = false;
+let uncheckedResets = 0;
 let hasEnded = false;
 /** The scope of the workflow's reset handler, whose own commands are not held back. */
 let handlerScope: CancellationScope | undefined;
 let rejectRun: ((error: unknown) => void) | undefined;
 let onEndedOperation: (() => void) | undefined;
+/** The keys of the activities that are held back, and of the creations that a reset has discarded and the run not yet repeated. */
+const held = new Set<string>();
+const unrepeated = new Set<string>();
+/** By the id of its first run, ends the wait for a child as its termination would. */
+const childWaits = new Map<unknown, () => void>();
 
 function isResetPending(): boolean {
   if (handlerScope === undefined) return false;
-  isReset &&= isPatched('guards-resets');
-  return isReset;
+  if (uncheckedResets > 0 && !isPatched('guards-resets')) uncheckedResets = 0;
+  return uncheckedResets > 0;
 }
 
 const isHeld = (): boolean => hasEnded || (isResetPending() && CancellationScope.current() !== handlerScope);
@@ -41,16 +52,47 @@ export function endRun(error: unknown): void {
  * the run ends with that error. Call this before the workflow's first command.
  */
 export function handleResets(handler: () => Promise<void>): void {
+  setHandler(childTerminatedSignal, (runId) => {
+    if (childWaits.has(runId) && isPatched('guards-resets')) childWaits.get(runId)?.();
+  });
   handlerScope = new CancellationScope({ cancellable: false });
   handlerScope
     .run(async () => {
       for (;;) {
         await condition(isResetPending);
+        const checked = uncheckedResets;
         await handler();
-        isReset = false;
+        uncheckedResets -= checked;
       }
     })
     .catch(endRun);
+}
+
+/** True if the run is about to start these changes. */
+export const areHeldBack = (keys: readonly string[]): boolean => keys.every((key) => held.has(key));
+
+export function expectRepeats(keys: readonly string[]): void {
+  for (const key of keys) if (!held.has(key)) unrepeated.add(key);
+}
+
+export const hasUnrepeatedCreations = (): boolean => unrepeated.size > 0;
+
+function noteChild({ seq, options, workflowType }: StartChildWorkflowExecutionInput, runId: string): void {
+  const execution = { workflowId: options.workflowId, runId };
+  childWaits.set(runId, () => {
+    const cause = new TerminatedFailure(
+      'terminated by the reset of an earlier run with the same workflow id',
+    );
+    const failure = new ChildWorkflowFailure(
+      undefined,
+      execution,
+      workflowType,
+      'NON_RETRYABLE_FAILURE',
+      cause,
+    );
+    // Wrapping the child's promise instead would change the order of commands in recorded histories.
+    getActivator().completions.childWorkflowComplete.get(seq)?.reject(failure);
+  });
 }
 
 /** Calls `handler` when an activity is refused because its operation has already written its final record. */
@@ -80,7 +122,7 @@ function resetDetector(): WorkflowInternalsInterceptor {
   let seed = readSeed();
   return {
     activate(input, next) {
-      isReset ||= readSeed() !== seed;
+      if (readSeed() !== seed) uncheckedResets += 1;
       seed = readSeed();
       next(input);
     },
@@ -101,11 +143,22 @@ export const interceptors: WorkflowInterceptorsFactory = () => ({
   outbound: [
     {
       scheduleActivity(input, next) {
-        const result = unlessHeld(input, next);
+        const key = changeKeyOf(input.activityType, input.args[0]);
+        const isWaiting = isHeld();
+        if (isWaiting) held.add(key);
+        unrepeated.delete(key);
+        const result = unlessHeld(input, (same) => {
+          if (isWaiting) held.delete(key);
+          return next(same);
+        });
         result.catch(noteRefusal);
         return result;
       },
-      startChildWorkflowExecution: unlessHeld,
+      startChildWorkflowExecution(input, next) {
+        const result = unlessHeld(input, next);
+        result.then(async ([started]) => noteChild(input, await started)).catch(() => undefined);
+        return result;
+      },
       continueAsNew: unlessHeld,
     },
   ],

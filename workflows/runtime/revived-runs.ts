@@ -5,6 +5,7 @@
 import { ApplicationFailure, setHandler, TemporalFailure } from '@temporalio/workflow';
 import type { FailureType } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import type { ResetVerdict } from '../../domain/operations/resets.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import { CLEAN_UP_COMMAND } from '../../domain/operations/terminated.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
@@ -13,8 +14,8 @@ import { scheduleActivityWithoutLockLease } from './activities.ts';
 import { UNKNOWN_SIGNAL_REASON } from './controls.ts';
 import { alreadyEndedSignal } from './messages.ts';
 import type { Operation } from './operation.ts';
-import { STATE_WRITE_ACTIVITY_OPTIONS } from './retries.ts';
-import { endRun, handleEndedOperation, handleResets } from './revival-guard.ts';
+import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
+import { areHeldBack, endRun, expectRepeats, handleEndedOperation, handleResets } from './revival-guard.ts';
 
 export function guardAgainstRevival(operation: Operation): void {
   const { status } = operation;
@@ -33,24 +34,38 @@ export function guardAgainstRevival(operation: Operation): void {
 
 /** Returns if the operation may go on. */
 async function checkReset(operation: Operation): Promise<void> {
-  const check = () =>
-    scheduleActivityWithoutLockLease['keeper.checkReset'](
-      { operation: operation.id },
-      { ...STATE_WRITE_ACTIVITY_OPTIONS, taskQueue: TASK_QUEUES.keeper, summary: 'checking the reset' },
-    );
-  const found = await check().catch((error: unknown) => {
-    if (!(error instanceof TemporalFailure)) throw error;
-    return { kind: 'cannot go on', because: `it cannot be checked (${reasonOf(error)})` } as const;
-  });
+  const found = await readVerdict(operation);
   if (found.kind === 'ended') throw alreadyEndedFailure(operation);
-  if (found.kind === 'repeats steps') operation.hasForgottenSteps = true;
-  if (found.kind !== 'cannot go on') return;
-  throw abandon(
+  if (found.kind === 'cannot go on') throw cutShortFailure(operation, found.because);
+  if (found.kind !== 'repeats steps') return;
+  if (!areHeldBack(found.next))
+    throw cutShortFailure(operation, 'it discards a change that the new run would not repeat');
+  operation.hasForgottenSteps = true;
+  expectRepeats(found.creations);
+}
+
+async function readVerdict({ id, status }: Operation): Promise<ResetVerdict> {
+  const wait = {
+    what: 'the keeper worker to check what the reset has discarded',
+    hidesOthers: true,
+  } as const;
+  const options = { ...SHORT_ACTIVITY_OPTIONS, taskQueue: TASK_QUEUES.keeper, summary: 'checking the reset' };
+  try {
+    return await status.whileWaiting(wait, () =>
+      scheduleActivityWithoutLockLease['keeper.checkReset']({ operation: id }, options),
+    );
+  } catch (error) {
+    if (!(error instanceof TemporalFailure)) throw error;
+    return { kind: 'cannot go on', because: `it cannot be checked (${reasonOf(error)})` };
+  }
+}
+
+const cutShortFailure = (operation: Operation, because: string): ApplicationFailure =>
+  abandon(
     operation,
     'Leftover',
-    `Cannot continue after the reset: ${found.because}. The operation has ended as if it were terminated, and nothing was undone; run "${CLEAN_UP_COMMAND}", and then start it again`,
+    `Cannot continue after the reset: ${because}. The operation has ended as if it were terminated, and nothing was undone; run "${CLEAN_UP_COMMAND}", and then start it again`,
   );
-}
 
 const alreadyEndedFailure = (operation: Operation): ApplicationFailure =>
   abandon(
