@@ -43,7 +43,7 @@ export const lockRequestMutations = (
   urgentWaits?: UrgentWaits,
 ) => ({
   ...scaleUpMutations({ s3 }, temporal, { pollMs, bucket }),
-  ...resetQueries({ s3 }, temporal, bucket),
+  ...resetQueries({ s3 }, temporal, { bucket, quietMs }),
 
   /** Requests the zone lock, and requests it again if the lock manager loses the request. Runs until cancelled. */
   'keeper.ask': asActivity('request the zone lock', async (request: LockRequest): Promise<never> => {

@@ -1,5 +1,6 @@
 import { Context } from '@temporalio/activity';
 import { WorkflowNotFoundError, type Client, type WorkflowExecutionDescription } from '@temporalio/client';
+import { NotYet } from '../../domain/errors.ts';
 import { firstRunIdOf, operationIdOfRun } from '../../domain/operations/operation-id.ts';
 import {
   changeKeyOf,
@@ -12,12 +13,17 @@ import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { timeOfFinalRecord } from '../cloud/store/final-records.ts';
 import { fetchDecodedHistory, firstPayload, type HistoryEvent } from '../operation/histories.ts';
+import { activityAgeMs } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 
 /** The identity with which Temporal terminates the run that a reset replaces. */
 const RESETTER = 'history-resetter';
 
-export const resetQueries = ({ s3 }: Pick<WorkerAwsClients, 's3'>, temporal: Client, bucket: string) => ({
+export const resetQueries = (
+  { s3 }: Pick<WorkerAwsClients, 's3'>,
+  temporal: Client,
+  { bucket, quietMs }: { readonly bucket: string; readonly quietMs: number },
+) => ({
   /** Says whether the calling run, which has just been reset, can go on. */
   'keeper.checkReset': asActivity(
     'check the reset',
@@ -40,7 +46,11 @@ export const resetQueries = ({ s3 }: Pick<WorkerAwsClients, 's3'>, temporal: Cli
       // If an earlier reset had replaced the base run, its history lacks the operation's latest changes.
       if (!wasOpen || later.some((run) => operationIdOfRun(run) === operation))
         return { kind: 'cannot go on', because: 'the run that was reset had already closed' };
-      return judgeDiscardedChanges(discarded.flatMap((event) => changeOf(event, point)));
+      const verdict = judgeDiscardedChanges(discarded.flatMap((event) => changeOf(event, point)));
+      // The activities of the earlier run keep their lease, and would race with their repetitions.
+      const restMs = verdict.kind === 'repeats steps' ? quietMs - activityAgeMs() : 0;
+      if (restMs > 0) throw new NotYet('waiting for the requests of the earlier run to end', restMs);
+      return verdict;
     },
   ),
 });
@@ -96,7 +106,7 @@ async function runsClosedAfter(
 /** A reset terminates the open run with the same workflow id, and Temporal lets that run's parent wait for ever. */
 async function tellParent(temporal: Client, run: WorkflowExecutionDescription): Promise<void> {
   const { parentExecution, status } = run;
-  if (parentExecution === undefined || status.name !== 'TERMINATED') return;
+  if (!parentExecution?.workflowId || status.name !== 'TERMINATED') return;
   try {
     await temporal.workflow
       .getHandle(parentExecution.workflowId, parentExecution.runId ?? undefined)

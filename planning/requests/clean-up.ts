@@ -73,7 +73,7 @@ function zonesText({ work, cordons, warnings }: ZoneLeftovers, remove: boolean):
     ...work.map(({ what, command }) => `${what}; ${remove ? 'next comes' : 'to end that, run'} "${command}"`),
     ...warnings.map((text) => `warning: ${text}`),
   ];
-  return lines.length > 0 ? lines.join('\n') : 'No zone, join, drain or change of a service is half done';
+  return lines.length > 0 ? lines.join('\n') : 'No zone, join, removal or change of a service is half done';
 }
 
 const KEEP_REASONS: Readonly<Record<string, string>> = {
@@ -82,7 +82,7 @@ const KEEP_REASONS: Readonly<Record<string, string>> = {
 };
 
 const NOT_UNDONE =
-  'Images and backups stay until "image gc" and the retention rules delete them. To finish an interrupted update, upgrade, restore, rotation or removal, run it again.';
+  'Images and backups stay until "image gc" and the retention rules delete them. To finish an interrupted update, upgrade, restore or rotation, run it again.';
 
 function cleanedText({ cutOff, left, removed }: OperationResult<'CleanUp'>, inZones: string): string {
   if (cutOff.length === 0) return `No operation was terminated or timed out\n${inZones}`;

@@ -1,4 +1,5 @@
 /** Finds what operations that are no longer running have left half done in the zones, from the state as it is now. */
+import { WorkflowNotFoundError } from '@temporalio/client';
 import { z } from 'zod';
 import { withAws } from '../../connections/aws.ts';
 import type { TemporalSession } from '../../connections/session.ts';
@@ -14,6 +15,7 @@ import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { findByWorkflowId } from '../running-operation.ts';
 import { readServiceLeftovers } from '../services/leftovers.ts';
 import { queryClusterState } from './inspect.ts';
+import { describeMachineStates, listZoneMachines } from './machines.ts';
 import { listZoneManifests } from './zone-manifests.ts';
 
 /** Something that is half done, and the operation that ends it. */
@@ -43,6 +45,9 @@ export async function findZoneLeftovers(session: TemporalSession): Promise<ZoneL
       continue;
     }
     await noteAbandonedMachines(session, manifest, found);
+    await noteGoneMachines(session, manifest, found).catch((error: unknown) =>
+      found.warnings.push(`cannot check the instances of ${manifest.zone}: ${reasonOf(error)}`),
+    );
     try {
       found.cordons.push(...(await leftCordons(session, manifest)));
       found.work.push(...(await readServiceLeftovers(session, manifest)).map(serviceWork(manifest)));
@@ -77,9 +82,6 @@ async function noteAbandonedMachines(
   found: ZoneLeftovers,
 ): Promise<void> {
   const [{ zone }, { context }] = [manifest, session];
-  const writers = [manifest.operation, manifest.sharedWith, ...(manifest.passed ?? [])].flatMap(
-    (one) => one ?? [],
-  );
   for (const { machine, operation, isReplacement, isLaunched } of unfinishedMachines(manifest)) {
     if (await isRunning(session, operation)) continue;
     // An operation of an earlier release does not record that its machine works.
@@ -87,7 +89,7 @@ async function noteAbandonedMachines(
     const record = await withAws(context, (aws) => readDocument(aws, object, outcomeSchema, 'record'));
     if (isLaunched && record?.outcome === 'done') continue;
     const what = `${machine} of ${zone} has not finished ${isReplacement ? 'its replacement' : 'joining'}`;
-    if ((await Promise.all(writers.map((one) => isRunning(session, one)))).includes(true))
+    if (await isBeingChanged(session, manifest))
       found.warnings.push(`${what}, and an operation that is running may be changing it`);
     else
       found.work.push({
@@ -97,6 +99,64 @@ async function noteAbandonedMachines(
         command: `zonewright node ${isReplacement ? 'replace' : 'remove'} ${zone} ${machine}`,
       });
   }
+}
+
+/** A removal that has stopped after its commit point leaves a machine without an instance in the manifest. */
+async function noteGoneMachines(
+  session: TemporalSession,
+  manifest: ZoneManifest,
+  found: ZoneLeftovers,
+): Promise<void> {
+  const { zone, made } = manifest;
+  const unfinished = unfinishedMachines(manifest).map(({ machine }) => machine);
+  const machines = await withAws(session.context, (aws) =>
+    describeMachineStates(aws, listZoneMachines(manifest)),
+  );
+  for (const { machine, state } of machines) {
+    if (!GONE_STATES.includes(state) || unfinished.includes(machine)) continue;
+    const command = `zonewright node remove ${zone} ${machine}`;
+    const keepsNothing =
+      machine.startsWith('worker-') &&
+      !made.some(({ step, kind }) => kind === 'data-volume' && step.startsWith(`machines/${machine}/`));
+    if (
+      keepsNothing &&
+      (await hasStoppedRemoval(session, zone, machine)) &&
+      !(await isBeingChanged(session, manifest))
+    )
+      found.work.push({
+        what: `${machine} of ${zone} is half removed`,
+        type: 'NodeRemove',
+        input: { zone, node: machine },
+        command,
+      });
+    else
+      found.warnings.push(
+        `the instance of ${machine} of ${zone} is gone; unless an operation is changing it, run "${command}", or replace it`,
+      );
+  }
+}
+
+const GONE_STATES: readonly string[] = ['gone', 'shutting-down', 'terminated'];
+
+async function hasStoppedRemoval(
+  { client }: TemporalSession,
+  zone: string,
+  machine: string,
+): Promise<boolean> {
+  try {
+    const { status } = await client.workflow.getHandle(`remove-${zone}-${machine}`).describe();
+    return !['RUNNING', 'COMPLETED'].includes(status.name);
+  } catch (error) {
+    if (error instanceof WorkflowNotFoundError) return false;
+    throw error;
+  }
+}
+
+async function isBeingChanged(session: TemporalSession, manifest: ZoneManifest): Promise<boolean> {
+  const writers = [manifest.operation, manifest.sharedWith, ...(manifest.passed ?? [])].flatMap(
+    (one) => one ?? [],
+  );
+  return (await Promise.all(writers.map((one) => isRunning(session, one)))).includes(true);
 }
 
 async function leftCordons(session: TemporalSession, { zone }: ZoneManifest): Promise<LeftCordon[]> {

@@ -121,7 +121,7 @@ export class LockHarness {
           }),
           'keeper.checkReset': async (input) => {
             if (this.uncheckable.has(input.operation.split('.')[0])) throw new Error('the keeper is down');
-            return resetQueries({ s3 }, env.client, this.#bucket)['keeper.checkReset'](input);
+            return resetQueries({ s3 }, env.client, settings)['keeper.checkReset'](input);
           },
         },
       }),

@@ -1,6 +1,6 @@
 /** Reads the account, the bucket and the cluster, and compares them with what the operations have said. */
 import assert from 'node:assert/strict';
-import { awsProxy, json } from '../../system/cli.ts';
+import { awsProxy, good, json } from '../../system/cli.ts';
 import { inside, kubectl, machinesOf, nodes } from '../../system/machines.ts';
 import { eventually } from '../../waiting.ts';
 import { ZONE } from '../shared-zone.ts';
@@ -84,6 +84,8 @@ export async function assertNothingIsLeft(runs): Promise<void> {
         if (!isInUse) assert.deepEqual(left, [], `${run.operation}: ${run.outcome}`);
       }
       assert.deepEqual(state.closedNodes, []);
+      assert.equal(state.nodes.length, workers.length, 'each node has a machine');
+      assert.doesNotMatch((await good('node', 'list', ZONE)).stdout, /\b(gone|terminated)\b/);
       assert.deepEqual(state.versions, await answers(), 'each service runs one version, and it answers');
     },
     90,

@@ -38,25 +38,25 @@ export const extraWorkers = async () =>
 /** `events` is about the length of a history without a fault. `command` gets a new version for each round. */
 export const GROUPS = [
   [
-    { type: 'BakeAmi', events: 270, command: (version) => ['image', 'bake', recipe(version)] },
-    { type: 'CreateZone', events: 640, command: () => ['zone', 'create', OTHER_ZONE.file({})] },
-    { type: 'EtcdBackupRestore', events: 115, command: () => ['etcd', 'backup', ZONE] },
+    { type: 'BakeAmi', events: 290, command: (version) => ['image', 'bake', recipe(version)] },
+    { type: 'CreateZone', events: 700, command: () => ['zone', 'create', OTHER_ZONE.file({})] },
+    { type: 'EtcdBackupRestore', events: 150, command: () => ['etcd', 'backup', ZONE] },
     {
       type: 'RollingServiceUpdate',
-      events: 170,
+      events: 205,
       command: (version) => ['service', 'roll', ZONE, 'web', '--file', webFile(version), '--soak', '5s'],
     },
     {
       type: 'a release',
-      events: 200,
+      events: 320,
       command: (version) => [...applyArguments(zone, version), '--soak', '5s'],
     },
-    { type: 'NodeJoin', events: 170, command: () => ['node', 'join', ZONE, '--role', 'worker'] },
+    { type: 'NodeJoin', events: 240, command: () => ['node', 'join', ZONE, '--role', 'worker'] },
   ],
   [
     {
       type: 'NodeRemove',
-      events: 140,
+      events: 215,
       async command() {
         if ((await extraWorkers()).length === 0)
           await good('node', 'join', ZONE, '--role', 'worker', '--yes');
