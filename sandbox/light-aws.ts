@@ -1,6 +1,6 @@
 /**
  * The process that is the AWS endpoint of a light sandbox. It passes S3 requests to the S3 server, describes an account
- * without images, and refuses everything else. Its argument is the sandbox's home.
+ * without images or leftovers, and refuses everything else. Its argument is the sandbox's home.
  */
 import { createServer, request as send, type IncomingMessage, type ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream';
@@ -18,6 +18,11 @@ const ANSWERS = new Map([
     `<GetCallerIdentityResult><Account>${accountId}</Account><Arn>${adminArn(accountId)}</Arn></GetCallerIdentityResult>`,
   ],
   ['DescribeImages', '<imagesSet/>'],
+  ['ListRoles', '<ListRolesResult><Roles/></ListRolesResult>'],
+  ['ListInstanceProfiles', '<ListInstanceProfilesResult><InstanceProfiles/></ListInstanceProfilesResult>'],
+  ['ListRolePolicies', '<ListRolePoliciesResult><PolicyNames/></ListRolePoliciesResult>'],
+  ['DescribeTargetGroups', '<DescribeTargetGroupsResult><TargetGroups/></DescribeTargetGroupsResult>'],
+  ['DescribeLoadBalancers', '<DescribeLoadBalancersResult><LoadBalancers/></DescribeLoadBalancersResult>'],
 ]);
 
 function passToS3(request: IncomingMessage, response: ServerResponse): void {
@@ -38,11 +43,22 @@ function refusal(service: string): string {
   return isJson ? JSON.stringify({ __type: code, message }) : `<ErrorResponse>${error}</ErrorResponse>`;
 }
 
+/** `op clean-up` asks EC2 for the resources of an operation or of the environment. */
+const isSearchForLeftovers = (parameters: URLSearchParams): boolean =>
+  [...parameters.values()].some((value) => /^tag:zonewright:(operation|environment)$/.test(value));
+
 async function handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
   const [, service = 's3'] = /\/([\w-]+)\/aws4_request/.exec(request.headers.authorization ?? '') ?? [];
   if (service === 's3') return passToS3(request, response);
-  const action = new URLSearchParams(await text(request)).get('Action') ?? '';
-  const answer = ANSWERS.get(action);
+  if (
+    service === 'route53' &&
+    /\/(hostedzone|healthcheck)\/?(\?|$)/.test(request.url ?? '') &&
+    request.method === 'GET'
+  )
+    return void response.end('<Response><HostedZones/><HealthChecks/></Response>');
+  const parameters = new URLSearchParams(await text(request));
+  const action = parameters.get('Action') ?? '';
+  const answer = ANSWERS.get(action) ?? (isSearchForLeftovers(parameters) ? '' : undefined);
   if (answer === undefined) response.writeHead(400).end(refusal(service));
   else response.end(`<${action}Response>${answer}</${action}Response>`);
 }

@@ -1,4 +1,5 @@
 /** The demo that `npm start` runs for a user who is not root. */
+import { Client, Connection } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
@@ -67,6 +68,35 @@ test('the printed link lists the stuck roll, the old version serves, and the pri
   assert.match(pods(), /web-g3-/);
   assert.equal((await run('op decide roll-zone03-web roll-back')).code, 0);
   await until('the new pods to go', 60, async () => !pods().includes('web-g3-'));
+});
+
+test('a clean-up ends a terminated roll, also beside a terminated backup', async () => {
+  const client = new Client({
+    connection: await Connection.connect({ address: readSandboxState(home)?.temporalAddress }),
+    namespace: 'dev',
+  });
+  const answer = async () => (await fetch(/curl (\S+)/.exec(screen)![1]!)).text();
+  await until(
+    'the rollback to end',
+    60,
+    async () => !(await run('op list')).stdout.includes('roll-zone03-web'),
+  );
+  await run('service roll zone03 web --image web:v4 --soak 5m --yes --detach');
+  await until('the new version', 60, async () => (await answer()) === 'web:v4\n');
+  const backup = client.workflow.getHandle((await run('etcd backup zone03 --detach')).stdout.trim());
+  await until('the backup to begin', 60, async () => (await backup.describe()).historyLength > 10, 20);
+  await backup.terminate();
+  await client.workflow.getHandle('roll-zone03-web').terminate();
+  await until(
+    'the list',
+    60,
+    async () => (await client.workflow.count("ExecutionStatus = 'Terminated'")).count >= 2,
+  );
+  await client.connection.close();
+  const { code, stdout, stderr } = await run('op clean-up --remove --zones --yes --wait 2m');
+  assert.equal(code, 0, stderr);
+  assert.match(stdout, /^backup-zone03\S+ +terminated/m);
+  assert.equal(await answer(), 'web:v2\n');
 });
 
 test('a second start changes nothing, and what needs machines is refused with the reason', async () => {
