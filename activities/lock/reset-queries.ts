@@ -30,7 +30,8 @@ export const resetQueries = (
     async ({ operation }: { readonly operation: string }): Promise<ResetVerdict> => {
       const { info, cancellationSignal } = Context.current();
       const { workflowId, runId } = info.workflowExecution!;
-      const { events } = await temporal.workflow.getHandle(workflowId, runId).fetchHistory();
+      const handle = temporal.workflow.getHandle(workflowId, runId);
+      const { events } = await handle.fetchHistory();
       const resets = uncheckedResets(events ?? []);
       const [reset] = resets;
       const base = reset && baseRunOf(reset);
@@ -40,6 +41,13 @@ export const resetQueries = (
       if (base === undefined) return { kind: 'discards nothing' };
       if (resets.length > 1)
         return { kind: 'cannot go on', because: 'it was reset again before the check of a reset' };
+      // Temporal passes a cancellation only between the runs that started out as parent and child.
+      const { parentExecution, raw } = await handle.describe();
+      if (parentExecution !== undefined || (raw.pendingChildren ?? []).length > 0)
+        return {
+          kind: 'cannot go on',
+          because: 'an abort would no longer pass between a parent and its child',
+        };
       const point = Number(reset?.eventId);
       const discarded = (await fetchDecodedHistory(temporal, workflowId, base)).slice(point - 1);
       const wasOpen = discarded.at(-1)?.workflowExecutionTerminatedEventAttributes?.identity === RESETTER;

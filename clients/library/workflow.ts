@@ -15,6 +15,8 @@ import {
   startChild,
   uuid4,
   workflowInfo,
+  type ChildWorkflowHandle,
+  type Workflow,
 } from '@temporalio/workflow';
 import { APPROVAL_REQUEST_SIGNAL, type ApprovalRequest } from '../../domain/operations/approval-request.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
@@ -33,8 +35,8 @@ export const decideSignal: typeof api.decideSignal = defineSignal('decide');
 
 const defaultActor = (): string => `workflow:${workflowInfo().workflowType}`;
 
-export const startOperation: typeof api.startOperation = (type, input, options = {}) =>
-  startChild(type, {
+export const startOperation: typeof api.startOperation = async (type, input, options = {}) => {
+  const child = await startChild(type, {
     ...options,
     workflowId: options.workflowId ?? `${type}-${uuid4()}`,
     taskQueue: TASK_QUEUE,
@@ -42,6 +44,22 @@ export const startOperation: typeof api.startOperation = (type, input, options =
     parentClosePolicy: ParentClosePolicy.REQUEST_CANCEL,
     cancellationType: ChildWorkflowCancellationType.WAIT_CANCELLATION_COMPLETED,
   });
+  cancelAlsoAfterReset(child);
+  return child;
+};
+
+/** Temporal cancels a child only for the run that started it. A parent that has been reset is another run. */
+function cancelAlsoAfterReset(child: ChildWorkflowHandle<Workflow>): void {
+  let hasEnded = false;
+  const noteEnd = (): void => void (hasEnded = true);
+  child.result().then(noteEnd, noteEnd);
+  const cancel = (): Promise<void> => getExternalWorkflowHandle(child.workflowId).cancel();
+  CancellationScope.current()
+    .cancelRequested.catch(() => (hasEnded ? undefined : CancellationScope.nonCancellable(cancel)))
+    .catch((error: unknown) =>
+      log.info('Cannot cancel the operation', { workflowId: child.workflowId, error }),
+    );
+}
 
 export const executeOperation: typeof api.executeOperation = async (type, input, options) => {
   const child = await startOperation(type, input, options);

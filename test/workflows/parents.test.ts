@@ -1,5 +1,6 @@
 /** An operation as the child of a team's workflow and of zonewright's own, on a real Temporal server that holds encrypted payloads. */
 import assert from 'node:assert/strict';
+import { reset, resetPoints } from '../temporal-buttons.ts';
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -218,6 +219,19 @@ test('cancelling the parent rolls the child back, and the parent waits for that'
   assert.match(await failureOf(parent), /Cancel|everything was undone/i);
   assert.equal((await parent.describe()).status.name, 'CANCELLED');
   assert.equal(cloud.things.size, 0);
+});
+
+test('cancelling a parent that has been reset rolls the child back too', async () => {
+  const creation = cloud.hold('subnet.create subnet-a', { heedsCancel: true });
+  const { parent, child } = await start('WithHelper', [DOCUMENTED, 'approve']);
+  await creation.began;
+  const client = {
+    workflow: parent.client,
+    workflowService: parent.client.workflowService,
+    options: parent.client.options,
+  };
+  await (await reset(client, await parent.describe(), (await resetPoints(parent)).at(-1))).cancel();
+  assert.match(await failureOf(child), /^Aborted; everything was undone/);
 });
 
 test('terminating the parent rolls the child back', async () => {

@@ -140,6 +140,19 @@ suite('a reset that meets something else', { concurrency: true }, () => {
     assert.equal(callsOf(handle), 'toy.grow toy.shift');
   });
 
+  for (const who of ['parent', 'child'])
+    test(`of an open ${who} ends it, because an abort would get lost`, async () => {
+      const parent = await begin(undefined, '', 'UpgradeZone');
+      const child = stage.client.workflow.getHandle(`${parent.workflowId}-child`);
+      await untilItWaits(child);
+      const handle = who === 'parent' ? parent : child;
+      await resetTo(handle, (await resetPoints(handle)).at(-1));
+      assert.match(
+        await outcomeOf(stage.client.workflow.getHandle(parent.workflowId)),
+        /would no longer pass/,
+      );
+    });
+
   test('of an ended child ends the wait for a later child with the same workflow id', async () => {
     const parent = await begin(undefined, '', 'UpgradeZone');
     const latest = stage.client.workflow.getHandle(`${parent.workflowId}-child`);

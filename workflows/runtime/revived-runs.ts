@@ -71,7 +71,7 @@ const alreadyEndedFailure = (operation: Operation): ApplicationFailure =>
   abandon(
     operation,
     'Conflict',
-    `Cannot run "${operation.id}" again: this operation has already ended; its workflow was reset, or Temporal was restored from a backup. Its outcome stands, and nothing was undone; to repeat it, start a new operation`,
+    `Cannot run "${operation.id}" again: this operation has already ended; its workflow was reset, or Temporal was restored from a backup. Nothing was undone, and "zonewright op list --all" has its outcome; to repeat it, start a new operation`,
   );
 
 function abandon({ status }: Operation, type: FailureType, message: string): ApplicationFailure {
