@@ -20,7 +20,6 @@ const ANSWERS = new Map([
   ['DescribeImages', '<imagesSet/>'],
   ['ListRoles', '<ListRolesResult><Roles/></ListRolesResult>'],
   ['ListInstanceProfiles', '<ListInstanceProfilesResult><InstanceProfiles/></ListInstanceProfilesResult>'],
-  ['ListRolePolicies', '<ListRolePoliciesResult><PolicyNames/></ListRolePoliciesResult>'],
   ['DescribeTargetGroups', '<DescribeTargetGroupsResult><TargetGroups/></DescribeTargetGroupsResult>'],
   ['DescribeLoadBalancers', '<DescribeLoadBalancersResult><LoadBalancers/></DescribeLoadBalancersResult>'],
 ]);
@@ -59,7 +58,9 @@ async function handle(request: IncomingMessage, response: ServerResponse): Promi
   const parameters = new URLSearchParams(await text(request));
   const action = parameters.get('Action') ?? '';
   const answer = ANSWERS.get(action) ?? (isSearchForLeftovers(parameters) ? '' : undefined);
-  if (answer === undefined) response.writeHead(400).end(refusal(service));
+  if (action === 'GetInstanceProfile')
+    response.writeHead(404).end('<ErrorResponse><Error><Code>NoSuchEntity</Code></Error></ErrorResponse>');
+  else if (answer === undefined) response.writeHead(400).end(refusal(service));
   else response.end(`<${action}Response>${answer}</${action}Response>`);
 }
 

@@ -5,7 +5,7 @@ import { planOperation } from '../plan-operation.ts';
 import type { OperationRequest } from '../request.ts';
 import type { PlanningOptions, RequestDependencies } from '../sources.ts';
 import { formatTable } from '../text/table.ts';
-import type { ZoneLeftovers } from '../zones/unfinished-work.ts';
+import type { ZoneLeftovers } from '../leftovers/unfinished-work.ts';
 
 /**
  * Plans a clean-up after terminated or timed-out operations. Their resources are deleted only if `remove` is set. What they
@@ -22,7 +22,7 @@ export async function prepare(
     throw new ClientError('usage', 'Cannot schedule a clean-up with --zones: its plans need an approval', {
       expectation: 'either --every or --zones',
     });
-  const { findZoneLeftovers } = await import('../zones/unfinished-work.ts');
+  const { findZoneLeftovers } = await import('../leftovers/unfinished-work.ts');
   const found = await findZoneLeftovers({ client: await sources.temporal(), context: sources.context });
   const others: OperationRequest[] = [];
   for (const { type, input, command } of remove ? found.work : []) {

@@ -2,7 +2,7 @@
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { findServiceLeftovers } from '../../planning/services/leftovers.ts';
+import { findServiceLeftovers } from '../../planning/leftovers/services.ts';
 import { zoneLockDocumentKey } from '../../domain/lock/fence.ts';
 import { operationIdOf } from '../../domain/operations/operation-id.ts';
 import { planners } from '../../domain/plans/planners.ts';

@@ -13,6 +13,8 @@ test('every link leads to an existing file and heading', () => assertLinksWork(r
 test('every source file that a page names exists', () => {
   const missing = globSync('docs/**/*.md', { cwd: root }).flatMap((page) =>
     (readFileSync(join(root, page), 'utf8').match(/(?<=`)[\w-]+\/[\w./-]+\.ts(?=`)/g) ?? [])
+      // The build may be older than the sources.
+      .filter((path) => !path.startsWith('dist/'))
       .filter((path) => existsSync(join(root, path.split('/')[0])) && !existsSync(join(root, path)))
       .map((path) => `${page}: ${path}`),
   );

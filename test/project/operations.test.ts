@@ -67,7 +67,18 @@ test('the traits of operations are current (to update them: npm run docs), and n
 
 test("every argument and option of a command reaches its operation's short input", () => {
   const common = withStartOptions(new CliCommand()).options.map((option) => option.attributeName());
-  const ofFrontEnds = [...common, 'json', 'context', 'svg', 'log', 'every', 'cron', 'timeZone', 'count'];
+  const ofFrontEnds = [
+    ...common,
+    'json',
+    'context',
+    'svg',
+    'log',
+    'every',
+    'cron',
+    'timeZone',
+    'count',
+    'zones',
+  ];
   const lost = operationCommands(buildProgram())
     .filter(({ name }) => !name.endsWith('-script'))
     .flatMap((command) =>

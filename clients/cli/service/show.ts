@@ -13,7 +13,7 @@ import type { Output } from '../../terminal/output.ts';
 import { serviceContainersOf } from '../../../domain/services/kubernetes/shape.ts';
 import { committedVersionOf } from '../../../domain/services/state/committed.ts';
 import { formatServiceLeftovers, type ServiceLeftovers } from '../../../domain/services/state/leftovers.ts';
-import { findServiceLeftovers } from '../../../planning/services/leftovers.ts';
+import { findServiceLeftovers } from '../../../planning/leftovers/services.ts';
 import { isSurgePodNumber } from '../../../domain/discovery/traffic.ts';
 import { deploymentPlacementField } from '../../../planning/compat/deployment-fields.ts';
 

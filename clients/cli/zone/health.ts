@@ -48,7 +48,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
   const { secretsEncryptionWarnings } = await import('../../../domain/plans/zone/encrypt-secrets.ts');
   const { rotationWarnings } = await import('../../../domain/pki/rotation.ts');
   const { readBackupWarnings } = await import('../../schedules/backup-warnings.ts');
-  const { readServiceLeftovers } = await import('../../../planning/services/leftovers.ts');
+  const { readServiceLeftovers } = await import('../../../planning/leftovers/services.ts');
   const { formatServiceLeftovers } = await import('../../../domain/services/state/leftovers.ts');
   const { withTemporal } = await import('../../../connections/session.ts');
   return withTemporal(async ({ client, context }) => {

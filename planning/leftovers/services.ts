@@ -9,7 +9,7 @@ import { serviceLeftovers, type ServiceLeftovers } from '../../domain/services/s
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { readZoneStateForManifest } from '../zones/zone-state.ts';
 import { findByWorkflowId } from '../running-operation.ts';
-import { describeRunningServices } from './running-services.ts';
+import { describeRunningServices } from '../services/running-services.ts';
 
 const CHANGES_SERVICES: readonly string[] = ['RollingServiceUpdate', 'ApplyServices', 'EtcdRestore'];
 

@@ -13,10 +13,10 @@ import { finalRecordKey } from '../../domain/store/operation-text.ts';
 import { unfinishedMachines } from '../../domain/zone/state/unfinished.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { findByWorkflowId } from '../running-operation.ts';
-import { readServiceLeftovers } from '../services/leftovers.ts';
-import { queryClusterState } from './inspect.ts';
-import { describeMachineStates, listZoneMachines } from './machines.ts';
-import { listZoneManifests } from './zone-manifests.ts';
+import { readServiceLeftovers } from './services.ts';
+import { queryClusterState } from '../zones/inspect.ts';
+import { describeMachineStates, listZoneMachines } from '../zones/machines.ts';
+import { listZoneManifests } from '../zones/zone-manifests.ts';
 
 /** Something that is half done, and the operation that ends it. */
 export interface UnfinishedWork {
