@@ -23,7 +23,7 @@ export type OperationWorkflow<T extends OperationType> = (
   input: OperationInput<T>,
 ) => Promise<OperationResults[T]>;
 
-/** A workflow id has up to 100 letters, digits, `-`, `_` and `:` (default: the type and a random suffix). */
+/** A workflow id has up to 100 letters, digits, `-`, `_` and `:` (default: the type, the parent's run id and a number). */
 export type ChildOptions = Pick<ChildWorkflowOptions, 'workflowId' | 'staticSummary' | 'staticDetails'>;
 
 /**

@@ -13,7 +13,6 @@ import {
   log,
   ParentClosePolicy,
   startChild,
-  uuid4,
   workflowInfo,
   type ChildWorkflowHandle,
   type Workflow,
@@ -35,10 +34,16 @@ export const decideSignal: typeof api.decideSignal = defineSignal('decide');
 
 const defaultActor = (): string => `workflow:${workflowInfo().workflowType}`;
 
+let childCount = 0;
+
+/** It is the same after a reset, so that Temporal refuses a second child while the first is open. */
+const defaultWorkflowId = (type: string): string =>
+  `${type}-${workflowInfo().originalExecutionRunId}-${++childCount}`;
+
 export const startOperation: typeof api.startOperation = async (type, input, options = {}) => {
   const child = await startChild(type, {
     ...options,
-    workflowId: options.workflowId ?? `${type}-${uuid4()}`,
+    workflowId: options.workflowId ?? defaultWorkflowId(type),
     taskQueue: TASK_QUEUE,
     args: [{ ...input, actor: input.actor ?? defaultActor() }],
     parentClosePolicy: ParentClosePolicy.REQUEST_CANCEL,
@@ -50,6 +55,7 @@ export const startOperation: typeof api.startOperation = async (type, input, opt
 
 /** Temporal cancels a child only for the run that started it. A parent that has been reset is another run. */
 function cancelAlsoAfterReset(child: ChildWorkflowHandle<Workflow>): void {
+  if (!CancellationScope.current().cancellable) return;
   let hasEnded = false;
   const noteEnd = (): void => void (hasEnded = true);
   child.result().then(noteEnd, noteEnd);

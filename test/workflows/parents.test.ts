@@ -225,13 +225,16 @@ test('cancelling a parent that has been reset rolls the child back too', async (
   const creation = cloud.hold('subnet.create subnet-a', { heedsCancel: true });
   const { parent, child } = await start('WithHelper', [DOCUMENTED, 'approve']);
   await creation.began;
-  const client = {
-    workflow: parent.client,
-    workflowService: parent.client.workflowService,
-    options: parent.client.options,
-  };
   await (await reset(client, await parent.describe(), (await resetPoints(parent)).at(-1))).cancel();
   assert.match(await failureOf(child), /^Aborted; everything was undone/);
+});
+
+test('a cancelled parent can still run an operation as its compensation', async () => {
+  const options = { taskQueue: 'team', workflowId: 'compensates', args: [DOCUMENTED] };
+  const parent = await client.workflow.start('Compensates', options);
+  await parent.cancel();
+  await parent.result();
+  assert.notEqual(cloud.things.size, 0);
 });
 
 test('terminating the parent rolls the child back', async () => {

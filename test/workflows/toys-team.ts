@@ -1,5 +1,12 @@
 /** A team's own workflows, which run on the team's task queue. */
-import { executeChild, setHandler, workflowInfo, type ChildWorkflowOptions } from '@temporalio/workflow';
+import {
+  CancellationScope,
+  condition,
+  executeChild,
+  setHandler,
+  workflowInfo,
+  type ChildWorkflowOptions,
+} from '@temporalio/workflow';
 import {
   answerApproval,
   approvalRequestSignal,
@@ -22,6 +29,13 @@ export async function WithHelper(
     });
   return { result: await executeOperation('NodeRemove', input, { workflowId: childId() }), plan };
 }
+
+/** Runs the operation as a compensation, once it has been cancelled. */
+export const Compensates = (input: OperationInput<'NodeRemove'>): Promise<object> =>
+  condition(() => false).then(
+    () => ({}),
+    () => CancellationScope.nonCancellable(() => WithHelper(input, 'approve')),
+  );
 
 /** Uses only Temporal's SDK. */
 export const Plain = (input: object, options: ChildWorkflowOptions): Promise<unknown> =>
