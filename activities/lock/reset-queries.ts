@@ -12,7 +12,7 @@ import {
 import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { timeOfFinalRecord } from '../cloud/store/final-records.ts';
-import { fetchDecodedHistory, firstPayload, type HistoryEvent } from '../operation/histories.ts';
+import { fetchDecodedHistory, firstPayload, type HistoryEvent } from '../runtime/histories.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 

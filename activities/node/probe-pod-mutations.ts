@@ -3,7 +3,7 @@ import type { CoreV1Api, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { PROBE_POD_LABELS } from '../../domain/network-policy/zone-traffic.ts';
+import { PROBE_POD_LABELS } from '../../domain/zone/kubernetes/pods.ts';
 import { httpStatusOfKubernetesError, undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';

@@ -1,11 +1,9 @@
 /** The connections that the zone itself needs, which no NetworkPolicy can block. */
 import { SERVICE_LABEL } from '../discovery/values.ts';
 import { SERVICES_NAMESPACE } from '../services/kubernetes/objects.ts';
+import { PROBE_POD_LABELS } from '../zone/kubernetes/pods.ts';
 import { CLUSTER_DNS_LABELS } from '../zone/layout/cluster-dns.ts';
 import { networkPolicySchema, type NetworkPolicy } from './objects.ts';
-
-/** The labels of the test pod that checks a new worker node, a new zone and a restored one. */
-export const PROBE_POD_LABELS = { app: 'zonewright-check' } as const;
 
 /**
  * Returns the zone's own traffic in the form of policies. Unlike real ones, they only allow: they isolate no pod.

@@ -184,6 +184,18 @@ suite('cleaning up after terminated operations', () => {
     }
   });
 
+  test("runs again and again under Temporal's own cron schedule", async () => {
+    const args = [{ actor: 'alice', environment: 'test' }];
+    const options = { taskQueue: TASK_QUEUES.workflows, workflowId: 'cron', cronSchedule: '@every 1s', args };
+    const handle = await env.client.workflow.start('CleanUp', options);
+    const query = "WorkflowId = 'cron' AND ExecutionStatus = 'Completed'";
+    await untilValue(
+      () => env.client.workflow.count(query),
+      ({ count }) => count > 1,
+    );
+    await handle.cancel();
+  });
+
   test('lists leftovers of operations that Temporal no longer has, and deletes those of rolled-back ones', async () => {
     const runner = handlerRunner('vpc', vpcHandler(cloud.clients));
     const outcomes = { 'bake-a.00000000': 'rolled back', 'bake-b.00000000': 'kept', 'bake-c.00000000': '' };

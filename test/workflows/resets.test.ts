@@ -50,7 +50,7 @@ for (const service of ['lockless', undefined])
         if (!service) await stage.waitUntilUnlocked(handle.workflowId);
         for (const point of await resetPoints(handle)) {
           const next = await resetTo(handle, point);
-          assert.match(await outcomeOf(next), /^done$|has already ended/, `${point}`);
+          assert.match(await outcomeOf(next), /has already ended/, `${point}`);
           const scheduled = (await next.fetchHistory()).events
             .slice(point)
             .flatMap((event) => event.activityTaskScheduledEventAttributes?.activityType.name ?? []);
@@ -153,14 +153,15 @@ suite('a reset that meets something else', { concurrency: true }, () => {
       );
     });
 
-  test('of an ended child ends the wait for a later child with the same workflow id', async () => {
-    const parent = await begin(undefined, '', 'UpgradeZone');
-    const latest = stage.client.workflow.getHandle(`${parent.workflowId}-child`);
-    await untilItWaits(latest);
-    const first = stage.client.workflow.getHandle(latest.workflowId, (await latest.describe()).runId);
-    await finish(first);
-    await untilItWaits(latest);
-    await resetTo(first, (await resetPoints(first))[1]);
-    assert.match(await outcomeOf(parent), /terminated by the reset of an earlier run/);
-  });
+  for (const at of [1, -1])
+    test(`of an ended child to its point ${at} ends the wait for a later child with the same workflow id`, async () => {
+      const parent = await begin(undefined, '', 'UpgradeZone');
+      const latest = stage.client.workflow.getHandle(`${parent.workflowId}-child`);
+      await untilItWaits(latest);
+      const first = stage.client.workflow.getHandle(latest.workflowId, (await latest.describe()).runId);
+      await finish(first);
+      await untilItWaits(latest);
+      await resetTo(first, (await resetPoints(first)).at(at));
+      assert.match(await outcomeOf(parent), /terminated by the reset of an earlier run/);
+    });
 });

@@ -21,11 +21,7 @@ import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
 import type { SavedUndoStack } from './undo.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import {
-  parseSavedState,
-  serializeSavedState,
-  type SavedState,
-} from '../../domain/operations/saved-state.ts';
+import { parseSavedState, serializeSavedState, type SavedState } from '../../domain/saved-state.ts';
 
 /** History length, in events, at which an operation continues as new. Work between two checks adds a few hundred. */
 const MAX_EVENTS = 1_000;

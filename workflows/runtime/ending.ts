@@ -108,10 +108,13 @@ async function guardRollback(
 
 /**
  * A rollback that has forgotten a resource could delete what that resource points at. After a restore of Temporal's database
- * that is unknown, so only a user's abort rolls back.
+ * that is unknown, so only a user's abort or answer rolls back.
  */
-const mustKeepChanges = ({ afterRestore, undos }: Operation, failure: TemporalFailure): boolean =>
-  (hasUnrepeatedCreations() || (afterRestore.forbidsRollback && !isCancellation(failure))) &&
+const mustKeepChanges = ({ afterRestore, undos, status }: Operation, failure: TemporalFailure): boolean =>
+  (hasUnrepeatedCreations() ||
+    (afterRestore.forbidsRollback &&
+      !isCancellation(failure) &&
+      status.decisions.at(-1)?.choice !== 'roll-back')) &&
   undos.entries.length + undos.parts.length > 0 &&
   !isKept(failure) &&
   isPatched('restored-run-keeps-changes');
@@ -286,7 +289,7 @@ async function writeRecord(operation: Operation, end: Readonly<Record<string, un
   };
   const { id, lease } = operation;
   // Written without the lease, so that an operation that has lost the zone lock to a preemption still gets its record.
-  const unlocked = { lease: { none: id } };
+  const unlocked = { lease: operation.leaseWithoutLock };
   try {
     const write = (page: MutationInput<'page.write'>, summary: string) =>
       scheduleMutation['page.write'](page, unlocked, { ...STATE_WRITE_ACTIVITY_OPTIONS, summary });

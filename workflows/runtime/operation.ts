@@ -144,7 +144,12 @@ export class Operation<Checkpoint = unknown> extends RunControl {
   }
   /** The lease that the runtime passes to every mutation and resource handler. */
   get lease(): Lease {
-    return this.fence ?? { none: this.id };
+    return this.fence ?? this.leaseWithoutLock;
+  }
+  /** Valid until the operation has a record. The runs of a Temporal cron schedule share one id, so theirs names none. */
+  get leaseWithoutLock(): Lease {
+    const { cronSchedule, workflowId } = workflowInfo();
+    return { none: cronSchedule ? workflowId : this.id };
   }
   /** True once something is committed, so that a rollback would no longer undo everything. */
   get hasCommitted(): boolean {

@@ -48,7 +48,7 @@ export function endRun(error: unknown): void {
 }
 
 /**
- * Runs `handler` after each reset. Until it has returned, the workflow starts no activity, child or next run. If it throws,
+ * Runs `handler` after each reset. Until it has returned, the workflow starts no activity, child or next run, and does not close. If it throws,
  * the run ends with that error. Call this before the workflow's first command.
  */
 export function handleResets(handler: () => Promise<void>): void {
@@ -136,7 +136,9 @@ export const interceptors: WorkflowInterceptorsFactory = () => ({
       execute: (input, next) =>
         new Promise((resolve, reject) => {
           rejectRun = reject;
-          next(input).then(resolve, reject);
+          const whenChecked = (settle: (outcome: unknown) => void) => (outcome: unknown) =>
+            void unlessHeld(outcome, async () => settle(outcome));
+          next(input).then(whenChecked(resolve), whenChecked(reject));
         }),
     },
   ],

@@ -2,7 +2,7 @@
  * What an operation does when it is reset, or comes back after its end. It goes on only if it can repeat everything that
  * it has forgotten. Otherwise it ends and undoes nothing, because a rollback could remove what is now in use.
  */
-import { ApplicationFailure, setHandler, TemporalFailure } from '@temporalio/workflow';
+import { ApplicationFailure, setHandler, TemporalFailure, workflowInfo } from '@temporalio/workflow';
 import type { FailureType } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { ResetVerdict } from '../../domain/operations/resets.ts';
@@ -20,8 +20,8 @@ import { areHeldBack, endRun, expectRepeats, handleEndedOperation, handleResets 
 export function guardAgainstRevival(operation: Operation): void {
   const { status } = operation;
   const refuseEnded = (): void => {
-    // An operation that is closing has written that record itself.
-    if (!hasEnded(status.phase)) endRun(alreadyEndedFailure(operation));
+    // An operation that is closing has written that record itself, and the runs of a cron schedule share one id.
+    if (!hasEnded(status.phase) && !workflowInfo().cronSchedule) endRun(alreadyEndedFailure(operation));
   };
   handleResets(() => checkReset(operation));
   handleEndedOperation(() => isPatched('guards-resets') && refuseEnded());

@@ -5,9 +5,8 @@ import {
   evictionRefusal,
   type DisruptionBudgetView,
 } from './disruption-budgets.ts';
-import { PROBE_POD_LABELS } from '../../network-policy/zone-traffic.ts';
 import type { NodeData } from '../state/node-data.ts';
-import { isPodFinished, needsEviction, isPodServing, type PodView } from './pods.ts';
+import { isPodFinished, needsEviction, isPodServing, PROBE_POD_LABELS, type PodView } from './pods.ts';
 
 /** A pod that currently blocks a drain. */
 export interface BlockedPod {

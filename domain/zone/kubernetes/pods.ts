@@ -47,3 +47,6 @@ const CLOCK_SKEW_MS = 10_000;
  */
 export const wasPodCreatedAfterCordon = ({ createdAt }: PodView, cordonedAt: string): boolean =>
   Date.parse(createdAt) > Date.parse(cordonedAt) + CLOCK_SKEW_MS;
+
+/** The labels of the test pod that checks a new worker node, a new zone and a restored one. */
+export const PROBE_POD_LABELS = { app: 'zonewright-check' } as const;

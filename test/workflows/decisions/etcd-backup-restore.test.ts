@@ -53,6 +53,13 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
     left: [BACKUP],
   },
   {
+    when: 'a step fails after a restore of the database, and the user chooses a rollback',
+    restored: 'etcd.snapshot',
+    answers: { 'etcd.snapshot': fails('CloudRefused', 'access denied') },
+    asks: { 'failure-1': 'roll-back' },
+    then: 'CloudRefused',
+  },
+  {
     when: 'the border is replaced after the delivery of the key',
     answers: {
       'etcd.prove': (_, { calls }) =>

@@ -1,9 +1,9 @@
 /** The state that one run of an operation passes to the next at continue-as-new. `op clean-up` reads it too. */
 import { z } from 'zod';
-import type { OperationActors } from '../approvals/actors.ts';
-import type { ReleaseScope } from '../approvals/scope.ts';
-import type { AnsweredQuestion, ContinueAsNewStatus, StepView } from '../explain.ts';
-import type { Fence } from '../lock/fence.ts';
+import type { OperationActors } from './approvals/actors.ts';
+import type { ReleaseScope } from './approvals/scope.ts';
+import type { AnsweredQuestion, ContinueAsNewStatus, StepView } from './explain.ts';
+import type { Fence } from './lock/fence.ts';
 
 const objectOf = <T>(): z.ZodType<T, T> =>
   z.custom<T>((value) => typeof value === 'object' && value !== null);
