@@ -101,8 +101,9 @@ export async function assertNothingIsLost(before, mayGo = () => false): Promise<
     before.resources.filter((one) => !ids.has(one.id) && !mayGo(one)),
     [],
   );
+  // Retention keeps the last three, and a round adds one.
   assert.deepEqual(
-    before.proven.filter((backup) => !state.proven.includes(backup)),
+    before.proven.slice(0, 2).filter((backup) => !state.proven.includes(backup)),
     [],
   );
 }
