@@ -148,7 +148,7 @@ export class RestoreDetector {
   async #isBehind(inTemporal: number | undefined, marker: RestoreMarker): Promise<boolean> {
     if (inTemporal !== undefined) return inTemporal < marker.count;
     const deletedAt = await timeOfScheduleDeletion(this.#temporal, RESTORE_MARKER_SCHEDULE);
-    return deletedAt === undefined || deletedAt.getTime() < Date.parse(marker.at) - WRITE_TIMEOUT_MS;
+    return deletedAt === undefined || deletedAt.getTime() < Date.parse(marker.at);
   }
 
   async #writeToStore(

@@ -91,6 +91,11 @@ async function noteAbandonedMachines(
     const what = `${machine} of ${zone} has not finished ${isReplacement ? 'its replacement' : 'joining'}`;
     if (await isBeingChanged(session, manifest))
       found.warnings.push(`${what}, and an operation that is running may be changing it`);
+    // It may hold a restored etcd, or be the last director that does.
+    else if (machine.startsWith('director-'))
+      found.warnings.push(
+        `${what}; if a restore launched it, run "zonewright etcd restore" again, and otherwise remove or replace it`,
+      );
     else
       found.work.push({
         what,

@@ -83,7 +83,7 @@ for (const service of ['lockless', undefined])
         const next = await resetTo(handle, (await resetPoints(handle))[0]);
         await untilItWaits(next);
         await next.cancel();
-        assert.match(await outcomeOf(next), /^Aborted; .* may remain, and "zonewright op clean-up/);
+        assert.match(await outcomeOf(next), /^Aborted; .* may remain, so run "zonewright op clean-up/);
         assert.equal(callsOf(handle), 'toy.create toy.create toy.create toy.create');
       });
 

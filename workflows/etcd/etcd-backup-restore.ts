@@ -33,6 +33,7 @@ import {
   verifyBackupByRestoring,
 } from './proof.ts';
 import type { Operation } from '../runtime/operation.ts';
+import { failureType } from '../runtime/failure-types.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { defragmentEtcdWhenDue } from './defragment-when-due.ts';
@@ -161,7 +162,14 @@ export async function takeBackup(
     !attached && isPatched('backup-recovery-set')
       ? await operation.mutate['backup.collect']({ bucket, zone, backup }, 'storing the recovery set')
       : { missing: [] };
-  await operation.mutate['backup.settle']({ bucket, folder, record }, 'recording the snapshot metadata');
+  try {
+    await operation.mutate['backup.settle']({ bucket, folder, record }, 'recording the snapshot metadata');
+  } catch (error) {
+    // This operation had got further before Temporal's database was restored, and its backup may be proven.
+    if (failureType(error) === 'Conflict' && isPatched('restored-run-keeps-changes'))
+      operation.commit(`backup ${backup} already had a snapshot`, 'etcd-backup');
+    throw error;
+  }
   return { snapshot: record, missing };
 }
 

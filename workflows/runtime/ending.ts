@@ -212,7 +212,7 @@ function rollbackText(operation: Operation, kept: boolean): string {
   const { status, undos, stops, leftInPlace } = operation;
   const { stays, entries } = undos;
   if (operation.hasForgottenSteps && !stops.isAtCommitPoint)
-    return `${kept ? 'created resources were kept' : 'the steps that it remembers were undone'}; what it did before Temporal was reset or restored may remain, and "${CLEAN_UP_COMMAND}" removes it`;
+    return `${kept ? 'created resources were kept' : 'the steps that it remembers were undone'}; what it did before Temporal was reset or restored may remain, so run "${CLEAN_UP_COMMAND}"`;
   if (stops.isAtCommitPoint) return `it cannot be undone: ${status.noReturn}; run it again to finish it`;
   if (kept) return 'created resources were kept';
   if (stays.length > 0) {

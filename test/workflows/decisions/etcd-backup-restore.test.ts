@@ -44,12 +44,19 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
   },
   {
     // Takes the patch restored-run-keeps-changes.
-    when: 'a scheduled backup comes from a restored database, and finds that it had already stored its snapshot',
+    when: 'a scheduled backup fails after a restore of the database',
     input: { actor: 'schedule:backup-zone03' },
     restored: 'etcd.snapshot',
+    answers: { 'backup.collect': fails('CloudRefused', 'access denied') },
+    then: 'CloudRefused',
+    message: /created resources were kept; .* may remain/,
+    left: [BACKUP],
+  },
+  {
+    when: 'it finds that it had already stored a snapshot, after a restore that was not noticed',
     answers: { 'backup.settle': fails('Conflict', 'it exists with other content') },
     then: 'Conflict',
-    message: /created resources were kept; .* may remain/,
+    message: /already had a snapshot, and that is not undone/,
     left: [BACKUP],
   },
   {
