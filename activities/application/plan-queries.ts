@@ -131,7 +131,11 @@ class Comparison {
     const planned = await this.#planDeployments(operation, routesPlan);
     const deployments = planned.map(({ change }) => change);
     const routes = routesPlan && (await this.#planRoutes(routesPlan, deployments));
-    const hooks = await this.#hooks(planned.every(({ isNew }) => isNew));
+    const hooks = await this.#hooks(
+      request.namespace === undefined
+        ? planned.every(({ isNew }) => isNew)
+        : this.#createsAll(indices, changes),
+    );
     const { deletions, kept, spared, refusals } = await planDeletions(
       cluster,
       request,
@@ -168,6 +172,7 @@ class Comparison {
       kept,
       spared,
       ...(routes && { routes }),
+      ...(request.namespace !== undefined && { namespace: request.namespace }),
       workloads: this.#workloadsAt(indices.filter((index) => isUnfinished || this.#startingPods.has(index))),
       permanent: changes.filter((one) => this.#outlastsUndo(one)).map(({ label }) => label),
       isUnfinished,
@@ -267,6 +272,15 @@ class Comparison {
     ];
   }
 
+  /** False if the release takes over workloads or Services, whose installation hooks have run already. */
+  #createsAll(indices: readonly number[], changes: readonly ObjectChange[]): boolean {
+    const created = new Set(changes.filter(({ action }) => action === 'create').map(({ index }) => index));
+    return indices.every((index) => {
+      const { content } = this.#bundle[index] as BundledObject;
+      return created.has(index) || !/^(StatefulSet|DaemonSet|CronJob|Service)$/.test(content.kind);
+    });
+  }
+
   /** Kubernetes can delete a Job that has finished. */
   #hasRun(job: BundledObject): boolean {
     const key = objectKey(bundledRef(job));
@@ -310,6 +324,7 @@ class Comparison {
 
   #creates(namespace: string): boolean {
     return (
+      this.#request.namespace === namespace ||
       this.#request.deployments.some((one) => one.namespace === namespace) ||
       this.#bundle.some(({ content }) => content.kind === 'Namespace' && content.metadata.name === namespace)
     );

@@ -108,7 +108,7 @@ export class RoutesPlan {
     bundle: readonly BundledObject[],
     record: ApplicationRecord,
   ): Promise<RoutesPlan | undefined> {
-    if (!cluster.access.ingress || request.scope === 'routing' || request.deployments.length === 0)
+    if (!cluster.access.ingress || request.scope === 'routing' || request.bundle === undefined)
       return undefined;
     const namespaces = [...new Set(bundle.map(({ namespace }) => namespace))];
     const existing = await Promise.all(
@@ -225,7 +225,7 @@ export class RoutesPlan {
     const released = this.#request.deployments.map(({ service }) => service);
     const labels = [
       ...selector.map((one) => one.join('=')),
-      `${SERVICE_LABEL} notin (${released.join()})`,
+      ...(released.length > 0 ? [`${SERVICE_LABEL} notin (${released.join()})`] : []),
     ].join();
     // An operator may start the pods. An invalid selector is refused with its Service.
     const others = await this.#cluster

@@ -35,7 +35,7 @@ export async function settleRelease(running: RunningRelease): Promise<void> {
     (one) =>
       one.role === 'copy' || (release.isComplete ? wanted.has(objectKey(one)) : !deleted.has(objectKey(one))),
   );
-  const isGone = release.isComplete && deployments.length === 0;
+  const isGone = release.isComplete && release.bundle === undefined;
   await cluster.writeRecord({
     bundle: isGone
       ? undefined

@@ -21,6 +21,7 @@ import type { BackupName } from '../cloud/store/backups.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
 import { readActiveZoneState, readServiceRevisions } from '../cloud/store/services.ts';
 import { isEqualJson } from '../../domain/hash.ts';
+import { hasNoDeployment } from '../../domain/applications/without-deployment.ts';
 
 interface DrillZone {
   readonly bucket: string;
@@ -45,10 +46,12 @@ async function readServicesAtBackup(s3: WorkerAwsClients['s3'], { bucket, zone, 
     const { stored } = await readServiceRevisions(s3, { bucket, key: revisionsKey(zone, service) }, signal);
     return currentRevisions(state.zoneCreatedAt, stored);
   };
+  const atBackup = hasRecord ? servicesOfRecoverySet(set).services : state.recorded;
   return {
     state,
     revisionsOf,
-    records: { ...state.recorded, ...(hasRecord && servicesOfRecoverySet(set).services) },
+    records: { ...state.recorded, ...atBackup },
+    atBackup,
   };
 }
 
@@ -62,9 +65,14 @@ export const recoveryQueries = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
   'recovery.serviceRecords': asActivity(
     'read the services of the backup',
     async ({ running, ...name }: RestoredServices): Promise<Record<string, RecordedService | null>> => {
-      const { state, records, revisionsOf } = await readServicesAtBackup(s3, name);
+      const { state, records, atBackup, revisionsOf } = await readServicesAtBackup(s3, name);
       const restored: Record<string, RecordedService | null> = {};
       for (const [service, generations] of Object.entries(running)) {
+        // An application without a Deployment has no generations, so only the backup's record tells that it existed.
+        if (generations.length === 0 && hasNoDeployment(atBackup[service]?.spec)) {
+          restored[service] = atBackup[service] ?? null;
+          continue;
+        }
         const recorded = generations.length === 0 ? undefined : records[service];
         restored[service] = recorded
           ? restoredServiceRecord(state, {

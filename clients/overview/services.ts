@@ -1,8 +1,8 @@
-import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { committedVersionOf } from '../../domain/services/state/committed.ts';
 import { serviceUrls } from '../../domain/services/state/urls.ts';
 import type { NodeState } from '../../domain/cluster.ts';
+import { runningText } from '../../domain/applications/without-deployment.ts';
 
 /** A service in a zone's overview. */
 export interface ZoneService {
@@ -25,7 +25,7 @@ export function summarizeServices(
   const running = nodes?.flatMap(({ instances }) => instances);
   return Object.entries(zoneState.recorded).map(([service, { generations, definition, ...recorded }]) => ({
     service,
-    instances: generations.map((one) => formatServiceInstanceRange(service, one)).join(' and '),
+    instances: runningText(service, { ...recorded, generations }),
     version: committedVersionOf(recorded).version,
     // Two generations run during a roll; the newer one has the desired count.
     count: generations.at(-1)?.count ?? 0,

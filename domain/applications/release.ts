@@ -54,6 +54,8 @@ export interface ReleaseRequest {
   readonly scope: 'application' | 'deployments' | 'routing';
   readonly deployments: readonly DeploymentTarget[];
   readonly removed: readonly RemovedDeployment[];
+  /** Set if the manifests have no Deployment: the application's namespace, which is created if it is missing. */
+  readonly namespace?: string;
   /** True if the release covers every Deployment of the application, and so may delete what its manifests lack. */
   readonly isComplete: boolean;
   /** The objects that 0.4.0 applied for the services that become Deployments now. */
@@ -138,6 +140,8 @@ export interface LivePlan {
   /** The objects that the release creates and an undo leaves, because they may hold data. */
   readonly permanent?: readonly string[];
   readonly routes?: readonly PlannedRoute[];
+  /** Repeats the request's. A border before 0.7.0 does not, and cannot release manifests without a Deployment. */
+  readonly namespace?: string;
   /** True if an earlier release was kept or terminated. */
   readonly isUnfinished: boolean;
   readonly notes: readonly string[];

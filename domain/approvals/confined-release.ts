@@ -157,7 +157,7 @@ const hasComparableBundle = ({ application, isTemplateOnly }: ServiceDeployment)
 
 /** Leaves out the images, the versions of secrets, and the bundle, whose objects are compared separately. */
 function withoutVersions({ secrets, from, ...spec }: ServiceSpec): { readonly from?: object | undefined } {
-  const bundleKeys = ['bundle', 'isSuperseded', 'isInServicesFile', 'overridesReplicas'];
+  const bundleKeys = ['bundle', 'isSuperseded', 'isInServicesFile', 'overridesReplicas', 'members'];
   return withoutImages({
     ...spec,
     secrets: secrets?.map((one) => omit(one, ['version'])),

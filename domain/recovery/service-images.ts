@@ -4,6 +4,7 @@ import type { ServiceSpec } from '../services/spec/service.ts';
 import type { ServicesSpec } from '../services/spec/spec.ts';
 import { podNeedsOf } from '../services/spec/zone-rules.ts';
 import { mapImage, mapImageFields, type RegistryMap } from '../registry-map.ts';
+import { serviceContainersOf } from '../services/kubernetes/shape.ts';
 
 export function mapImagesOfServices(services: ServicesSpec, map: RegistryMap): ServicesSpec {
   if (map.length === 0) return services;
@@ -23,10 +24,12 @@ function mapImagesOfService(spec: ServiceSpec, map: RegistryMap): ServiceSpec {
   };
 }
 
-const imagesOfService = ({ from, containers }: ServiceSpec): string[] =>
-  from === undefined
-    ? containers.map(({ image }) => image)
+function imagesOfService(spec: ServiceSpec): string[] {
+  const { from } = spec;
+  return from === undefined || from.hasNoDeployment
+    ? serviceContainersOf(spec).map(({ image }) => image)
     : [...podNeedsOf(from.template.spec).images, ...from.objects.flatMap(({ pods }) => pods?.images ?? [])];
+}
 
 /** The lines of a plan that list the mapped images, and those that are in another region's ECR even so. */
 export function imagePlanLines(services: ServicesSpec, map: RegistryMap, region: string): string[] {

@@ -2,7 +2,12 @@
 import { WorkflowFailedError } from '@temporalio/client';
 import { ClientError } from '../../connections/errors.ts';
 import { formatReleasePlan } from '../../domain/plans/application/plan-text.ts';
-import { changesRecord, type ReleasePlan } from '../../domain/plans/application/plan.ts';
+import {
+  changesRecord,
+  olderBorderProblem,
+  recordedServicesOf,
+  type ReleasePlan,
+} from '../../domain/plans/application/plan.ts';
 import { changesCluster, hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
@@ -61,7 +66,9 @@ export async function compareWithZone(
       ];
     if (isChanged(one)) return formatReleasePlan(plan, live);
     return [
-      `unchanged: ${plan.services.map(({ service }) => service).join(', ')}`,
+      `unchanged: ${recordedServicesOf(plan)
+        .map(({ service }) => service)
+        .join(', ')}`,
       ...live.notes.map((note) => `note: ${note}`),
     ];
   });
@@ -111,6 +118,9 @@ async function ask(
       throw new ClientError('refused', reasonOf(error.cause), { cause: error });
     },
   );
+  const problem = live && olderBorderProblem(plan, live);
+  if (problem !== undefined)
+    throw new ClientError('refused', `Cannot release ${request.application}: ${problem}`);
   if (live === undefined || live.refusals.length === 0) return live;
   const reasons = live.refusals.map(
     ({ key, label, reason }) => `\n  ${bundles?.originOf(key) ?? label}: ${printableMessage(reason)}`,

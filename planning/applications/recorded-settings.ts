@@ -4,6 +4,7 @@ import { autoscalerOf, type ServiceDeployment } from '../../domain/services/spec
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { committedSpecOf, type ZoneState } from '../../domain/services/state/zone-state.ts';
+import { hasNoDeployment } from '../../domain/applications/without-deployment.ts';
 
 /** @throws {InvalidInput} if the manifests no longer fit those settings, for example because a published port is gone */
 export function withRecordedSettings(
@@ -15,7 +16,10 @@ export function withRecordedSettings(
     const before = committedSpecOf(zoneState, service);
     // Records of 0.4.0 do not say whether a services file has named the manifests.
     const hasSettings = before?.from && (before.from.isInServicesFile || before.public_endpoints.length > 0);
-    return hasSettings && spec.from ? [[service, withSettingsOf(before, spec, spec.from)] as const] : [];
+    const isSameKind = hasNoDeployment(before) === hasNoDeployment(spec);
+    return hasSettings && isSameKind && spec.from
+      ? [[service, withSettingsOf(before, spec, spec.from)] as const]
+      : [];
   });
   const what = `${file} with the settings of its services file (to change those, apply the services file)`;
   return { ...services, ...parse(servicesSchema, Object.fromEntries(kept), what) };

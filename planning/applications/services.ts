@@ -16,6 +16,7 @@ import { MAX_INSTANCES } from '../../domain/services/spec/strategy.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { SERVICE_NAME } from '../../domain/discovery/keys.ts';
 import { annotatedStrategyOf } from './annotated-strategy.ts';
+import { describeWithoutDeployment, helmReleaseOf, leadingObject } from './members.ts';
 
 export interface ManifestOptions {
   /** The default for objects that specify no namespace. */
@@ -60,11 +61,13 @@ export async function servicesInManifests(
       one,
     );
   }
-  if (services.size === 0)
-    throw new InvalidInput(file, [
-      { path: 'file', value: file, expected: 'manifests with a Deployment of apps/v1' },
-    ]);
-  return complete({}, objects, services, file, options);
+  if (services.size > 0) return complete({}, objects, services, file, options);
+  const first = leadingObject(objects, file);
+  const [release, { name }] = [helmReleaseOf(first), first.object.metadata];
+  const place = { name: name.toLowerCase().replaceAll(/[^a-z0-9.-]/g, '-'), namespace: first.namespace };
+  const isName = typeof release === 'string' && SERVICE_NAME.test(release);
+  const service = serviceNameFor(place, () => true, isName ? release : place.name);
+  return completeWithoutDeployment({}, objects, service, file, options);
 }
 
 /** Replaces each path in `from` of a services file by what it names. */
@@ -81,6 +84,10 @@ export async function resolveManifestPaths(
       options.namespace ?? SERVICES_NAMESPACE,
     );
     const deployments = objects.filter(isDeployment);
+    if (deployments.length === 0 && users.length === 1) {
+      await completeWithoutDeployment(services, objects, users[0] ?? '', file, options, true);
+      continue;
+    }
     const chosen = new Map(
       users.map((service) => {
         const named = deployments.filter(({ object }) => `-${object.metadata.name}`.endsWith(`-${service}`));
@@ -100,6 +107,45 @@ export async function resolveManifestPaths(
   }
 }
 
+const digestsFor = async (
+  objects: readonly ManifestObject[],
+  bundles: ManifestOptions['bundles'],
+): Promise<Digests> =>
+  new Digests(
+    objects.some(({ object }) => object.kind === 'Secret') ? await bundles?.digestKey() : undefined,
+  );
+
+/** Makes `service` stand for all the objects. */
+async function completeWithoutDeployment(
+  written: Written,
+  objects: readonly ManifestObject[],
+  service: string,
+  file: string,
+  { bundles, asStatefulSets }: ManifestOptions,
+  isInServicesFile = false,
+): Promise<Written> {
+  const [first, given] = [leadingObject(objects, file), written[service] ?? {}];
+  if (asStatefulSets) {
+    const expected =
+      'manifests with a Deployment of apps/v1, because the machines of the zone have an older image';
+    throw new InvalidInput(file, [{ path: 'file', value: file, expected }]);
+  }
+  if (given['num_instances'] !== undefined) {
+    const [value, expected] = [given['num_instances'], 'no value: the manifests have no Deployment'];
+    throw new InvalidInput(file, [{ path: `${service}.num_instances`, value, expected }]);
+  }
+  assertWellFormed(objects);
+  const { text, digest } = bundleApplication(objects, new Map(), await digestsFor(objects, bundles));
+  bundles?.add(digest, text, objects);
+  const from = describeWithoutDeployment(objects, first, { service, bundle: digest });
+  written[service] = {
+    ...given,
+    num_instances: 1,
+    from: { ...from, ...(isInServicesFile && { isInServicesFile }) },
+  };
+  return written;
+}
+
 /** Adds to each service what its Deployment says. The service's own keys take precedence. */
 async function complete(
   written: Written,
@@ -114,9 +160,7 @@ async function complete(
     file,
     [...services.values()].map((deployment) => () => void readDeployment(deployment)),
   );
-  const digests = new Digests(
-    objects.some(({ object }) => object.kind === 'Secret') ? await bundles?.digestKey() : undefined,
-  );
+  const digests = await digestsFor(objects, bundles);
   const serviceOf = asStatefulSets
     ? statefulSetServices(objects, services, digests)
     : deploymentServices(objects, services, digests);

@@ -2,10 +2,15 @@
  * 0.4.0 ran Kubernetes manifests as StatefulSets. The JSON of a plan still describes each Deployment in the fields of a
  * StatefulSet's roll or adjustment.
  */
-import { startsNewPods, type DeploymentChange } from '../../domain/applications/release.ts';
+import { changesCluster, startsNewPods, type DeploymentChange } from '../../domain/applications/release.ts';
 import { WHOLE_DEPLOYMENT } from '../../domain/discovery/deployment-pods.ts';
 import { batchSizesOf } from '../../domain/plans/application/batches.ts';
-import type { ReleasedService } from '../../domain/plans/application/plan.ts';
+import {
+  changesRecord,
+  recordedServicesOf,
+  removedServicesOf,
+  type ReleasedService,
+} from '../../domain/plans/application/plan.ts';
 import type { ServiceRemoval } from '../../domain/plans/service/apply.ts';
 import type { InPlaceServiceChange } from '../../domain/plans/service/change.ts';
 import {
@@ -57,14 +62,30 @@ const podsOf = (version: string, count: number): Generation => ({
 const formerObjectsField = (recorded: RecordedService | undefined): Pick<RollPlan, 'former'> =>
   recorded?.spec.from ? { former: serviceObjectsSchema.parse(recorded.spec.from) } : {};
 
-/** One entry for each Deployment of the releases. */
+/** An application without a Deployment is described as the adjustment of a service without pods. */
+const changeWithoutPods = (
+  plan: ComparedRelease['plan'],
+  { service }: ReleasedService,
+  live: ComparedRelease['live'],
+): DeploymentChange => ({
+  service,
+  method: live && !changesCluster(live) && !changesRecord(plan) ? 'none' : 'apply',
+  lines: [],
+  hash: '',
+  count: 0,
+  formerCount: 0,
+  trialSize: 0,
+  numbered: [],
+});
+
+/** One entry for each service of the releases. */
 export const deploymentFields = (
   { releases, hash }: ComparedReleases,
   zoneState: ZoneState,
 ): DeploymentFields[] =>
   releases.flatMap(({ plan, live }) =>
-    plan.services.map((one, at) => {
-      const change = live?.deployments[at];
+    recordedServicesOf(plan).map((one, at) => {
+      const change = plan.withoutDeployment ? changeWithoutPods(plan, one, live) : live?.deployments[at];
       const common = { ...commonFields(plan, one, zoneState), change, hash };
       const sizes = change ? batchSizesOf(plan, one, change) : [];
       return withSoakOption(
@@ -165,7 +186,7 @@ export function withDeployments(
     deploymentFields(compared, zoneState),
     ({ change }) => (change?.method === 'none' ? 'unchanged' : 'changed'),
   );
-  const removed = releases.flatMap((one) => one.plan.request.removed.map(({ service }) => service));
+  const removed = releases.flatMap((one) => removedServicesOf(one.plan));
   const gone = [...removed, ...(plan.left ?? [])].map((service): ServiceRemoval => {
     const recorded = zoneState.recorded[service];
     return { service, generations: recorded?.generations ?? [], ...formerObjectsField(recorded) };

@@ -36,6 +36,7 @@ import { withDeployments } from '../compat/deployment-fields.ts';
 import { concurrentApplyId, queuedId } from '../../domain/operations/service-ids.ts';
 import { checkResultLines } from '../../domain/services/health/check-results.ts';
 import type { LivePlan } from '../../domain/applications/release.ts';
+import { recordedServicesOf, removedServicesOf } from '../../domain/plans/application/plan.ts';
 
 interface ApplyServicesOptions extends RollFlags {
   /** The zone to apply the services to. Default: the only active zone. */
@@ -175,10 +176,8 @@ async function requestApply(
     ...(compared.applications ?? []),
     ...plan.rolls.flatMap(({ replaces }) => replaces?.application ?? []),
   ]);
-  const gone = [...plan.gone, ...releases.flatMap(({ request }) => request.removed)].map(
-    ({ service }) => service,
-  );
-  const released = releases.flatMap((one) => one.services.map(({ service }) => service));
+  const gone = [...plan.gone.map(({ service }) => service), ...releases.flatMap(removedServicesOf)];
+  const released = releases.flatMap(recordedServicesOf).map(({ service }) => service);
   // A service that becomes a Deployment does not belong to the application's lock yet.
   const converted = released.filter(
     (service) => zoneState.recorded[service] && !applicationOf(zoneState.recorded[service].spec),

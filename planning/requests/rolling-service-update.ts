@@ -5,7 +5,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { defined, documentOf, invalidKey, refuseTogether } from '../input/short-input.ts';
 import { requireService, readZoneState } from '../zones/zone-state.ts';
 import { withContainerImages } from '../services/read-services.ts';
-import { readRevisions, selectRollbackRevision } from '../services/revisions.ts';
+import { readRevisionsToRollBack, selectRollbackRevision } from '../services/revisions.ts';
 import { assertNoUrlCredentialsInServices } from '../input/credentials-in-files.ts';
 import { documentName, type UserDocument } from '../input/yaml-file.ts';
 import type { OperationRequest } from '../request.ts';
@@ -21,7 +21,8 @@ import { readFileInZone } from '../services/applications-in-zone.ts';
 import { othersAtRevision } from '../services/application-rollback.ts';
 import { isReleased } from '../../domain/plans/application/plan.ts';
 import { MAX_INSTANCES } from '../../domain/services/spec/strategy.ts';
-import { servicesNamed, type ZoneState } from '../../domain/services/state/zone-state.ts';
+import type { ZoneState } from '../../domain/services/state/zone-state.ts';
+import { assertHasDeployment, deploymentSpecOf } from '../../domain/applications/without-deployment.ts';
 
 interface RollingUpdateOptions extends RollFlags {
   /** Services file to take the spec from. Default: the committed spec. */
@@ -101,9 +102,12 @@ async function prepareRollingUpdate(
     sources.progress,
   );
   const given = file && resolveEndpoints(zoneState, file)[service];
-  const wanted = editCommittedSpec(zoneState, service, flags, (spec) =>
-    withContainerImages(service, given ?? spec, flags.image ?? []),
-  );
+  const wanted = editCommittedSpec(zoneState, service, flags, (spec) => {
+    if (flags.image) assertHasDeployment(service, given ?? spec, '--image');
+    if (given && deploymentSpecOf(zoneState.recorded[service]))
+      assertHasDeployment(service, given, 'a roll that keeps its Deployment');
+    return withContainerImages(service, given ?? spec, flags.image ?? []);
+  });
   const state = await withRunningServices(sources, zoneState, [service]);
   const request = await prepareServiceChange(sources, state, { ...wanted, bundles: read?.bundles }, flags);
   return read && given?.from ? { ...request, provide: () => read.bundles.upload(zoneState.zone) } : request;
@@ -156,6 +160,7 @@ async function prepareServiceScale(
 }
 
 function scaled(service: string, spec: ServiceSpec, count: number | 'all'): ServiceSpec {
+  assertHasDeployment(service, spec, 'scaling');
   const autoscaler = autoscalerOf(spec.from);
   if (autoscaler)
     throw new ClientError(
@@ -197,8 +202,11 @@ async function prepareServiceRollback(
   { to, ...flags }: RollFlags & { readonly to?: number },
 ): Request {
   const zoneState = await readZoneState(sources.context, name, 'RollingServiceUpdate');
-  const [service] = servicesNamed(zoneState, serviceOrApplication);
-  const revisions = await readRevisions(sources.context, zoneState, service);
+  const { service, revisions } = await readRevisionsToRollBack(
+    sources.context,
+    zoneState,
+    serviceOrApplication,
+  );
   const state = await withRunningServices(sources, zoneState, [service]);
   const committed = to === undefined ? specBeforeUnfinishedRoll(state.ground, service, flags) : undefined;
   const revision = committed ? undefined : selectRollbackRevision(revisions, zoneState, service, to);

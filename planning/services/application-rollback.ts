@@ -5,6 +5,7 @@ import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { Revision } from '../../domain/services/state/revisions.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readRevisions } from './revisions.ts';
+import { hasNoDeployment } from '../../domain/applications/without-deployment.ts';
 
 /**
  * A rollback to other manifests takes the whole application back. Returns the specs that its other services had then.
@@ -21,6 +22,7 @@ export async function othersAtRevision(
   const application = applicationOf(current);
   if (application === undefined || hasSameManifests(revision?.spec.from, current?.from)) return {};
   if (revision && revision.spec.from === undefined) return {};
+  if (hasNoDeployment(revision?.spec ?? committedSpecOf(state, service))) return {};
   const others: ServicesSpec = {};
   for (const [other, { spec, committed }] of Object.entries(state.recorded)) {
     if (other === service || applicationOf(spec) !== application) continue;
@@ -29,7 +31,8 @@ export async function othersAtRevision(
           ({ at, operation }) => at <= revision.at || operation === revision.operation,
         )?.spec
       : committed && committedSpecOf(state, other);
-    if (earlier?.from && (committed || !isEqualJson(earlier, spec))) others[other] = earlier;
+    if (earlier?.from && !hasNoDeployment(earlier) && (committed || !isEqualJson(earlier, spec)))
+      others[other] = earlier;
   }
   return others;
 }

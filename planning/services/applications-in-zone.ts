@@ -19,6 +19,9 @@ import { findMachineReleaseVersions } from '../zones/releases.ts';
 import { readZoneState, requireService } from '../zones/zone-state.ts';
 import { serviceNameFor } from '../applications/services.ts';
 import { withRecordedSettings } from '../applications/recorded-settings.ts';
+import { deploymentSpecOf, hasNoDeployment } from '../../domain/applications/without-deployment.ts';
+import { continuesApplication } from '../applications/members.ts';
+import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 
 export interface FileInZone {
   readonly zoneState: ZoneState;
@@ -67,13 +70,14 @@ export async function readFileInZone(
       concerns: holdsManifests ? Object.keys(services) : undefined,
     };
   }
-  const services = withApplications(
-    holdsManifests
-      ? withRecordedSettings(withServiceNames(written, zoneState), zoneState, documentName(file))
-      : written,
-    zoneState,
-    application,
-  );
+  const hasObject = (key: string): boolean => bundles.originOf(key) !== undefined;
+  const services = holdsManifests
+    ? withRecordedSettings(
+        inApplication(written, zoneState, application, hasObject),
+        zoneState,
+        documentName(file),
+      )
+    : withApplications(written, zoneState);
   const [name] = Object.values(services).map(applicationOf);
   const others = Object.entries(zoneState.recorded).flatMap(([service, { spec }]) =>
     applicationOf(spec) === name ? service : [],
@@ -113,21 +117,75 @@ async function runsApplications(
 const placeOf = ({ namespace, name }: Pick<ServiceDeployment, 'namespace' | 'name'>): string =>
   `${namespace}/${name}`;
 
-/** A known Deployment keeps its service name. If a new Deployment's name is taken, its namespace is appended. */
+/**
+ * Names the services of Kubernetes manifests, and their application.
+ *
+ * @param hasObject tells by its `objectKey` whether the manifests have an object
+ */
+export function inApplication(
+  written: ServicesSpec,
+  zoneState: Pick<ZoneState, 'recorded'>,
+  named: string | undefined,
+  hasObject: (key: string) => boolean = () => false,
+): ServicesSpec {
+  const [specs, recorded] = [Object.values(written), Object.values(zoneState.recorded)];
+  const isKnown = recorded.some((one) => {
+    const { from } = deploymentSpecOf(one) ?? {};
+    return (
+      from?.application &&
+      specs.some((spec) => !hasNoDeployment(spec) && spec.from && placeOf(spec.from) === placeOf(from))
+    );
+  });
+  const continued = recorded.find(
+    ({ spec: before }) =>
+      !isKnown &&
+      applicationOf(before) &&
+      specs.some((spec) => continuesApplication(spec, before, hasObject)),
+  );
+  const application = named ?? applicationOf(continued?.spec);
+  return withApplications(withServiceNames(written, zoneState, application), zoneState, application);
+}
+
+/** The service keeps the name, and so the revisions, that the application's name leads to. */
+function withoutDeploymentNamed(
+  spec: ServiceSpec,
+  from: ServiceDeployment,
+  { recorded }: Pick<ZoneState, 'recorded'>,
+  application: string | undefined,
+): readonly [string, ServiceSpec] {
+  const own = Object.keys(recorded)
+    .filter((service) => application !== undefined && applicationOf(recorded[service]?.spec) === application)
+    .toSorted();
+  const service =
+    own.find((one) => one === application) ??
+    own[0] ??
+    serviceNameFor({ ...from, name: application ?? from.name }, (name) => !Object.hasOwn(recorded, name));
+  return [service, { ...spec, from: { ...from, name: service, application: service } }];
+}
+
+/**
+ * A known Deployment keeps its service name. If a new Deployment's name is taken, its namespace is appended.
+ *
+ * @param application the application of the manifests, if it is known without their Deployments
+ */
 export function withServiceNames(
   services: ServicesSpec,
   { recorded }: Pick<ZoneState, 'recorded'>,
+  application?: string,
 ): ServicesSpec {
   const known = new Map(
-    Object.entries(recorded).flatMap(([service, { spec }]) =>
-      spec.from ? [[placeOf(spec.from), service]] : [],
-    ),
+    Object.entries(recorded).flatMap(([service, one]) => {
+      const { from } = deploymentSpecOf(one) ?? {};
+      return from ? [[placeOf(from), service]] : [];
+    }),
   );
   const entries = Object.entries(services).map(([written, spec]) => {
+    if (spec.from?.hasNoDeployment) return withoutDeploymentNamed(spec, spec.from, { recorded }, application);
     const { name = '', namespace = '' } = spec.from ?? {};
     const isFree = (service: string): boolean => {
       if (service !== written && Object.hasOwn(services, service)) return false;
       const other = Object.hasOwn(recorded, service) ? recorded[service]?.spec : undefined;
+      if (hasNoDeployment(other)) return applicationOf(other) === application;
       return other === undefined || (other.from === undefined && namespace === SERVICES_NAMESPACE);
     };
     const service =

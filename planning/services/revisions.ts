@@ -1,10 +1,11 @@
 import { isEqualJson } from '../../domain/hash.ts';
 import type { Revision } from '../../domain/services/state/revisions.ts';
-import { committedSpecOf, type ZoneState } from '../../domain/services/state/zone-state.ts';
+import { committedSpecOf, servicesNamed, type ZoneState } from '../../domain/services/state/zone-state.ts';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { readStoredRevisions, requireService } from '../zones/zone-state.ts';
+import { hasNoDeployment } from '../../domain/applications/without-deployment.ts';
 
 /**
  * Reads a service's revisions, oldest first. Also works for a removed service.
@@ -21,6 +22,25 @@ export async function readRevisions(
   );
   if (revisions.length === 0) requireService(state.recorded, service, state.zone);
   return revisions;
+}
+
+/** Before its first Deployment, an application can have had its revisions under its own name. */
+export async function readRevisionsToRollBack(
+  context: ZonewrightContext,
+  state: ZoneState,
+  name: string,
+): Promise<{ readonly service: string; readonly revisions: readonly Revision[] }> {
+  const [service] = servicesNamed(state, name);
+  const revisions = await readRevisions(context, state, service);
+  if (service === name || revisions.length > 1) return { service, revisions };
+  const earlier = await withAws(context, (aws) =>
+    readStoredRevisions(aws, context.store.bucket, state, name),
+  );
+  const { spec } = earlier.at(-1) ?? {};
+  const isFirstDeployment = hasNoDeployment(spec) && spec?.from?.application === name;
+  return isFirstDeployment && state.recorded[service]?.committed === undefined
+    ? { service: name, revisions: earlier }
+    : { service, revisions };
 }
 
 /**

@@ -7,7 +7,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { formatServicesApplyPlan, planApply } from '../../domain/plans/service/apply.ts';
 import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { serializeServicesSpec, servicesSchema } from '../../domain/services/spec/spec.ts';
-import { withApplications, withServiceNames } from '../../planning/services/applications-in-zone.ts';
+import { inApplication } from '../../planning/services/applications-in-zone.ts';
 import { compareWithZone } from '../../planning/applications/live-plan.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
@@ -105,7 +105,7 @@ export class TestApplication {
   async services(objects: Objects, more: Settings['more'] = {}) {
     const lab = this.#lab;
     const written = await read(objects, { namespace: this.namespace, texts: lab.bundles });
-    const named = withApplications(withServiceNames(written, lab), lab);
+    const named = inApplication(written, lab, undefined);
     const entries = Object.entries(named).map(([service, spec]) => [service, { ...spec, ...more[service] }]);
     return parse(servicesSchema, Object.fromEntries(entries), 'the test');
   }

@@ -7,6 +7,7 @@ import type { Operation } from '../runtime/operation.ts';
 import { readManifestEntries } from '../shared/resources.ts';
 import { readRecordedServices } from '../shared/services.ts';
 import { applyMissedChangesToEtcd } from '../shared/catch-up.ts';
+import { isRouted } from '../../domain/applications/without-deployment.ts';
 
 export interface ServiceDiscoveryRestorer {
   /** Grants all agents except routers access to discovery, and writes the service definitions. */
@@ -43,7 +44,9 @@ export async function prepareDiscoveryRestore(
         step: 'discovery/definitions',
         kind: 'service-definition',
         summary: 'writing the service definitions',
-        plans: Object.entries(recorded).map(([service, { definition }]) => ({ service, definition })),
+        plans: Object.entries(recorded)
+          .filter(([, one]) => isRouted(one))
+          .map(([service, { definition }]) => ({ service, definition })),
       });
     },
     resumeRouting: () => resumeRouting(operation, zone, services, members.filter(runsRouter)),

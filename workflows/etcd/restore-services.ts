@@ -12,6 +12,7 @@ import { readRecordedServices, readServicesInBatches } from '../shared/services.
 import { runChildOperation } from '../runtime/child-operations.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
+import { isRouted } from '../../domain/applications/without-deployment.ts';
 
 const BATCH = 10;
 const recordedBy = new WeakSet<Operation>();
@@ -56,7 +57,7 @@ export async function recordRestoredServices(operation: Operation, source: Backu
     all.push(...Object.entries(await recordBatch(operation, source, batch)));
   // Removals come first, because they can free a port or a host name.
   for (const [service, one] of all)
-    if (one === null)
+    if (one === null || !isRouted(one))
       await operation.mutate['service.undefine'](
         { service },
         `removing ${service} from the routers`,
@@ -66,7 +67,9 @@ export async function recordRestoredServices(operation: Operation, source: Backu
     step: 'services/definitions',
     kind: 'service-definition',
     summary: 'routing to the restored services',
-    plans: all.flatMap(([service, one]) => (one ? { service, definition: one.definition } : [])),
+    plans: all.flatMap(([service, one]) =>
+      one && isRouted(one) ? { service, definition: one.definition } : [],
+    ),
   });
   await applyMissedChangesToEtcd(operation, source.zone, 'add', {
     step: 'services/placements',

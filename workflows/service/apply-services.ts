@@ -36,6 +36,7 @@ import { releaseApplication, rollService } from './rolling-service-update.ts';
 import type { ApplyServicesResult, RollResult } from '../../domain/operations/services.ts';
 import { deletionsOf, queuedApplyHash } from '../../domain/plans/service/queued-apply.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
+import { removedServicesOf } from '../../domain/plans/application/plan.ts';
 
 type Input = InputOf<'ApplyServices'>;
 type List = 'rolls' | 'adjustments' | 'releases' | 'gone';
@@ -198,8 +199,7 @@ async function planQueuedChanges(operation: Operation, input: Input): Promise<Ch
   const { plan } = await planChanges(operation, input);
   const removed = input.prune ? [...plan.outline.gone] : [];
   for (const at of plan.outline.releases?.keys() ?? []) {
-    const { request } = await readPlanItem(operation, 'ApplyServices', 'releases', at);
-    removed.push(...request.removed.map(({ service }) => service));
+    removed.push(...removedServicesOf(await readPlanItem(operation, 'ApplyServices', 'releases', at)));
   }
   const unapproved = deletionsOf(removed, plan.lives ?? []).filter(
     (one) => !input.queued?.deletions.includes(one),
@@ -233,7 +233,10 @@ async function releaseItem(
     released: {
       adjusted: [...adjusted, ...namesOf(of('adjusted'))],
       unchanged: [...unchanged, ...namesOf(of('unchanged'))],
-      removed: [...removed, ...namesOf(plan.request.removed)],
+      removed: [
+        ...removed,
+        ...removedServicesOf(plan).filter((one) => one !== plan.withoutDeployment?.service),
+      ],
     },
   };
 }

@@ -5,13 +5,14 @@ import type { CliCommand } from '../shared/command.ts';
 import type { ExitCode } from '../../../connections/errors.ts';
 import { displayedSpecDifferences } from '../../../domain/services/spec/difference.ts';
 import type { ZoneState } from '../../../domain/services/state/zone-state.ts';
-import { formatServiceInstanceRange } from '../../../domain/services/state/instances.ts';
+import { serviceContainersOf } from '../../../domain/services/kubernetes/shape.ts';
 import { committedVersionOf } from '../../../domain/services/state/committed.ts';
 import type { RecordedService } from '../../../domain/services/state/record.ts';
 import { reasonSuffix } from '../../../domain/text/actors.ts';
 import { printable } from '../../../domain/text/printable.ts';
 import { warnUnreadableDocument } from '../../unreadable.ts';
 import { addServiceLogsCommand } from '../logs/commands.ts';
+import { runningText } from '../../../domain/applications/without-deployment.ts';
 
 export function addReadOnlyServiceCommands(service: CliCommand): void {
   service
@@ -107,7 +108,7 @@ async function list(output: Output, zone: string | undefined): Promise<void> {
       : `${one.service} (${one.application})`,
     one.instances,
     one.version,
-    one.images.join(', ') || 'none (systemd unit)',
+    one.images.join(', ') || (one.application === undefined ? 'none (systemd unit)' : 'none'),
     one.changedAt.slice(0, 19),
   ]);
   const head = ['zone', 'service', 'instances', 'version', 'images', 'changed (UTC)'];
@@ -118,13 +119,13 @@ async function list(output: Output, zone: string | undefined): Promise<void> {
 }
 
 const imagesOf = (spec: RecordedService['spec']): string[] =>
-  (spec.from?.template.spec ?? spec).containers.map(({ image }) => image);
+  serviceContainersOf(spec).map(({ image }) => image);
 
 const summary = ({ zone }: ZoneState, service: string, recorded: RecordedService) => ({
   zone,
   service,
   application: recorded.spec.from?.application,
-  instances: recorded.generations.map((one) => formatServiceInstanceRange(service, one)).join(' and '),
+  instances: runningText(service, recorded),
   version: committedVersionOf(recorded).version,
   images: imagesOf(committedVersionOf(recorded).spec),
   changedAt: recorded.at,

@@ -16,6 +16,8 @@ import { formatServiceLeftovers, type ServiceLeftovers } from '../../../domain/s
 import { findServiceLeftovers } from '../../../planning/leftovers/services.ts';
 import { isSurgePodNumber } from '../../../domain/discovery/traffic.ts';
 import { deploymentPlacementField } from '../../../planning/compat/deployment-fields.ts';
+import { hasNoDeployment } from '../../../domain/applications/without-deployment.ts';
+import { printable } from '../../../domain/text/printable.ts';
 
 export async function printService(output: Output, name: string, service: string): Promise<void> {
   const state = await readZoneState(loadContext(), name);
@@ -38,7 +40,14 @@ export async function printService(output: Output, name: string, service: string
       instances: instances ?? null,
       leftovers,
     },
-    serviceText({ service, domain, recorded, urls, instances, leftovers }),
+    (hasNoDeployment(recorded.spec) ? applicationText : serviceText)({
+      service,
+      domain,
+      recorded,
+      urls,
+      instances,
+      leftovers,
+    }),
   );
 }
 
@@ -70,6 +79,22 @@ interface ServiceDetails {
   readonly urls: readonly string[];
   readonly instances: readonly InstanceState[] | undefined;
   readonly leftovers: readonly ServiceLeftovers[];
+}
+
+function applicationText({ service, domain, recorded, leftovers }: ServiceDetails): string {
+  const { version, operation, at, spec } = recorded;
+  const rows = (spec.from?.members ?? []).map(({ kind, namespace, name, containers = [] }) =>
+    [kind, namespace, name, containers.map(({ image }) => image).join(', ')].map((text) => printable(text)),
+  );
+  return [
+    `${service} of ${domain}: an application without a Deployment, version ${version}`,
+    `changed    ${at} by ${operation}`,
+    ...leftovers.map((one) => `warning    ${formatServiceLeftovers(one)}`),
+    '',
+    formatTable(['kind', 'namespace', 'name', 'images'], rows),
+    '',
+    'kubectl shows the state of its pods, and "zonewright service routes" that of its Ingresses',
+  ].join('\n');
 }
 
 function serviceText({ service, domain, recorded, urls, instances, leftovers }: ServiceDetails): string {

@@ -7,7 +7,7 @@ import {
 } from '../../applications/release.ts';
 import { planChecks, soakOnly, type ServiceChecks, routesOnly } from '../service/checks.ts';
 import { soakSecondsOf } from '../service/rollout-settings.ts';
-import type { ReleasedService, ReleasePlan } from './plan.ts';
+import { recordedServicesOf, type ReleasedService, type ReleasePlan } from './plan.ts';
 
 export const deploymentChecksOf = (
   { options }: Pick<ReleasePlan, 'options'>,
@@ -38,7 +38,8 @@ export const rolledDeployments = (plan: ReleasePlan, live: LivePlan): RolledDepl
   });
 
 /** The application's other changed workloads get the longest soak of its services. */
-export function otherWorkloadChecks({ services, options }: ReleasePlan, live: LivePlan): ServiceChecks[] {
+export function otherWorkloadChecks(plan: ReleasePlan, live: LivePlan): ServiceChecks[] {
+  const [services, { options }] = [recordedServicesOf(plan), plan];
   const seconds = Math.max(0, ...services.map(({ spec }) => soakSecondsOf(spec.strategy, options)));
   if (live.workloads) return live.workloads.map(({ label }) => soakOnly(label, seconds));
   return live.changes
@@ -56,6 +57,6 @@ export const releaseChecksOf = (plan: ReleasePlan, live: LivePlan): ServiceCheck
 ];
 
 /** The hooks belong to the whole application, so the setting of any one service counts. */
-export const runsHooksAfterChecks = ({ services }: ReleasePlan, { hooks }: LivePlan): boolean =>
+export const runsHooksAfterChecks = (plan: ReleasePlan, { hooks }: LivePlan): boolean =>
   hooks.after.event === 'post-upgrade' &&
-  services.some(({ spec }) => spec.strategy?.post_upgrade_hooks === 'after-checks');
+  recordedServicesOf(plan).some(({ spec }) => spec.strategy?.post_upgrade_hooks === 'after-checks');

@@ -67,6 +67,9 @@ export function formatReleasePlan(plan: ReleasePlan, live: LivePlan | undefined)
       const stays = live?.spared?.some((other) => other.label === label);
       return `${one.service}: ${stays ? 'deregister and drain' : 'deregister, drain and delete'} ${label}`;
     }),
+    ...(plan.request.bundle === undefined ? (plan.ended ?? []) : []).map(
+      (one) => `${one}: remove the application`,
+    ),
     ...(live && !live.workloads ? [olderBorderNote(plan)] : []),
     ...(live?.notes ?? []).map((note) => `note: ${note}`),
   ];

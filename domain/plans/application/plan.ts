@@ -22,7 +22,20 @@ import type { ServiceSpec } from '../../services/spec/service.ts';
 import type { ServicesSpec } from '../../services/spec/spec.ts';
 import { committedVersionOf } from '../../services/state/committed.ts';
 import type { RecordedService } from '../../services/state/record.ts';
-import type { DeploymentTarget, ReleaseRequest, RemovedDeployment } from '../../applications/release.ts';
+import type {
+  DeploymentTarget,
+  LivePlan,
+  ReleaseRequest,
+  RemovedDeployment,
+} from '../../applications/release.ts';
+import {
+  assertHasDeployment,
+  deploymentSpecOf,
+  hasNoDeployment,
+  isRouted,
+} from '../../applications/without-deployment.ts';
+import { InvalidInput } from '../../errors.ts';
+import { zoneMigrationCommandLine } from '../../zone/state/border-needs.ts';
 
 export interface ReleasedService {
   readonly service: string;
@@ -38,7 +51,12 @@ export interface ReleasedService {
 export interface ReleasePlan {
   readonly zone: string;
   readonly request: ReleaseRequest;
+  /** The services that are Deployments. */
   readonly services: readonly ReleasedService[];
+  /** Set if the manifests have no Deployment: the service that stands for the application. */
+  readonly withoutDeployment?: ReleasedService;
+  /** The services of that kind that end, because the application is removed or gets a Deployment. Absent if there are none. */
+  readonly ended?: readonly string[];
   /** The application's services that are left out, although the objects beside them change. */
   readonly superseded: readonly string[];
   readonly options: RollOptions;
@@ -53,6 +71,7 @@ export interface ReleasesRequest {
   readonly options: RollOptions;
   /** Set if the services come from a file, whose other objects are applied even if they have not changed. */
   readonly isApply?: boolean | undefined;
+  readonly prune?: boolean | undefined;
   readonly isRollback?: boolean | undefined;
   readonly restart?: boolean | undefined;
   /** By service, the number of pods in the zone that is being replaced. */
@@ -111,6 +130,7 @@ const isSuperseded = (group: readonly Named[]): boolean => group.every(([, { fro
 
 function scopeOf({ ground, isApply }: ReleasesRequest, group: readonly Named[]): ReleaseRequest['scope'] {
   if (group.some(([, { from }]) => from.isRestored)) return 'routing';
+  if (group.some(([, spec]) => hasNoDeployment(spec))) return 'application';
   const hasNewBundle = group.some(
     ([service, { from }]) => !hasSameManifests(from, ground.recorded[service]?.spec.from),
   );
@@ -121,25 +141,33 @@ function planRelease(
   whole: ReleasesRequest,
   application: string,
   group: readonly Named[],
-  removed: readonly string[],
+  pruned: readonly string[],
   scope = scopeOf(whole, group),
 ): ReleasePlan {
   const { ground, options, restart = false, isRollback = false } = whole;
-  const covered = new Set([...group.map(([service]) => service), ...removed]);
+  const { removed, ended } = servicesThatGo(whole, application, group, pruned);
+  const covered = new Set([...group.map(([service]) => service), ...removed, ...ended]);
   const others = Object.entries(ground.recorded).filter(
     ([service, { spec }]) => applicationOf(spec) === application && !covered.has(service),
   );
   const { bundle, mapRegistry } = group[0]?.[1].from ?? {};
   const hasAllObjects = group.length === 0 || (scope === 'application' && !group[0]?.[1].from.isTemplateOnly);
-  const services = group.map((entry) => releasedService(whole, entry));
+  const [deployments, only] = [
+    group.filter(([, spec]) => !hasNoDeployment(spec)),
+    group.find(([, spec]) => hasNoDeployment(spec)),
+  ];
+  const services = deployments.map((entry) => releasedService(whole, entry));
   const staying = others.flatMap(([, { spec }]) => spec.from?.objects ?? []);
   const request: ReleaseRequest = {
     application,
     bundle,
     ...(mapRegistry && { mapRegistry }),
     scope,
-    deployments: group.map((entry) => targetOf(whole, entry, scope)),
-    removed: removed.map((service) => removedDeployment(service, ground.recorded[service]?.spec, staying)),
+    deployments: deployments.map((entry) => targetOf(whole, entry, scope)),
+    removed: removed.map((service) =>
+      removedDeployment(service, deploymentSpecOf(ground.recorded[service]), staying),
+    ),
+    ...(only && { namespace: only[1].from.namespace }),
     isComplete: others.length === 0 && hasAllObjects,
     formerObjects: group.flatMap(([service]) => formerObjectsOf(ground.recorded[service])),
     restart,
@@ -152,22 +180,76 @@ function planRelease(
     zone: ground.zone,
     request,
     services,
+    ...(only && { withoutDeployment: serviceWithoutDeployment(whole, only) }),
+    ...(ended.length > 0 && { ended }),
     superseded: superseded.map(([service]) => service),
     options,
+  };
+}
+
+/**
+ * An application has either Deployments, or one service that stands for it. A release of one form ends the other.
+ *
+ * @throws {InvalidInput} if an apply would remove Deployments without `prune`
+ */
+function servicesThatGo(
+  { ground: { recorded }, isApply, prune }: ReleasesRequest,
+  application: string,
+  group: readonly Named[],
+  pruned: readonly string[],
+): { readonly removed: string[]; readonly ended: string[] } {
+  const own = Object.keys(recorded)
+    .filter((service) => applicationOf(recorded[service]?.spec) === application)
+    .toSorted();
+  const runsDeployment = (service: string): boolean => deploymentSpecOf(recorded[service]) !== undefined;
+  const losesAll = group.some(([, spec]) => hasNoDeployment(spec));
+  const removed = (losesAll ? own : pruned).filter(runsDeployment);
+  if (losesAll && isApply && !prune && removed.length > 0)
+    throw new InvalidInput(`the manifests of "${application}"`, [
+      {
+        path: 'Deployments',
+        value: 'none',
+        expected: `all manifests of the application, which has ${removed.join(', ')}. To remove what they lack, pass --prune. To release them as another application, pass --application`,
+      },
+    ]);
+  const stays = (service: string): boolean => group.some(([other]) => other === service);
+  const ended = (group.length > 0 ? own : pruned).filter((one) => !runsDeployment(one) && !stays(one));
+  return { removed, ended };
+}
+
+/** @throws {InvalidInput} if its name belongs to a service that runs as StatefulSets */
+function serviceWithoutDeployment({ ground }: ReleasesRequest, [service, spec]: Named): ReleasedService {
+  const recorded = ground.recorded[service];
+  if (recorded && applicationOf(recorded.spec) !== applicationOf(spec))
+    throw new InvalidInput(`service "${service}"`, [
+      {
+        path: 'from',
+        value: 'manifests without a Deployment',
+        expected: 'a name that no other service has. To replace that service, remove it first',
+      },
+    ]);
+  assertUsableNamespace(service, spec);
+  return {
+    service,
+    spec,
+    version: spec.from.bundle.slice(0, 12),
+    definition: routingDefinitionWithFqdns(service, spec, ground.domain),
+    isRecorded: recorded?.committed === undefined && isEqualJson(spec, recorded?.spec),
   };
 }
 
 function releasedService({ ground, options }: ReleasesRequest, [service, spec]: Named): ReleasedService {
   const recorded = ground.recorded[service];
   const request = buildChangeRequest(ground, { service, spec, options }, undefined);
-  assertUsableNamespace(service, spec, recorded?.spec);
+  const routed = recorded && isRouted(recorded) ? recorded : undefined;
+  assertUsableNamespace(service, spec, routed?.spec);
   assertServiceCanRun(request);
   return {
     service,
     spec,
     version: serviceVersionOf(servicePodSettingsOf(spec)),
     definition: routingDefinitionWithFqdns(service, spec, request.domain),
-    definedAs: recorded?.definition,
+    definedAs: routed?.definition,
     isRecorded: recorded?.committed === undefined && isEqualJson(spec, recorded?.spec),
   };
 }
@@ -216,9 +298,29 @@ function formerObjectsOf(recorded: RecordedService | undefined): ListedObject[] 
   return specs.flatMap(({ from }) => (from && from.application === undefined ? from.objects : []));
 }
 
+/** The services that a release records. Their strategies hold the settings of the whole application. */
+export const recordedServicesOf = ({
+  services,
+  withoutDeployment,
+}: ReleasePlan): readonly ReleasedService[] => (withoutDeployment ? [withoutDeployment] : services);
+
+/** The services whose Deployment a release deletes, or whose whole application it removes. */
+export const removedServicesOf = ({ request, ended = [] }: ReleasePlan): string[] => [
+  ...request.removed.map(({ service }) => service),
+  ...(request.bundle === undefined ? ended : []),
+];
+
+/** Why the border that has compared a release cannot carry it out. */
+export const olderBorderProblem = ({ zone, request }: ReleasePlan, live: LivePlan): string | undefined =>
+  request.namespace === live.namespace
+    ? undefined
+    : `the manifests have no Deployment, and the border of ${zone} has an image that needs one. Run "${zoneMigrationCommandLine(zone)}" first`;
+
 /** True if a release changes the zone's record or its routers, whatever the cluster holds. */
-export const changesRecord = ({ services, request }: ReleasePlan): boolean =>
+export const changesRecord = ({ services, request, withoutDeployment, ended }: ReleasePlan): boolean =>
   request.removed.length > 0 ||
+  ended !== undefined ||
+  withoutDeployment?.isRecorded === false ||
   services.some(
     ({ isRecorded, definition, definedAs }) => !isRecorded || !isEqualJson(definition, definedAs),
   );
@@ -233,6 +335,7 @@ export function planServiceRelease(
   ground: ZoneState,
   { service, spec, options, restart, together }: DesiredService,
 ): ServiceReleasePlan {
+  if (restart) assertHasDeployment(service, spec, 'a restart');
   const [services, isRollback] = [
     { ...together, [service]: spec },
     together !== undefined || options.rollback,

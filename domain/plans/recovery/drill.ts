@@ -205,6 +205,8 @@ function drillServices(
     scheduling_group: group,
     from,
   }: ServiceSpec): string | undefined => {
+    if (from?.hasNoDeployment)
+      return 'it has no Deployment to check; its objects are restored like all others';
     if (from?.usesAws && !isRestoredInIsolation(from))
       return "its pods could use the node's AWS credentials, or change DNS records or cloud resources";
     if (from && !from.application) return 'applying its manifests would undo the isolation of their objects';

@@ -31,6 +31,7 @@ import {
 } from '../../compat/stateful-set-manifests.ts';
 import { isReleased, planReleases, type ReleasePlan, type ReleasesRequest } from '../application/plan.ts';
 import { applicationOf } from '../../services/spec/deployment.ts';
+import { hasNoDeployment } from '../../applications/without-deployment.ts';
 
 export interface ServiceRemoval extends FormerObjects {
   readonly service: string;
@@ -187,6 +188,9 @@ export function planApply(request: ApplyRequest): ApplyPlan {
   return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
 }
 
+const hasServiceOf = (services: ServicesSpec, application: string | undefined): boolean =>
+  Object.values(services).some((spec) => applicationOf(spec) === application);
+
 /** The Deployments that `prune` removes. An application that was applied by itself is not part of a services file. */
 const leftDeployments = ({
   ground,
@@ -195,6 +199,7 @@ const leftDeployments = ({
 }: Pick<ApplyRequest, 'ground' | 'services' | 'only'>): string[] =>
   Object.entries(ground.recorded)
     .filter(([service, { spec }]) => applicationOf(spec) !== undefined && !Object.hasOwn(services, service))
+    .filter(([, { spec }]) => !hasNoDeployment(spec) || !hasServiceOf(services, applicationOf(spec)))
     .filter(([service, { spec }]) => only?.includes(service) ?? spec.from?.isInServicesFile)
     .map(([service]) => service)
     .toSorted();

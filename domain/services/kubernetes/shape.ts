@@ -151,11 +151,13 @@ export const serviceContainersOf = ({
   from,
   containers,
 }: ServiceSpec): readonly Pick<Container, 'name' | 'image' | 'port'>[] =>
+  from?.members?.flatMap((one) => one.containers ?? []) ??
   from?.template.spec.containers.map(({ name, image, ports }) => ({
     name,
     image,
     port: ports?.[0]?.containerPort,
-  })) ?? containers;
+  })) ??
+  containers;
 
 const containerSettingsOf = ({
   name,

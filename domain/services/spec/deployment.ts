@@ -57,6 +57,16 @@ export const containersOf = ({ containers, initContainers = [] }: PodSpec): PodS
   ...initContainers,
 ];
 
+const memberSchema = z.object({
+  apiVersion: z.string(),
+  kind: z.string(),
+  name: z.string(),
+  namespace: z.string(),
+  /** Set for a workload. */
+  containers: z.array(z.object({ name: z.string(), image: z.string() })).optional(),
+});
+export type ApplicationMember = z.output<typeof memberSchema>;
+
 export const serviceDeploymentSchema = serviceObjectsSchema.extend({
   name: z.string(),
   template: podTemplateSchema.loose(),
@@ -80,6 +90,10 @@ export const serviceDeploymentSchema = serviceObjectsSchema.extend({
   usesAws: z.literal(true).optional(),
   /** Set in a drill, which runs the objects of the backup instead of applying the bundle. */
   isRestored: z.literal(true).optional(),
+  /** Set if the service stands for an application without a Deployment. `template` is then a placeholder. */
+  hasNoDeployment: z.literal(true).optional(),
+  /** With `hasNoDeployment`: the main objects, which identify the application and are shown for it. */
+  members: z.array(memberSchema).optional(),
 });
 export type ServiceDeployment = z.output<typeof serviceDeploymentSchema>;
 

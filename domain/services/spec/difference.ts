@@ -25,7 +25,8 @@ function compared({ from, ...spec }: ServiceSpec): Fields {
   const objects = from?.objects.filter(({ role }) => role !== 'copy') ?? [];
   return {
     ...spec,
-    ...(from && { template: from.template }),
+    ...(from && !from.hasNoDeployment && { template: from.template }),
+    ...Object.fromEntries((from?.members ?? []).map((one) => [`${one.kind} ${one.name}`, one.containers])),
     ...(from?.application && { manifests: from.bundle.slice(0, 12) }),
     ...Object.fromEntries(objects.map(({ kind, name, digest }) => [`${kind} ${name}`, digest])),
   };

@@ -68,7 +68,21 @@ const IN_MANIFESTS = {
   oauth2_clients: 'a Secret',
 } as const;
 
+/** The keys that need the pods of a Deployment. */
+const keysForDeployments = ({ strategy, ...spec }: ServiceSpec): string[][] => [
+  ...(['public_endpoints', 'monitoring_endpoints', 'router'] as const).flatMap((key) =>
+    [spec[key] ?? []].flat().length > 0 ? [[key]] : [],
+  ),
+  ...Object.keys(strategy ?? {})
+    .filter((key) => !['soak_seconds', 'on_failure', 'post_upgrade_hooks'].includes(key))
+    .map((key) => ['strategy', key]),
+];
+
 const deploymentErrors = (spec: ServiceSpec): CrossFieldError[] => [
+  ...(spec.from?.hasNoDeployment ? keysForDeployments(spec) : []).map((path) => ({
+    path,
+    message: 'no value: the manifests have no Deployment',
+  })),
   ...Object.entries(IN_MANIFESTS)
     .filter(([key]) => [spec[key as keyof typeof IN_MANIFESTS] ?? []].flat().length > 0)
     .map(([key, instead]) => ({

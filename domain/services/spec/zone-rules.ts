@@ -17,6 +17,8 @@ export interface ZoneRules {
 
 /** @throws {InvalidInput} naming everything that the zone does not allow, and the setting that would allow it */
 export function assertZoneAllows(service: string, spec: ServiceSpec, rules: ZoneRules): void {
+  // The border checks the pods of all other workloads.
+  if (spec.from?.hasNoDeployment) return;
   const issues = spec.from ? manifestIssues(spec.from, rules) : containerIssues(service, spec, rules);
   if (issues.length > 0) throw new InvalidInput(`service "${service}"`, issues);
 }

@@ -2,6 +2,7 @@
 import { committedVersionOf, hasUnfinishedRoll } from './committed.ts';
 import { formatServiceInstanceRange } from './instances.ts';
 import type { Generation, RecordedService } from './record.ts';
+import { hasNoDeployment } from '../../applications/without-deployment.ts';
 
 /** The traces of a change that has not ended, as a border sees them. Borders of 0.4.0 and earlier report none. */
 export interface ChangeTraces {
@@ -40,7 +41,8 @@ export function serviceLeftovers(
     ...(isRolling ? [unfinishedRollText(service, recorded)] : []),
     ...TRACES.flatMap(([trace, text]) => (found?.[trace] ? text : [])),
   ];
-  if (left.length === 0 || recorded.generations.length === 0) return undefined;
+  if (left.length === 0 || (recorded.generations.length === 0 && !hasNoDeployment(stored.spec)))
+    return undefined;
   // Without an unfinished roll, a rollback would go to the revision before the committed one.
   const verb = recorded.committed === null ? 'rm' : isRolling ? 'rollback' : 'restart';
   return { service, left, command: `zonewright service ${verb} ${zone} ${service}` };

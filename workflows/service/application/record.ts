@@ -1,5 +1,5 @@
 /** Keeps the zone's `services.json` up to date during a release. All services of the application change in one write. */
-import type { ReleasePlan } from '../../../domain/plans/application/plan.ts';
+import { recordedServicesOf, type ReleasePlan } from '../../../domain/plans/application/plan.ts';
 import type { LivePlan } from '../../../domain/applications/release.ts';
 import { WHOLE_DEPLOYMENT } from '../../../domain/discovery/deployment-pods.ts';
 import { committedVersionOf } from '../../../domain/services/state/committed.ts';
@@ -35,13 +35,13 @@ export class ReleaseRecorder {
     this.#recorder = createServicesRecorder(operation, place, recorded);
     this.#plan = plan;
     this.#recorded = recorded;
-    this.#entries = plan.services.map(({ service, spec, version, definition }, at) => [
+    this.#entries = recordedServicesOf(plan).map(({ service, spec, version, definition }, at) => [
       service,
       {
         spec,
         version,
         definition: { ...definition, publicNames: [...definition.publicNames] },
-        generations: [podsOf(version, live.deployments[at]?.count ?? 0)],
+        generations: plan.withoutDeployment ? [] : [podsOf(version, live.deployments[at]?.count ?? 0)],
       },
     ]);
     operation.afterFailure(async ({ kept, stuck }) => {
@@ -66,6 +66,8 @@ export class ReleaseRecorder {
           ...entry,
           ...former,
           generations: before?.generations ?? entry.generations,
+          // The routers keep the definition of a Deployment that goes until the commit.
+          ...(this.#plan.withoutDeployment && before && { definition: before.definition }),
           committed,
           formerBundle: committed?.spec.from?.bundle,
         },
@@ -88,7 +90,10 @@ export class ReleaseRecorder {
           ]
         : [];
     });
-    const removed = this.#plan.request.removed.map(({ service }) => [service, null] as const);
+    const { request, ended = [] } = this.#plan;
+    const removed = [...request.removed.map(({ service }) => service), ...ended]
+      .filter((name) => !this.#entries.some(([service]) => service === name))
+      .map((service) => [service, null] as const);
     await this.#recorder.revise(Object.fromEntries([...this.#entries, ...removed]));
     if (superseded.length > 0) await this.#recorder.note(Object.fromEntries(superseded));
   }

@@ -8,7 +8,12 @@
  * 5. Commit point: delete what the manifests no longer have, and record the revision of each service.
  */
 import { ApplicationFailure } from '@temporalio/workflow';
-import { changesRecord, type ReleasePlan } from '../../../domain/plans/application/plan.ts';
+import {
+  changesRecord,
+  olderBorderProblem,
+  recordedServicesOf,
+  type ReleasePlan,
+} from '../../../domain/plans/application/plan.ts';
 import {
   changesCluster,
   RELEASES_APPLICATIONS,
@@ -33,6 +38,7 @@ import { DeploymentRollout } from './rollout.ts';
 import { releaseWaitOptions } from './waits.ts';
 import { requestForBorder } from '../../../domain/plans/application/batches.ts';
 import type { CheckResult } from '../../../domain/services/health/check-results.ts';
+import { runningText } from '../../../domain/applications/without-deployment.ts';
 
 export interface ServiceResult {
   /** `rolled` if its pods were replaced or started. */
@@ -54,7 +60,7 @@ export async function compareWithCluster(operation: Operation, plan: ReleasePlan
       `Cannot release ${application}: the operation has not locked it; review the plan again`,
       'Conflict',
     );
-  const { service = '' } = deployments[0] ?? removed[0] ?? {};
+  const { service = application } = deployments[0] ?? removed[0] ?? {};
   const { known } = await operation.read['service.look']({ service }, `describing ${service}`, zone);
   if (!known?.includes(RELEASES_APPLICATIONS))
     throw ApplicationFailure.nonRetryable(
@@ -80,6 +86,9 @@ export async function compareWithCluster(operation: Operation, plan: ReleasePlan
       giveUpMs: 10 * MINUTE,
     },
   );
+  const problem = olderBorderProblem(plan, live);
+  if (problem !== undefined)
+    throw ApplicationFailure.nonRetryable(`Cannot release ${application}: ${problem}`, 'Conflict');
   if (live.refusals.length === 0) return live;
   const reasons = live.refusals.map(({ label, reason }) => `${label}: ${reason}`).join('; ');
   throw ApplicationFailure.nonRetryable(
@@ -96,7 +105,7 @@ export async function withRelease(
   bucket: string,
   rollOut: (rollout: DeploymentRollout) => Promise<CheckResult[]>,
 ): Promise<ReleaseResult> {
-  const { zone, request, services, options } = plan;
+  const [{ zone, request, options }, services] = [plan, recordedServicesOf(plan)];
   if (!changesCluster(live) && !changesRecord(plan))
     return { services: resultOf(plan, live, {}), checks: [] };
   const release: Release = {
@@ -110,6 +119,7 @@ export async function withRelease(
     ...services.map(({ service }) => service),
     ...request.removed.map(({ service }) => service),
     ...plan.superseded,
+    ...(plan.ended ?? []),
   ];
   const recorded = await readRecordedServices(operation, { bucket, zone }, names);
   const recorder = new ReleaseRecorder(operation, { bucket, zone }, plan, live, recorded);
@@ -167,9 +177,12 @@ async function possibleNewNodes(
 }
 
 function releaseStep(
-  { zone, request: { application, deployments } }: ReleasePlan,
+  { zone, request: { application, deployments, namespace } }: ReleasePlan,
   live: LivePlan,
 ): PlannedStep {
+  // The step creates the namespace of each entry, and undoes only the entries with a hash.
+  const names =
+    namespace === undefined ? deployments : [{ service: application, name: application, namespace }];
   const hashes = new Map(
     live.deployments.filter(startsNewPods).map(({ service, hash }) => [service, { hash }]),
   );
@@ -180,11 +193,11 @@ function releaseStep(
     summary: `opening the release of ${application}`,
     plan: {
       application,
-      deployments: deployments.map(({ service, name, namespace }) => ({
-        service,
-        name,
-        namespace,
-        ...hashes.get(service),
+      deployments: names.map((one) => ({
+        service: one.service,
+        name: one.name,
+        namespace: one.namespace,
+        ...hashes.get(one.service),
       })),
     },
   };
@@ -236,11 +249,17 @@ async function stopNumberedInstances(
 }
 
 function resultOf(
-  { services }: ReleasePlan,
+  { services, withoutDeployment }: ReleasePlan,
   live: LivePlan,
   cut: DeploymentRollout['traffic']['cut'],
 ): ServiceResult[] {
   const changesObjects = live.changes.length + live.deletions.length > 0 || live.isUnfinished;
+  if (withoutDeployment) {
+    const { service, spec, version, isRecorded } = withoutDeployment;
+    const instances = runningText(service, { spec, generations: [] });
+    const kind = isRecorded && !changesObjects ? 'unchanged' : 'adjusted';
+    return [{ kind, result: { service, version, instances, stopped: '', cut: [] } }];
+  }
   return services.map(({ service, version, isRecorded }, at) => {
     const change = live.deployments[at] as LivePlan['deployments'][number];
     const isRolled = startsNewPods(change);
