@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { Etcd3 } from 'etcd3';
 import type { RouterHttps } from '../../domain/discovery/haproxy-http.ts';
 import {
+  asFile,
   renderIngressLookups,
   type IngressLookups,
   type RouterIngress,
@@ -31,6 +32,7 @@ export class IngressFiles {
   /** The certificate files that HAProxy has refused. */
   readonly #refused = new Set<string>();
   #list: string | undefined;
+  #certifiedHosts: string | undefined;
   #hasChanged = false;
   /** The revision of the table in the current etcd, if that has one. */
   revision: number | undefined;
@@ -76,7 +78,11 @@ export class IngressFiles {
         ([host, file]) => !this.#refused.has(file) && !(host.startsWith('*') && zone?.hosts.includes(host)),
       ),
     );
-    if (own.size === 0) return { https: zone, ingress: this.#routing };
+    const certified = [...(zone?.hosts ?? []), ...own.keys()];
+    this.#certifiedHosts =
+      this.#routing && certified.length > 0 ? this.#save('certified', asFile(certified)) : undefined;
+    const ingress = this.#routing && { ...this.#routing, certifiedHosts: this.#certifiedHosts };
+    if (own.size === 0) return { https: zone, ingress };
     const zoneLines = zone?.hosts.length ? readFileSync(zone.list, 'utf8').split('\n').filter(Boolean) : [];
     const lines = [
       ...zoneLines.filter((line) => !own.has(line.split(' ')[1] ?? '')),
@@ -84,7 +90,7 @@ export class IngressFiles {
     ];
     this.#list = this.#save('certificates', `${lines.join('\n')}\n`);
     const https = zone ?? { port: this.#options.httpsPort ?? 443, hosts: [], digest: '', hstsSeconds: 0 };
-    return { https: { ...https, list: this.#list, hasIngressCertificates: true }, ingress: this.#routing };
+    return { https: { ...https, list: this.#list, hasIngressCertificates: true }, ingress };
   }
 
   /** Leaves out the certificates that HAProxy's error names. Returns whether there were any. */
@@ -103,6 +109,7 @@ export class IngressFiles {
     const { folder } = this.#options;
     const used = new Set([
       this.#list,
+      this.#certifiedHosts,
       ...Object.values(this.#routing?.files ?? {}),
       ...this.#certificates.values(),
     ]);

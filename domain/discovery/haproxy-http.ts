@@ -2,6 +2,7 @@
 import { STRIP_IDENTITY_HEADERS, signInRules, type RouterSignIn } from './haproxy-sign-in.ts';
 import type { NamedServiceRoute } from './values.ts';
 import { ingressRules, type RouterIngress } from './haproxy-ingress.ts';
+import { IS_ACME_CHALLENGE } from './haproxy-ingress-policy.ts';
 
 /** A router's settings in a zone with HTTPS. */
 export interface RouterHttps {
@@ -25,20 +26,25 @@ export interface RouterHttps {
 /** The body of the router's own 404 response. */
 export const NO_SUCH_SERVICE = 'no such service';
 
+/**
+ * The headers from which applications learn the client's address and the URL that it asked for, and `Proxy`, which CGI turns
+ * into HTTP_PROXY. A dot matches any separator, because CGI-style servers read "_" and others as "-".
+ */
+const FORWARDING_HEADERS = [
+  '(x.)?(original.)?forwarded(.(for|by|host|server|port|proto|protocol|scheme|ssl|prefix|path|uri))?',
+  '(x.)?(real|client|cluster.client).ip',
+  'x.(url.)?scheme',
+  'front.end.https',
+  'proxy',
+];
+
 /** Replaces the forwarding headers that a client sent, so that services can trust them. */
 export const FORWARDING_HEADER_RULES = [
-  'http-request del-header X-Forwarded-For',
-  'http-request del-header Forwarded',
+  `http-request del-header ^(${FORWARDING_HEADERS.join('|')})$ -m reg`,
   STRIP_IDENTITY_HEADERS,
   'http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]',
   'option forwardfor',
 ];
-
-/**
- * The path of an ACME HTTP-01 challenge. The response is the token plus the account key's thumbprint (RFC 8555, section
- * 8.3), so any router can answer for an order that another border placed.
- */
-const CHALLENGE = String.raw`^/\.well-known/acme-challenge/[A-Za-z0-9_-]+$`;
 
 const bindTls = (
   bind: string,
@@ -56,7 +62,11 @@ const bindTls = (
 const hostMatcher = (host: string): string =>
   host.startsWith('*.') ? `-m reg ^[^.]+${host.slice(1).replaceAll('.', '[.]')}$` : `-m str ${host}`;
 
-/** An Ingress decides itself whether it redirects, and can answer its own challenges, as cert-manager does. */
+/**
+ * The response to a challenge is its token plus the account key's thumbprint (RFC 8555, section 8.3), so any router can answer
+ * for an order that another border placed. An Ingress decides itself whether it redirects, and can answer its own challenges,
+ * as cert-manager does.
+ */
 const httpsRules = (
   { hosts, thumbprint, hstsSeconds }: RouterHttps,
   ingress: RouterIngress | undefined,
@@ -64,14 +74,14 @@ const httpsRules = (
   ...(thumbprint === undefined
     ? []
     : [
-        `http-request return status 200 content-type text/plain lf-string "%[path,field(4,/)].${thumbprint}" if { path -m reg ${CHALLENGE} }${ingress ? ` !{ path,hex -m str -f ${ingress.files.challenges} }` : ''}`,
+        `http-request return status 200 content-type text/plain lf-string "%[path,field(4,/)].${thumbprint}" if ${IS_ACME_CHALLENGE}${ingress ? ` !{ path,hex -m str -f ${ingress.files.challenges} }` : ''}`,
       ]),
   // A name that has no certificate yet is still served over HTTP.
   ...hosts
     .filter((host) => host.startsWith('*') || !ingress?.hosts.has(host))
     .map(
       (host) =>
-        `http-request redirect prefix https://%[var(txn.host)] code 308 if !{ ssl_fc } { var(txn.host) ${hostMatcher(host)} }${ingress ? ' !{ var(txn.site) -m found }' : ''}`,
+        `http-request redirect prefix https://%[var(txn.host)] code 308 if !{ ssl_fc } { var(txn.host) ${hostMatcher(host)} }${ingress ? ' !{ var(txn.site) -m found }' : ''} !${IS_ACME_CHALLENGE}`,
     ),
   ...(hstsSeconds === 0
     ? []
@@ -127,7 +137,6 @@ export function httpFrontendLines(
     ...(https === undefined ? [] : bindTls(bind, https)),
     'option httplog',
     ...FORWARDING_HEADER_RULES,
-    'http-request del-header X-Forwarded-Prefix',
     // `Shop.Example.com.:80` is `shop.example.com`.
     'http-request set-var(txn.host) req.hdr(host),field(1,:),lower,rtrim(.)',
     ...(ofIngresses?.byHost ?? []),

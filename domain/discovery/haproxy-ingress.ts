@@ -2,33 +2,27 @@
  * HAProxy's configuration for Ingresses. Hosts and paths are in lookup files, and the paths in hexadecimal, so that none
  * of their characters means anything to HAProxy. A lookup takes the same time for any number of Ingresses.
  */
+import { hex, IS_CERTIFIED_VARIABLE } from './haproxy-ingress-policy.ts';
 import { ingressBackendName } from './haproxy-servers.ts';
-import {
-  ANY_HOST,
-  wildcardOf,
-  type IngressPolicy,
-  type IngressRoute,
-  type IngressTable,
-} from './ingress-table.ts';
+import { ANY_HOST, wildcardOf, type IngressRoute, type IngressTable } from './ingress-table.ts';
 
-export type IngressLookups = Readonly<Record<'hosts' | 'exactPaths' | 'prefixes' | 'challenges', string>>;
+export type IngressLookups = Readonly<
+  Record<'hosts' | 'exactPaths' | 'prefixes' | 'challenges' | 'caselessHosts', string>
+>;
 
 export interface RouterIngress extends Pick<IngressTable, 'backends'> {
   /** The paths of the lookup files. Each path changes with the file's content, which triggers a reload. */
   readonly files: IngressLookups;
   /** The hosts in the lookup files. */
   readonly hosts: ReadonlySet<string>;
+  /** The path of a file with the hosts for which this router has a certificate. Absent if there are none. */
+  readonly certifiedHosts?: string | undefined;
 }
 
 /** In the place of a backend, for the routes of an Ingress that is not served. */
 const CLOSED = '-';
 
-const hex = (text: string): string =>
-  Array.from(new TextEncoder().encode(text), (byte) => byte.toString(16).padStart(2, '0'))
-    .join('')
-    .toUpperCase();
-
-const asFile = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
+export const asFile = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
 
 /** Returns the contents of the lookup files, and the hosts in them. */
 export function renderIngressLookups(table: IngressTable): {
@@ -37,8 +31,9 @@ export function renderIngressLookups(table: IngressTable): {
 } {
   const byHost = routesByHost(table);
   const routes = [...byHost].flatMap(([host, all]) => all.map((one) => ({ ...one, host })));
+  const caseless = new Set(routes.flatMap(({ host, ignoresCase }) => (ignoresCase ? host : [])));
   const line = ({ host, path, backend }: IngressRoute): string =>
-    `${hex(host + path)} ${backend !== undefined && table.backends.has(backend) ? ingressBackendName(backend) : CLOSED}`;
+    `${hex(host + (caseless.has(host) ? path.replaceAll(/[A-Z]/g, (one) => one.toLowerCase()) : path))} ${backend !== undefined && table.backends.has(backend) ? ingressBackendName(backend) : CLOSED}`;
   const challenges = routes.filter(({ path }) => path.startsWith('/.well-known/acme-challenge/'));
   const texts = {
     hosts: asFile([...byHost.keys()].filter((host) => host !== ANY_HOST).map((host) => `${host} ${host}`)),
@@ -51,6 +46,7 @@ export function renderIngressLookups(table: IngressTable): {
         .map(line),
     ),
     challenges: asFile(challenges.map(({ path }) => hex(path.replace(/\/$/, '')))),
+    caselessHosts: asFile([...caseless]),
   };
   return { texts, hosts: new Set(byHost.keys()) };
 }
@@ -95,6 +91,7 @@ const CLAIM = `http-request set-var(txn.service) str(${CLOSED}) if ${IS_INGRESS}
 export function ingressRules({
   files,
   hosts,
+  certifiedHosts,
 }: RouterIngress): Record<'byHost' | 'byWildcard' | 'byAnyHost' | 'byPath' | 'backend', string[]> {
   const hasNoRoute = `${IS_INGRESS} !{ var(txn.route) -m found }`;
   const answer = (status: number, text: string): string =>
@@ -116,6 +113,7 @@ export function ingressRules({
       `http-request set-var(txn.decoded) path,url_dec,regsub(//+,/,g) if ${IS_INGRESS} !{ path -m sub %00 }`,
       `${answer(400, 'invalid path')} if ${IS_INGRESS} !{ var(txn.decoded) -m beg / }`,
       String.raw`${answer(400, 'invalid path')} if { var(txn.decoded) -m reg '[/\\][.][.]?([/\\;]|$)' }`,
+      `http-request set-var(txn.decoded) var(txn.decoded),lower if { var(txn.site) -m str -f ${files.caselessHosts} }`,
       `http-request set-var(txn.route) var(txn.site),concat(,txn.decoded),hex,map_str(${files.exactPaths})`,
       `http-request set-var(txn.route) var(txn.site),concat(,txn.decoded,/),hex,map_beg(${files.prefixes}) if ${hasNoRoute}`,
       `${answer(404, 'no such route')} if ${hasNoRoute} || { var(txn.route) -m str -- ${CLOSED} }`,
@@ -123,27 +121,13 @@ export function ingressRules({
       `http-request set-header X-Real-IP %[src] if ${IS_INGRESS}`,
       `http-request set-header X-Forwarded-Host %[req.hdr(host)] if ${IS_INGRESS}`,
       `http-request set-header X-Forwarded-Port %[dst_port] if ${IS_INGRESS}`,
+      `http-request set-header X-Forwarded-Scheme %[ssl_fc,iif(https,http)] if ${IS_INGRESS}`,
+      `http-request set-header X-Scheme %[ssl_fc,iif(https,http)] if ${IS_INGRESS}`,
+      ...(certifiedHosts === undefined ? [] : ['', ',regsub(^[^.]+,*)']).map(
+        (asWildcard) =>
+          `http-request set-var(${IS_CERTIFIED_VARIABLE}) bool(true) if !{ ssl_fc } { var(txn.host)${asWildcard} -m str -f ${certifiedHosts} }`,
+      ),
     ],
     backend: [`use_backend %[var(txn.route)] if ${IS_INGRESS}`],
   };
-}
-
-/** The rules of a backend that answer a request before it reaches a pod. */
-export function ingressPolicyRules({
-  allowedSources,
-  deniedSources = [],
-  redirectsToHttps,
-  maxBodyBytes,
-}: IngressPolicy): string[] {
-  return [
-    ...deniedSources.map((range) => `http-request deny if { src ${range} }`),
-    ...(allowedSources ?? []).map((range) => `acl allowed src ${range}`),
-    ...(allowedSources ? [`http-request deny${allowedSources.length > 0 ? ' unless allowed' : ''}`] : []),
-    ...(redirectsToHttps
-      ? ['http-request redirect prefix https://%[var(txn.host)] code 308 unless { ssl_fc }']
-      : []),
-    ...(maxBodyBytes
-      ? [`http-request deny deny_status 413 if { req.hdr_val(content-length) gt ${maxBodyBytes} }`]
-      : []),
-  ];
 }

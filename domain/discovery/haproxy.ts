@@ -4,13 +4,13 @@ import {
   SERVER_CHECK_OPTIONS,
   UPGRADES_TABLE,
   withoutHaproxyServerLines,
-  ingressBackendName,
   upgradesKeySuffix,
 } from './haproxy-servers.ts';
 import { haproxySignInSections } from './haproxy-sign-in.ts';
 import { routeWeights } from './layout.ts';
 import type { NamedServiceRoute, ServiceRoute, ServiceRoutes } from './values.ts';
-import { type RouterIngress, ingressPolicyRules } from './haproxy-ingress.ts';
+import type { RouterIngress } from './haproxy-ingress.ts';
+import { ingressPolicyRules, withStandbyApart } from './haproxy-ingress-policy.ts';
 import { ingressServerLister, type IngressServer } from './ingress-servers.ts';
 import type { IngressBackend } from './ingress-table.ts';
 
@@ -56,8 +56,8 @@ export function renderHaproxy(services: ServiceRoutes, settings: RouterSettings)
     ...named.flatMap(([name, view]) => portFrontend(name, view, settings)),
     ...haproxySignInSections(named, https?.signIn).map(([head, lines]) => section(head, lines)),
     ...named.map(([name, view]) => backend(name, view, settings)),
-    ...[...(ingress?.backends ?? [])].map(([id, one]) =>
-      ingressBackend(ingressBackendName(id), one, serversOf(one)),
+    ...[...(ingress?.backends ?? [])].flatMap(([id, one]) =>
+      withStandbyApart(id, one, serversOf(one)).map(([name, servers]) => ingressBackend(name, one, servers)),
     ),
   ].join('\n');
   return withDigest(body);

@@ -26,9 +26,50 @@ export const endpointSchema = ipAndPortSchema.refine((text) => {
   return ipSchema.safeParse(ip).success && portSchema.safeParse(Number(port)).success;
 });
 
+/** A path as it is sent, without the characters that mean something in a cookie or in a replacement text. */
+export const URL_PATH = /^\/([\w./~:@+=,-]|%[\dA-Fa-f]{2})*$/;
+const headerValueSchema = z.string().regex(/^[ -~]+$/);
+
+/** A router must not serve a route without these. */
+const featuresSchema = z.strictObject({
+  rewrite: z
+    .strictObject({
+      /** Takes the place of the whole path, or of its first `segments`. */
+      to: z.string().regex(URL_PATH),
+      segments: z.int().min(0).optional(),
+      forwardedPrefix: headerValueSchema.optional(),
+    })
+    .optional(),
+  cors: z
+    .strictObject({
+      /** In lower case. `https://*.example.com` matches one label. Absent if every origin is allowed. */
+      origins: z.array(headerValueSchema).optional(),
+      methods: headerValueSchema,
+      headers: headerValueSchema,
+      exposedHeaders: headerValueSchema.optional(),
+      allowsCredentials: z.boolean(),
+      maxAgeSeconds: z.int().min(0),
+    })
+    .optional(),
+  /** The cookie that keeps a client with one pod. */
+  affinity: z
+    .strictObject({
+      name: headerValueSchema,
+      path: headerValueSchema.optional(),
+      domain: headerValueSchema.optional(),
+      sameSite: headerValueSchema.optional(),
+      maxAgeSeconds: z.int().min(0).optional(),
+      isAlwaysSecure: z.literal(true).optional(),
+    })
+    .optional(),
+});
+
 /** What the annotations of an Ingress ask for. */
 const policySchema = z.object({
+  ...featuresSchema.shape,
   redirectsToHttps: z.literal(true).optional(),
+  /** Without this, a host that cannot be redirected for lack of a certificate refuses HTTP. */
+  fallsBackToHttp: z.literal(true).optional(),
   connectSeconds: z.int().min(1).optional(),
   responseSeconds: z.int().min(1).optional(),
   maxBodyBytes: z.int().min(1).optional(),
@@ -60,11 +101,39 @@ const backendSchema = z.object({
 });
 export type IngressBackend = z.output<typeof backendSchema>;
 
+/** False if routers of 0.6.0 can serve it. */
+export const needsNewRouter = ({ rewrite, cors, affinity }: IngressPolicy): boolean =>
+  [rewrite, cors, affinity].some(Boolean);
+
+/**
+ * Routers of 0.6.0 ignore the fields that they do not know. A backend that needs a newer router is therefore stored without
+ * `policy`. They cannot read it, and answer its routes with 404.
+ */
+const storedBackendSchema = z.union([
+  backendSchema,
+  backendSchema
+    .omit({ policy: true })
+    .extend({ basicPolicy: policySchema, features: featuresSchema })
+    .transform(({ basicPolicy, features, ...rest }) => ({
+      ...rest,
+      policy: { ...basicPolicy, ...features },
+    })),
+]);
+
+function storedBackendOf(backend: IngressBackend): object {
+  const { rewrite, cors, affinity, ...basicPolicy } = backend.policy;
+  return needsNewRouter(backend.policy)
+    ? { ...backend, policy: undefined, basicPolicy, features: { rewrite, cors, affinity } }
+    : backend;
+}
+
 const routeSchema = z.object({
   host: hostSchema,
   match: z.enum(['exact', 'prefix', 'default']),
   /** Decoded. A prefix ends with a slash. */
   path: z.string(),
+  /** Set if ingress-nginx would read the path as a regular expression. All paths of the host then match in either case. */
+  ignoresCase: z.literal(true).optional(),
   /** Absent if the Ingress is not served. The route then keeps its requests from the host's other routes. */
   backend: z.string().regex(BACKEND_ID).optional(),
 });
@@ -98,7 +167,7 @@ export function parseIngressTable(entries: readonly EtcdEntry[]): IngressTable {
     backends: parseEtcdEntries(
       below(INGRESS_BACKENDS_PREFIX),
       INGRESS_BACKENDS_PREFIX,
-      backendSchema,
+      storedBackendSchema,
       [],
       BACKEND_ID,
     ),
@@ -110,7 +179,10 @@ export const ingressTableEtcdEntries = ({
   ingresses,
   backends,
 }: IngressTable): [key: string, value: string][] => [
-  ...[...backends].map(([id, one]): [string, string] => [INGRESS_BACKENDS_PREFIX + id, JSON.stringify(one)]),
+  ...[...backends].map(([id, one]): [string, string] => [
+    INGRESS_BACKENDS_PREFIX + id,
+    JSON.stringify(storedBackendOf(one)),
+  ]),
   ...[...ingresses].map(([id, one]): [string, string] => [INGRESS_ROUTES_PREFIX + id, JSON.stringify(one)]),
 ];
 

@@ -3,16 +3,18 @@ import {
   ANY_HOST,
   wildcardOf,
   type IngressEntry,
+  type IngressPolicy,
   type IngressRoute,
   type IngressTable,
 } from '../discovery/ingress-table.ts';
 import { INGRESS_CLASS, INGRESS_CONTROLLER, type IngressSettings } from '../machines/ingress.ts';
 import { printable } from '../text/printable.ts';
 import { truncate } from '../text/truncate.ts';
-import { CLASS_ANNOTATION, readAnnotations } from './annotations.ts';
+import { CLASS_ANNOTATION, readAnnotations, type AnnotatedPolicy } from './annotations.ts';
 import { BackendResolver, type Definitions } from './backends.ts';
 import { HostClaims, hostsOf, hostText } from './hosts.ts';
 import { namespacedName, type Ingress, type IngressObjects, type WrittenBackend } from './objects.ts';
+import { cookiePathOf, readPath, type PathSettings, type ReadPath } from './paths.ts';
 
 /** The certificate in a Secret, or what is wrong with it. */
 export type SecretCertificate = { readonly digest: string } | { readonly problem: string };
@@ -27,7 +29,7 @@ export interface IngressSources {
   readonly certificateIn?: (secret: string) => SecretCertificate | undefined;
 }
 
-const classOf = ({ spec, metadata }: Ingress): string | undefined =>
+export const classOf = ({ spec, metadata }: Ingress): string | undefined =>
   spec.ingressClassName || metadata.annotations[CLASS_ANNOTATION] || undefined;
 
 /** The Ingresses of the classes that the routers serve. */
@@ -101,33 +103,37 @@ export function buildIngressTable(sources: IngressSources): IngressTable {
 const seniorityOf = ({ metadata }: Ingress): string =>
   `${metadata.creationTimestamp ?? 'planned'} ${namespacedName(metadata)}`;
 
+/** `refusals` says what in its annotations and paths keeps an Ingress from being served. */
+export function readIngress(ingress: Ingress): {
+  readonly policy: AnnotatedPolicy;
+  readonly refusals: string[];
+} {
+  const { policy, problems } = readAnnotations(ingress.metadata.annotations);
+  const routes = writtenRoutes(ingress, hostsOf(ingress), policy.paths ?? {});
+  return { policy, refusals: [...problems, ...new Set(routes.flatMap(({ problem }) => problem ?? []))] };
+}
+
 function entryOf(
   ingress: Ingress,
   claims: HostClaims,
   resolver: BackendResolver,
   sources: IngressSources,
 ): IngressEntry {
-  const { namespace, name, annotations } = ingress.metadata;
-  const { policy: annotated, problems: refusals } = readAnnotations(annotations);
-  // ingress-nginx redirects by default, and charts for that class rely on it.
-  const { redirectsTlsHosts = classOf(ingress) === 'nginx', ...policy } = annotated;
+  const { namespace, name } = ingress.metadata;
+  const { policy, refusals } = readIngress(ingress);
   const problems = refusals.map((reason) => `not served: ${reason}`);
   const hosts = hostsOf(ingress).filter((host) => {
     const reason = claims.claim(host, namespace);
     if (reason !== undefined) problems.push(`${printable(hostText(host))} is not served: ${reason}`);
     return reason === undefined;
   });
-  const routes = writtenRoutes(ingress, hosts).map(({ written, ...route }): IngressRoute => {
+  const routes = writtenRoutes(ingress, hosts, policy.paths ?? {}).map((one): IngressRoute => {
+    const route = { host: one.host, match: one.match, path: one.path };
     if (refusals.length > 0) return route;
-    const redirects = redirectsTlsHosts && tlsOf(ingress, route.host) !== undefined;
-    const backend = resolver.resolve(
-      namespace,
-      written,
-      redirects ? { ...policy, redirectsToHttps: true } : policy,
-    );
+    const backend = resolver.resolve(namespace, one.written, policyOf(ingress, policy, one));
     const { problem } = resolver.backends.get(backend) ?? {};
     if (problem !== undefined) problems.push(`${routeText(route)} answers 503: ${problem}`);
-    return { ...route, backend };
+    return { ...route, ...(one.ignoresCase && { ignoresCase: true }), backend };
   });
   const certificates = hosts.flatMap((host) =>
     refusals.length > 0 ? [] : certificateOf(ingress, host, sources, problems),
@@ -147,14 +153,13 @@ function entryOf(
   };
 }
 
-function writtenRoutes(
-  { spec }: Ingress,
-  hosts: readonly string[],
-): (IngressRoute & { readonly written: WrittenBackend })[] {
+type WrittenRoute = ReadPath & { readonly host: string; readonly written: WrittenBackend };
+
+function writtenRoutes({ spec }: Ingress, hosts: readonly string[], settings: PathSettings): WrittenRoute[] {
   const paths = spec.rules.flatMap(({ host, http }) =>
     (http?.paths ?? []).map(({ path, pathType, backend }) => ({
       host: host || ANY_HOST,
-      ...matchOf(path, pathType),
+      ...readPath(path, pathType, settings),
       written: backend,
     })),
   );
@@ -171,20 +176,21 @@ function writtenRoutes(
   return [...paths.filter(({ host }) => hosts.includes(host)), ...defaults];
 }
 
-/** `ImplementationSpecific` is a prefix, which can end with `/*` as for the load balancers of AWS and Google. */
-function matchOf(written: string, pathType: string): Pick<IngressRoute, 'match' | 'path'> {
-  const path = decoded(pathType === 'ImplementationSpecific' ? written.replace(/\/\*$/, '/') : written);
-  return pathType === 'Exact'
-    ? { match: 'exact', path }
-    : { match: 'prefix', path: `/${path}/`.replaceAll(/\/+/g, '/') };
-}
-
-function decoded(path: string): string {
-  try {
-    return decodeURIComponent(path);
-  } catch {
-    return path;
-  }
+/** What the annotations ask for one route. */
+function policyOf(
+  ingress: Ingress,
+  annotated: AnnotatedPolicy,
+  { host, path, rewrite }: WrittenRoute,
+): IngressPolicy {
+  // ingress-nginx redirects by default, and charts for that class rely on it.
+  const { redirectsTlsHosts = classOf(ingress) === 'nginx', paths: _paths, ...policy } = annotated;
+  const redirects = redirectsTlsHosts && !policy.redirectsToHttps && tlsOf(ingress, host) !== undefined;
+  return {
+    ...policy,
+    ...(redirects && { redirectsToHttps: true, fallsBackToHttp: true }),
+    ...(rewrite && { rewrite }),
+    ...(policy.affinity && { affinity: { path: cookiePathOf(path), ...policy.affinity } }),
+  };
 }
 
 const tlsOf = ({ spec: { tls } }: Ingress, host: string): Ingress['spec']['tls'][number] | undefined =>

@@ -3,10 +3,17 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { publicHostNames } from '../../domain/discovery/https.ts';
 import { ingressServerLister } from '../../domain/discovery/ingress-servers.ts';
-import { ingressHostsWithoutCertificate, NO_INGRESSES } from '../../domain/discovery/ingress-table.ts';
+import { renderHaproxy } from '../../domain/discovery/haproxy.ts';
+import {
+  ingressHostsWithoutCertificate,
+  ingressTableEtcdEntries,
+  NO_INGRESSES,
+  parseIngressTable,
+} from '../../domain/discovery/ingress-table.ts';
 import { readAnnotations } from '../../domain/ingress/annotations.ts';
 import { INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
 import { buildIngressTable } from '../../domain/ingress/routes.ts';
+import { nginx } from '../ingress/objects.ts';
 
 /** From the documentation of each controller and tool. */
 const RESTRICTING = `nginx.ingress.kubernetes.io/auth-url nginx.ingress.kubernetes.io/canary nginx.ingress.kubernetes.io/use-regex
@@ -22,6 +29,48 @@ test("only a controller's unknown annotations keep an Ingress from being served"
     .split(/\s+/)
     .filter((key) => readAnnotations({ [key]: 'x' }).problems.length > 0);
   assert.deepEqual(refused, RESTRICTING.split(/\s+/));
+});
+
+/** Values from published charts. The first asks for nothing that the routers lack, and the second does. */
+const BY_VALUE = {
+  'nginx.ingress.kubernetes.io/enable-cors': ['false', 'maybe'],
+  'nginx.ingress.kubernetes.io/enable-modsecurity': ['false', 'true'],
+  'nginx.ingress.kubernetes.io/canary': ['false', 'true'],
+  'nginx.ingress.kubernetes.io/ssl-passthrough': ['False', 'true'],
+  'nginx.ingress.kubernetes.io/limit-rps': ['0', '10'],
+  'nginx.ingress.kubernetes.io/configuration-snippet': ['', 'deny all;'],
+  'nginx.ingress.kubernetes.io/auth-tls-verify-client': ['off', ''],
+  'nginx.ingress.kubernetes.io/rewrite-target': ['/', 'https://example.com/$1'],
+  'nginx.ingress.kubernetes.io/connection-proxy-header': ['keep-alive', 'close'],
+  'nginx.org/proxy-read-timeout': ['600s', 'long'],
+  'alb.ingress.kubernetes.io/scheme': ['internet-facing', 'internal'],
+  'alb.ingress.kubernetes.io/auth-type': ['none', 'oidc'],
+  'alb.ingress.kubernetes.io/listen-ports': ['[{"HTTP": 80}, {"HTTPS":443}]', '[{"HTTPS": 8443}]'],
+  'alb.ingress.kubernetes.io/load-balancer-attributes': [
+    'idle_timeout.timeout_seconds=600,routing.http2.enabled=true',
+    'idle_timeout.timeout_seconds=600,waf.fail_open.enabled=false',
+  ],
+  'alb.ingress.kubernetes.io/target-group-attributes': [
+    'stickiness.enabled=false',
+    'stickiness.enabled=true',
+  ],
+  'traefik.ingress.kubernetes.io/router.entrypoints': ['web, websecure', 'internal'],
+  'konghq.com/strip-path': ['false', 'true'],
+};
+
+test('an annotation is judged by its value, and a refusal quotes the value', () => {
+  for (const [key, [harmless, refused]] of Object.entries(BY_VALUE)) {
+    assert.deepEqual(readAnnotations({ [key]: harmless }).problems, [], key);
+    assert.ok(readAnnotations({ [key]: refused }).problems[0].includes(JSON.stringify(refused)), key);
+  }
+});
+
+test("AWS's default source range does not widen another list", () => {
+  const { policy } = readAnnotations({
+    'alb.ingress.kubernetes.io/inbound-cidrs': '0.0.0.0/0, ::/0',
+    'nginx.ingress.kubernetes.io/whitelist-source-range': '10.0.0.0/8',
+  });
+  assert.deepEqual(policy, { allowedSources: ['10.0.0.0/8'] });
 });
 
 test('an invalid value of any supported annotation is a problem, and sets nothing', () => {
@@ -49,15 +98,17 @@ test('a list with only IPv6 ranges admits no client', () => {
   );
 });
 
-const ingress = (namespace, hosts, { year = 2026, service = 'web', tls, status } = {}) =>
+const ingress = (namespace, hosts, { year = 2026, service = 'web', tls, status, path, annotations } = {}) =>
   INGRESS_SOURCES.ingresses.schema.parse({
-    metadata: { namespace, name: 'web', creationTimestamp: `${year}-01-01T00:00:00Z` },
+    metadata: { namespace, name: 'web', annotations, creationTimestamp: `${year}-01-01T00:00:00Z` },
     spec: {
       tls,
       rules: hosts.map((host) => ({
         host,
         http: {
-          paths: [{ pathType: 'Prefix', backend: { service: { name: service, port: { number: 443 } } } }],
+          paths: [
+            { path, pathType: 'Prefix', backend: { service: { name: service, port: { number: 443 } } } },
+          ],
         },
       })),
     },
@@ -72,6 +123,79 @@ const tableOf = (ingresses, more = {}) =>
     current: NO_INGRESSES,
     ...more,
   });
+
+const tableWith = (settings, path) => tableOf([ingress('blue', ['a.test'], { ...nginx(settings), path })]);
+
+test("a user's own regular expression is refused", () => {
+  for (const [path, target] of [
+    ['/user/[0-9]+', undefined],
+    ['/(a|b)/(.*)', '/$2'],
+    ['/app/(.+)', '/$1'],
+    ['/a.*/b', undefined],
+    ['/app/(.*)', '/$1/index.html'],
+    ['/app/(.*)', '/$1$1'],
+    ['/app/(.*)', '/x-$1'],
+    ['/app/(.*)', '/?page=$1'],
+    ['/app/(.*)', '/$host'],
+  ]) {
+    const table = tableWith({ 'use-regex': 'true', ...(target && { 'rewrite-target': target }) }, path);
+    assert.deepEqual(
+      [table.backends.size, table.ingresses.get('blue/web').problems.length],
+      [0, 1],
+      `${path} ${target}`,
+    );
+  }
+});
+
+test('a refused Ingress with a rewrite keeps its prefix from wider routes', () => {
+  const { ingresses } = tableWith({ 'rewrite-target': '/$2', 'auth-type': 'basic' }, '/admin(/|$)(.*)');
+  assert.deepEqual(ingresses.get('blue/web').routes, [{ host: 'a.test', match: 'prefix', path: '/admin/' }]);
+});
+
+const FEATURES = { 'rewrite-target': '/$2', 'enable-cors': 'true', affinity: 'cookie' };
+
+test("no text of an annotation or path appears in HAProxy's configuration, and routers can read what is accepted", () => {
+  const starts = {
+    'rewrite-target': '/',
+    'x-forwarded-prefix': '/',
+    'cors-allow-origin': 'https://',
+    'cors-allow-methods': '',
+    'cors-allow-headers': '',
+    'cors-expose-headers': '',
+    'cors-max-age': '',
+    'session-cookie-name': '',
+    'session-cookie-path': '/',
+    'session-cookie-domain': '',
+    'session-cookie-samesite': '',
+    path: '/',
+  };
+  const characters = [...Array.from({ length: 128 }, (_, code) => String.fromCodePoint(code)), 'é', '\u00A0'];
+  for (const [name, start] of Object.entries(starts))
+    for (const character of characters) {
+      const { path = '/app', ...settings } = { ...FEATURES, [name]: `${start}zz${character}zz` };
+      const table = tableWith(settings, `${path}(/|$)(.*)`);
+      const { backends } = parseIngressTable(
+        ingressTableEtcdEntries(table).map(([key, value]) => ({ key, value })),
+      );
+      assert.deepEqual(backends, table.backends);
+      const config = renderHaproxy(new Map(), {
+        statsSocket: 's',
+        ingress: { files: {}, hosts: new Set(), backends },
+      });
+      assert.doesNotMatch(config, /zz/);
+    }
+});
+
+test('a backend with a rewrite, CORS or affinity lacks the field that a router of 0.6.0 requires', () => {
+  const hasPolicy = (settings) =>
+    'policy' in JSON.parse(ingressTableEtcdEntries(tableWith(settings, '/app(/|$)(.*)'))[0][1]);
+  assert.deepEqual(
+    [...Object.entries(FEATURES), ['proxy-body-size', '1m']].map(([name, value]) =>
+      hasPolicy({ [name]: value }),
+    ),
+    [false, false, false, true],
+  );
+});
 
 test('after a restore, a host goes back to the Ingress that was served', () => {
   const status = { loadBalancer: { ingress: [{ hostname: 'border.zone03.example.com' }] } };

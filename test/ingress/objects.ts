@@ -38,3 +38,18 @@ export function selfSigned(host, key = ['ec', '-pkeyopt', 'ec_paramgen_curve:P-2
 
 export const tlsSecret = (name, { certificate, privateKey }, type = 'kubernetes.io/tls') =>
   object('Secret', name, { type, data: { 'tls.crt': btoa(certificate), 'tls.key': btoa(privateKey) } });
+
+/** The headers that ingress-nginx drops or overwrites, and those that web frameworks trust, in each spelling that CGI merges. */
+export const forgedForwardingHeaders = (value) =>
+  Object.fromEntries(
+    `X-Real-IP X-Forwarded-For X-Forwarded-Host X-Forwarded-Port X-Forwarded-Proto X-Forwarded-Scheme X-Scheme Proxy Forwarded
+     X-Original-Forwarded-For X-Original-Forwarded-Host X-Forwarded-Prefix X-Forwarded-Ssl X-Forwarded-Server Client-IP`
+      .split(/\s+/)
+      .flatMap((name) => [
+        name,
+        name.replace('-', '_'),
+        name.replaceAll('-', '_').toUpperCase(),
+        name.replaceAll('-', '.'),
+      ])
+      .map((name) => [name, value]),
+  );

@@ -162,7 +162,7 @@ inOwnNetwork(
           [{ routedPort: 81 }, /refused.test\/ would stop working: Service "refused" has no TCP port 81/],
           [{ selector: { app: 'typo' } }, /would stop working: Service "refused" selects no pod/],
           [{ targetPort: 'htpp' }, /would stop working: Service "refused" selects no pod/],
-          [{ route: nginx({ 'rewrite-target': '/' }) }, /it is served now.*rewrite-target/],
+          [{ route: nginx({ 'auth-type': 'basic' }) }, /it is served now.*auth-type/],
         ])
           await assert.rejects(app.plan(chart('refused', '1', mistake)), reason);
         await app.apply(chart('refused', '1', { replicas: 0 }));

@@ -1,6 +1,7 @@
 /** Certificates, annotations and the ownership of hosts. A bystander's requests must succeed throughout. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { createServer as createHttpServer } from 'node:http';
 import { connect } from 'node:http2';
 import { createServer } from 'node:https';
 import { after, before, suite, test } from 'node:test';
@@ -9,7 +10,7 @@ import { eventually } from '../waiting.ts';
 import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { Cluster, ingress, makeZone, outsideService } from './fixture.ts';
 import { inOwnNetwork } from './own-network.ts';
-import { mirror, nginx, selfSigned, tlsSecret } from './objects.ts';
+import { forgedForwardingHeaders, mirror, nginx, selfSigned, tlsSecret } from './objects.ts';
 
 /** An Ingress for all paths of `<name>.test`. */
 const site = (name, more, service = 'web') => ingress(name, [[`${name}.test`, '/', 'Prefix', service]], more);
@@ -17,7 +18,7 @@ const tlsOf = (name) => ({ tls: [{ hosts: [`${name}.test`], secretName: name }] 
 
 inOwnNetwork(
   'the router serves Ingresses, and one harms no other',
-  { file: import.meta.filename, count: 16 },
+  { file: import.meta.filename, count: 20 },
   () => {
     let cluster, load;
     before(async () => {
@@ -158,23 +159,223 @@ inOwnNetwork(
           );
       });
 
-      test('redirects to HTTPS', async () => {
+      test('HTTP is redirected only once the host has a certificate, and never for a challenge', async () => {
         const ofNginx = (name, more) => site(name, { ingressClassName: 'nginx', ...tlsOf(name), ...more });
+        const forced = { ...nginx({ 'force-ssl-redirect': 'true' }), tls: [{ secretName: 'forced' }] };
         await cluster.apply(
           'blue',
-          site('forced', nginx({ 'force-ssl-redirect': 'true' })),
+          ingress('forced', [['*.forced.test', '/', 'Prefix', 'web']], forced),
           ofNginx('usual'),
           ofNginx('plain', nginx({ 'ssl-redirect': 'false' })),
         );
-        await Promise.all([
-          cluster.until('forced.test', 308),
-          cluster.until('usual.test', 308),
-          cluster.until('plain.test', 'web'),
-        ]);
-        assert.equal(
-          (await cluster.send('forced.test/a?b')).response.headers.location,
-          'https://forced.test/a?b',
+        const expect = async (outcomes) => {
+          for (const [host, outcome] of Object.entries(outcomes)) {
+            await cluster.until(host, outcome);
+            assert.equal(await cluster.outcome(`${host}/.well-known/acme-challenge/a-Z_9`), 'web');
+            assert.equal(await cluster.outcome(`${host}/.well-known/acme-challenge/a/b`), outcome);
+          }
+        };
+        await expect({ 'a.forced.test': 403, 'usual.test': 'web', 'plain.test': 'web' });
+        const wildcard = selfSigned('*.forced.test');
+        await cluster.apply(
+          'blue',
+          tlsSecret('plain', selfSigned('plain.test')),
+          tlsSecret('usual', selfSigned('usual.test')),
+          tlsSecret('forced', wildcard),
         );
+        await expect({ 'a.forced.test': 308, 'usual.test': 308, 'plain.test': 'web' });
+        assert.equal(
+          (await cluster.send('a.forced.test/a?b')).response.headers.location,
+          'https://a.forced.test/a?b',
+        );
+        assert.equal(await cluster.outcome('a.forced.test', { ca: wildcard.certificate }), 'web');
+      });
+
+      test('no spelling of a forwarding header reaches a pod', async () => {
+        const { seen } = await cluster.send('bystander.test', {
+          headers: { ...forgedForwardingHeaders('forged'), x_own_header: 'kept' },
+        });
+        assert.doesNotMatch(JSON.stringify(seen.headers), /forged/);
+        assert.deepEqual(
+          ['x_own_header', 'x-forwarded-for', 'x-scheme'].map((name) => seen.headers[name]),
+          ['kept', '127.0.0.1', 'http'],
+        );
+      });
+
+      test('a rewrite gives the path that the regular expression would give', async () => {
+        const forms = [
+          ['/app(/|$)(.*)', '/$2'],
+          ['/app(/|$)(.*)', '/v2/$2'],
+          ['/app(/|$)(.*)', '/v2$1$2'],
+          ['/app/v1\\.0(/|$)(.*)', '/$2'],
+          ['/app(?:/|$)(.*)', '/$1'],
+          ['/app/?(.*)', '/$1'],
+          ['/app/(.*)$', '/a%20b,c/$1'],
+          ['/app(/.*)', '/v2$1'],
+          ['/(.*)', '/$1'],
+          ['/?(.*)', '/v2/$1'],
+          ['/()(.*)', '/$2'],
+          ['/app', '/'],
+          ['/app$', '/index.html'],
+        ];
+        const rests = ['', '/', '/new', '/a/b/', '/a%2Fb%20%25', '/app/app', '/a\\1'];
+        const paths = ['/app', '/APP', '/app/v1.0', '/other'].flatMap((one) =>
+          rests.map((rest) => one + rest),
+        );
+        await cluster.apply(
+          'blue',
+          ...forms.map(([path, target], at) =>
+            ingress(
+              `rewrite-${at}`,
+              [[`rewrite-${at}.test`, path, 'ImplementationSpecific', 'web']],
+              nginx({
+                'rewrite-target': target,
+                'use-regex': String(at % 2 === 0),
+                'x-forwarded-prefix': '/app',
+              }),
+            ),
+          ),
+        );
+        for (const [at, [pattern, target]] of forms.entries()) {
+          const urlAt = async (path) => (await cluster.send(`rewrite-${at}.test${path}`)).seen?.url;
+          // nginx replaces the whole path with the target.
+          const expression = new RegExp(`^${pattern}.*`, 'i');
+          const matching = paths.filter((one) => expression.test(one));
+          await cluster.until(`rewrite-${at}.test${matching[0]}`, 'web');
+          for (const path of matching)
+            assert.equal(
+              await urlAt(`${path}?a=/app`),
+              `${path.replace(expression, target)}?a=/app`,
+              `${pattern} ${path}`,
+            );
+          if (!expression.test('/other')) assert.equal(await urlAt('/other'), undefined);
+        }
+        for (const path of ['//app//x', '/%61pp/x', '/app%2Fx', `${'/'.repeat(30_000)}app/x`]) {
+          const { seen } = await cluster.send(`rewrite-0.test${path}`);
+          assert.deepEqual([seen.url, seen.headers['x-forwarded-prefix']], ['/x', '/app']);
+        }
+      });
+
+      test('CORS', async (t) => {
+        const large = createHttpServer((_request, response) => response.end('x'.repeat(500_000)));
+        large.listen(8_081, '10.90.0.1');
+        t.after(() => large.close());
+        const many = Array.from({ length: 150 }, (_, at) => `X-Header-${at}`).join(', ');
+        const listed = nginx({
+          'enable-cors': 'true',
+          'cors-allow-origin': 'https://site.test:4443, https://*.wild.test',
+          'cors-allow-credentials': 'false',
+          'cors-allow-headers': many,
+          'cors-expose-headers': '*, X-Own',
+          'cors-max-age': '600',
+        });
+        await cluster.apply(
+          'blue',
+          ...outsideService('large', 8_081),
+          site('cors', nginx({ 'enable-cors': 'true', 'proxy-body-size': '1' })),
+          site('listed', listed, 'large'),
+        );
+        await Promise.all([cluster.until('cors.test', 'web'), cluster.until('listed.test', 200)]);
+        const ask = async (host, origin, options = {}) => {
+          const { response } = await cluster.send(host, { headers: { origin }, ...options });
+          const own = Object.entries(response.headers).filter(([name]) =>
+            /^(access-control-|vary)/.test(name),
+          );
+          return {
+            status: response.statusCode,
+            ...Object.fromEntries(own.map(([name, value]) => [name.replace('access-control-', ''), value])),
+          };
+        };
+        // The defaults in ingress-nginx's manual.
+        const defaults = {
+          'allow-origin': '*',
+          'allow-credentials': 'true',
+          'allow-methods': 'GET, PUT, POST, DELETE, PATCH, OPTIONS',
+          'allow-headers':
+            'DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,Range,Authorization',
+          'max-age': '1728000',
+        };
+        for (const [status, options] of [
+          [200, {}],
+          [204, { method: 'OPTIONS' }],
+          [413, { method: 'POST', body: 'xx' }],
+        ])
+          assert.deepEqual(await ask('cors.test', 'https://any.test', options), { status, ...defaults });
+        for (const origin of ['https://site.test:4443', 'https://A-1.wild.test']) {
+          assert.deepEqual(await ask('listed.test', origin, { method: 'OPTIONS' }), {
+            status: 204,
+            vary: 'Origin',
+            'allow-origin': origin,
+            'allow-methods': defaults['allow-methods'],
+            'allow-headers': many,
+            'expose-headers': '*, X-Own',
+            'max-age': '600',
+          });
+          const answer = await ask('listed.test', origin);
+          assert.deepEqual([answer.status, answer['allow-origin']], [200, origin]);
+        }
+        for (const origin of 'https://site.test http://a.wild.test https://a.b.wild.test https://wild.test https://a.wild.test.evil.test https://a.wildxtest null'.split(
+          ' ',
+        ))
+          assert.deepEqual(await ask('listed.test', origin, { method: 'OPTIONS' }), {
+            status: 200,
+            vary: 'Origin',
+          });
+      });
+
+      test('a cookie keeps a client with its pod, for each path and over a reload, until the pod is gone', async () => {
+        const rules = [
+          ['sticky.test', '/', 'Prefix', 'sticky'],
+          ['sticky.test', '/api', 'Prefix', 'sticky-api'],
+        ];
+        const settings = {
+          affinity: 'cookie',
+          'session-cookie-max-age': '600',
+          'session-cookie-samesite': 'Lax',
+        };
+        const pair = selfSigned('sticky.test');
+        await cluster.apply(
+          'blue',
+          ...mirror('sticky', 3),
+          ...mirror('sticky-api', 2),
+          ingress('sticky', rules, { ...nginx(settings), ...tlsOf('sticky') }),
+        );
+        const visit = async (path, cookie, options = {}) => {
+          const { seen, response } = await cluster.send(`sticky.test${path}`, {
+            headers: cookie && { cookie },
+            ...options,
+          });
+          const [set] = response.headers['set-cookie'] ?? [];
+          return { pod: seen?.address, set, cookie: set?.split(';')[0] };
+        };
+        for (const [path, count] of [
+          ['/', 3],
+          ['/api', 2],
+        ])
+          await eventually(async () => {
+            const visits = await Promise.all(Array.from({ length: 6 }, () => visit(path)));
+            assert.equal(new Set(visits.flatMap(({ pod }) => pod ?? [])).size, count);
+          }, 60);
+        const [root, api] = [await visit('/'), await visit('/api/x')];
+        assert.match(api.set, /^INGRESSCOOKIE=[^;]+; Path=\/api; Max-Age=600; SameSite=Lax; HttpOnly$/);
+        // The certificate makes HAProxy reload.
+        await cluster.apply('blue', tlsSecret('sticky', pair));
+        await cluster.until('sticky.test', 'sticky', { ca: pair.certificate });
+        assert.match((await visit('/', undefined, { ca: pair.certificate })).set, /; Secure/);
+        const unchanged = ({ pod }) => ({ pod, set: undefined, cookie: undefined });
+        for (let round = 0; round < 5; round += 1) {
+          assert.deepEqual(await visit('/', `a=b; ${root.cookie}; c=d`), unchanged(root));
+          assert.deepEqual(await visit('/api', `${api.cookie}; ${root.cookie}`), unchanged(api));
+        }
+        assert.ok((await visit('/', `${root.cookie}x`)).cookie);
+        const pods = await cluster.api.list({ apiVersion: 'v1', kind: 'Pod', namespace: 'blue' });
+        const gone = pods.find(({ status }) => status.podIP === root.pod);
+        await cluster.remove('blue', { ...gone, apiVersion: 'v1', kind: 'Pod' });
+        await eventually(async () => {
+          const moved = await visit('/', root.cookie);
+          assert.ok(moved.cookie && moved.pod);
+          assert.deepEqual(await visit('/', moved.cookie), unchanged(moved));
+        }, 30);
       });
 
       test('the body size and the timeout', async () => {
