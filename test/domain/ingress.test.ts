@@ -1,5 +1,6 @@
 /** The rules for Ingresses that need no cluster. `test/ingress/` sends requests through the router. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { publicHostNames } from '../../domain/discovery/https.ts';
 import { ingressServerLister } from '../../domain/discovery/ingress-servers.ts';
@@ -195,6 +196,26 @@ test('a backend with a rewrite, CORS or affinity lacks the field that a router o
     ),
     [false, false, false, true],
   );
+});
+
+test("the alert and the manual's selector match the backend that gets an Ingress's requests", () => {
+  const { backends } = tableOf([ingress('shop', ['a.test'], nginx({ affinity: 'cookie' }))]);
+  for (const one of backends.values()) one.versions.push({ service: 'web', block: 0, port: 80 });
+  const config = renderHaproxy(new Map(), {
+    statsSocket: 's',
+    ingress: { files: {}, hosts: new Set(), backends },
+  });
+  const names = config.match(/(?<=^backend )ingress_.*/gm);
+  const selectedIn = (file) => {
+    const [, selector] = /proxy=~"([^"]+)"/.exec(
+      readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8'),
+    );
+    return names.filter((name) => new RegExp(`^(${selector})$`).test(name));
+  };
+  const [serving, standby] = names;
+  assert.deepEqual(selectedIn('examples/images/zone/files/monitoring/alerts.yml'), [serving]);
+  for (const page of ['ingress', 'rollouts'])
+    assert.deepEqual(selectedIn(`docs/services/${page}.md`), [serving, standby]);
 });
 
 test('after a restore, a host goes back to the Ingress that was served', () => {

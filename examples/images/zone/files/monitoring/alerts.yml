@@ -65,8 +65,9 @@ groups:
           summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} is almost full'
           do: 'zonewright zone ssh {{ $externalLabels.zone }} {{ $labels.instance }}'
 
+      # The backends of Ingresses end with a digest. The others hold pods on standby, and get no requests.
       - alert: ServiceAway
-        expr: haproxy_backend_active_servers{proxy=~"service_.*"} == 0
+        expr: haproxy_backend_active_servers{proxy=~"service_.*|ingress_.*_[0-9a-f]+"} == 0
         for: 1m
         labels: { severity: page }
         annotations:
