@@ -8,10 +8,6 @@ import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-reso
 import { bundledRef, CONCURRENT_REQUESTS, type ApplicationCluster, type LiveObject } from './cluster.ts';
 import { formerInstaller } from './objects.ts';
 import { objectKey } from '../../domain/services/spec/deployment.ts';
-import type { IngressTable } from '../../domain/discovery/ingress-table.ts';
-import { namespacedName, INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
-import { INGRESS_CLASS } from '../../domain/machines/ingress.ts';
-import { DNS_NAME } from '../../domain/kubernetes-names.ts';
 
 /** @param lines how the object changes */
 export function notesOnObject(one: BundledObject, live: LiveObject, lines: readonly string[]): string[] {
@@ -68,17 +64,14 @@ export async function notesOnMissingObjects(
 
 const REMEDY = 'with "resources" in the zone file';
 
-const UNCHECKED = 'gets its requests past the routers, so the error guard does not check them';
+export const UNCHECKED = 'gets its requests past the routers, so the error guard does not check them';
 
-/** Names the Ingresses, load balancers and claims among `objects` that nothing will serve, or that bypass the routers. */
-export async function notesOnServing(
-  cluster: ApplicationCluster,
-  objects: readonly BundledObject[],
-  bundle: readonly BundledObject[],
-  routes: IngressTable | undefined,
-): Promise<string[]> {
+type Lister = (apiVersion: string, kind: string) => Promise<KubernetesObject[]>;
+
+/** Lists the objects of a kind in the cluster and in the bundle. It asks for each kind once. */
+export function listerOf(cluster: ApplicationCluster, bundle: readonly BundledObject[]): Lister {
   const known = new Map<string, Promise<KubernetesObject[]>>();
-  const all: Lister = (apiVersion, kind) => {
+  return (apiVersion, kind) => {
     const written = (): KubernetesObject[] =>
       bundle.map(({ content }) => content).filter((one) => one.kind === kind);
     const found =
@@ -86,59 +79,24 @@ export async function notesOnServing(
     known.set(kind, found);
     return found;
   };
+}
+
+/** Names the load balancers and claims among `objects` that nothing will serve, or that bypass the routers. */
+export async function notesOnServing(
+  cluster: ApplicationCluster,
+  objects: readonly BundledObject[],
+  bundle: readonly BundledObject[],
+): Promise<string[]> {
+  const all = listerOf(cluster, bundle);
   const notes: string[] = [];
   for (const one of objects) {
-    const isRouted = one.content.kind === 'Ingress' && routes?.ingresses.has(namespacedName(bundledRef(one)));
-    const problem = await (isRouted
-      ? certificateProblem(cluster, one, bundle)
-      : servingProblem(one.content, all));
+    const problem = await servingProblem(one.content, all);
     if (problem !== undefined) notes.push(`${objectLabel(bundledRef(one))} ${problem}`);
   }
   return notes;
 }
 
-/** Names a TLS Secret that is missing, unless the zone obtains the certificate instead. */
-async function certificateProblem(
-  cluster: ApplicationCluster,
-  { content, namespace }: BundledObject,
-  bundle: readonly BundledObject[],
-): Promise<string | undefined> {
-  const ordersCertificates = cluster.access.ingress?.ordersCertificates;
-  for (const { hosts, secretName: name } of INGRESS_SOURCES.ingresses.schema.safeParse(content).data?.spec
-    .tls ?? []) {
-    if (ordersCertificates && !hosts.some((host) => host.startsWith('*'))) continue;
-    const ref =
-      name && DNS_NAME.test(name) ? { apiVersion: 'v1', kind: 'Secret', name, namespace } : undefined;
-    if (
-      ref &&
-      (bundle.some((one) => objectKey(bundledRef(one)) === objectKey(ref)) || (await cluster.read(ref)))
-    )
-      continue;
-    const why = ordersCertificates
-      ? 'the zone obtains no certificate for its wildcard'
-      : 'the zone file has no "https"';
-    return `has no certificate until ${ref ? objectLabel(ref) : 'a Secret under "tls"'} exists, because ${why}`;
-  }
-  return undefined;
-}
-
-type Lister = (apiVersion: string, kind: string) => Promise<KubernetesObject[]>;
-
 async function servingProblem(object: KubernetesObject, all: Lister): Promise<string | undefined> {
-  if (object.kind === 'Ingress') {
-    const name =
-      valueAt(object, 'spec.ingressClassName') ??
-      mapAt(object, 'metadata.annotations')['kubernetes.io/ingress.class'];
-    const lack = lackingClass(await all('networking.k8s.io/v1', 'IngressClass'), 'IngressClass', name);
-    const setting =
-      typeof name === 'string' && name !== INGRESS_CLASS
-        ? `ingress: { classes: [${printable(name)}] }`
-        : 'ingress: {}';
-    const lacking = name === INGRESS_CLASS ? 'the zone serves no Ingresses' : lack;
-    return lacking
-      ? `will get no requests: ${lacking}. The routers serve it if the zone file has "${setting}"`
-      : UNCHECKED;
-  }
   if (object.apiVersion.startsWith('gateway.networking.k8s.io/') && object.kind.endsWith('Route'))
     return UNCHECKED;
   if (object.kind === 'Service' && valueAt(object, 'spec.type') === 'LoadBalancer')
@@ -162,7 +120,11 @@ async function servingProblem(object: KubernetesObject, all: Lister): Promise<st
 const fits = (volume: KubernetesObject, claim: unknown): boolean =>
   (valueAt(volume, 'spec.storageClassName') ?? '') === (valueAt(claim, 'spec.storageClassName') ?? '');
 
-function lackingClass(classes: readonly KubernetesObject[], kind: string, name: unknown): string | undefined {
+export function lackingClass(
+  classes: readonly KubernetesObject[],
+  kind: string,
+  name: unknown,
+): string | undefined {
   if (typeof name === 'string')
     return classes.some(({ metadata }) => metadata.name === name)
       ? undefined

@@ -29,6 +29,8 @@ import {
 } from './cluster.ts';
 import { planDeployment, type PlannedDeployment } from './deployment-plan.ts';
 import { deploymentRef, WantedDeployments } from './deployments.ts';
+import { IngressReview } from './ingress-review.ts';
+import { unservedField } from '../../domain/applications/unserved.ts';
 import { hooksOf } from './hooks.ts';
 import { notesOnMissingObjects, notesOnObject, notesOnServing } from './notes.ts';
 import { formerInstaller, predictObject, type Prediction } from './objects.ts';
@@ -61,6 +63,7 @@ export const applicationQueries = (access: ApplicationAccess) => ({
       return {
         ...plan,
         notes: [],
+        ...unservedField([plan]),
         changes: plan.changes.map(withoutLines),
         deployments: plan.deployments.map(withoutLines),
       };
@@ -142,15 +145,14 @@ class Comparison {
       bundle,
       planned.flatMap(({ replaced }) => replaced ?? []),
     );
+    const applied = indices.flatMap((at) => bundle[at] ?? []);
+    const review = new IngressReview(cluster, request.scope === 'routing' ? [] : bundle, routesPlan?.table);
+    const { unserved, notes: ofIngresses } = await review.findings(applied);
     const notes = [
       ...this.#notes.toSorted(),
       ...(request.scope === 'application' ? await notesOnMissingObjects(cluster, bundle) : []),
-      ...(await notesOnServing(
-        cluster,
-        indices.flatMap((at) => bundle[at] ?? []),
-        bundle,
-        routesPlan?.table,
-      )),
+      ...ofIngresses,
+      ...(await notesOnServing(cluster, applied, bundle)),
     ];
     const isUnfinished =
       this.#record.operations.some((one) => one !== operation) || planned.some(({ hasTrial }) => hasTrial);
@@ -172,6 +174,7 @@ class Comparison {
       kept,
       spared,
       ...(routes && { routes }),
+      ...(unserved.length > 0 && { unserved }),
       ...(request.namespace !== undefined && { namespace: request.namespace }),
       workloads: this.#workloadsAt(indices.filter((index) => isUnfinished || this.#startingPods.has(index))),
       permanent: changes.filter((one) => this.#outlastsUndo(one)).map(({ label }) => label),

@@ -185,7 +185,12 @@ export class RoutesPlan {
       this.#owns('Ingress', entry) && this.#request.scope === 'application' && !this.#request.isRollback;
     if (mayRefuse && working.size > 0 && !isServed(entry) && entry.problems.length > 0)
       return [
-        { broken: { entry, reason: `it is served now, and would get this problem: ${entry.problems[0]}` } },
+        {
+          broken: {
+            entry,
+            reason: `it is served now, and would get this problem: ${entry.problems.join('; ')}`,
+          },
+        },
       ];
     return pMap(entry.routes, async (route) => {
       const key = routeKey(route);
@@ -267,6 +272,10 @@ export class RoutesPlan {
   }
 }
 
+/** The API server reads a null as a missing field. */
+export const withoutNulls = (object: object): unknown =>
+  JSON.parse(stringifyExactJson(object), (_key, value: unknown) => value ?? undefined);
+
 /** The objects of one kind after the release. The API server's dry run reports an object that cannot be read here. */
 function afterRelease<T extends Pick<Service, 'metadata'>>(
   live: readonly T[],
@@ -292,11 +301,7 @@ function afterRelease<T extends Pick<Service, 'metadata'>>(
       namespace,
       creationTimestamp: valueAt(before.get(name), 'metadata.creationTimestamp'),
     };
-    const withoutNulls: unknown = JSON.parse(
-      stringifyExactJson({ ...content, metadata }),
-      (_key, value: unknown) => value ?? undefined,
-    );
-    const { data } = schema.safeParse(withoutNulls);
+    const { data } = schema.safeParse(withoutNulls({ ...content, metadata }));
     if (data) after.set(name, data);
   }
   return [...after.values()];

@@ -31,6 +31,8 @@ export interface IngressState {
   readonly endpointsOf: (backend: IngressBackend) => string[];
   /** By border, the revision of the table that its router has loaded. A dead border is left out. */
   readonly loaded: ReadonlyMap<string, number>;
+  /** The borders whose routers are of 0.6.0. */
+  readonly olderRouters: readonly string[];
 }
 
 export async function readIngressState(client: Etcd3): Promise<IngressState> {
@@ -48,6 +50,7 @@ export async function readIngressState(client: Etcd3): Promise<IngressState> {
     endpointsOf: (backend) =>
       serversOf(backend).flatMap(({ address, weight }) => (weight > 0 ? address : [])),
     loaded: new Map([...routers].map(([border, { ingressRevision = 0 }]) => [border, ingressRevision])),
+    olderRouters: [...routers].flatMap(([border, one]) => (one.hasIngressController ? [] : border)),
   };
 }
 

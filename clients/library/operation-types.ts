@@ -1319,6 +1319,18 @@ export interface OperationResults {
     }[];
     /** How many further results there were. */
     readonly omittedChecks?: number;
+    /** The Ingresses with hosts that do not answer: up to 10, each with up to 5 hosts and 3 reasons. Absent if there are none. */
+    readonly unserved?: readonly {
+      /** `<namespace>/<name>` */
+      readonly ingress: string;
+      /** The hosts that do not answer. `*` stands for a rule without a host. */
+      readonly hosts: readonly string[];
+      /** Set if some paths of those hosts do answer. */
+      readonly isPartial?: true;
+      /** False if the routers have all its routes, and it only lacks a Service or a certificate. */
+      readonly isRefused: boolean;
+      readonly reasons: readonly string[];
+    }[];
   };
   readonly RollingServiceUpdate: {
     readonly service: string;
@@ -1340,6 +1352,18 @@ export interface OperationResults {
       readonly check: 'canary' | 'error guard' | 'metric gate' | 'routes' | 'soak';
       /** Why the check does not run. */
       readonly skipped?: string;
+    }[];
+    /** The Ingresses with hosts that do not answer: up to 10, each with up to 5 hosts and 3 reasons. Absent if there are none. */
+    readonly unserved?: readonly {
+      /** `<namespace>/<name>` */
+      readonly ingress: string;
+      /** The hosts that do not answer. `*` stands for a rule without a host. */
+      readonly hosts: readonly string[];
+      /** Set if some paths of those hosts do answer. */
+      readonly isPartial?: true;
+      /** False if the routers have all its routes, and it only lacks a Service or a certificate. */
+      readonly isRefused: boolean;
+      readonly reasons: readonly string[];
     }[];
   };
   readonly EtcdBackupRestore: {

@@ -11,7 +11,9 @@ import { canOperationBeQueried, unpolledQueues } from '../../connections/pollers
 import type { Explanation, OperationProgress, StepView } from '../../domain/explain.ts';
 import { trafficReadingSchema, type TrafficReading } from '../../domain/services/health/traffic-reading.ts';
 import { describeWorkflow } from '../../planning/runs/describe.ts';
-import { waitForOperationEnd, type OperationFailure } from '../../planning/runs/outcome.ts';
+import { unservedLines } from '../../domain/applications/unserved.ts';
+import type { RollResult } from '../../domain/operations/services.ts';
+import { waitForOperationEnd, type OperationResultOrFailure } from '../../planning/runs/outcome.ts';
 
 /** If a query takes longer than this, assume that no worker is available. */
 const QUERY_TIMEOUT_MS = 3_000;
@@ -62,8 +64,8 @@ export async function explainOperation(
     const all = await completed(client, explanation, description);
     return { explanation: all, from, queue, steps, unpolled };
   }
-  const { failure, result } = await waitForOperationEnd(client, id, runId);
-  return { explanation: asEnded(explanation, failure), from, queue, result, unpolled };
+  const end = await waitForOperationEnd(client, id, runId);
+  return { explanation: asEnded(explanation, end), from, queue, result: end.result, unpolled };
 }
 
 /** Returns how an operation ended, from its memo and last event, without a worker. Undefined if it wrote no memo. */
@@ -73,7 +75,7 @@ export async function explainEndedOperation(
   runId: string,
 ): Promise<Explanation | undefined> {
   const reported = operationStatusFromMemo(await describeWorkflow(client, id, runId));
-  return reported && asEnded(reported, (await waitForOperationEnd(client, id, runId)).failure);
+  return reported && asEnded(reported, await waitForOperationEnd(client, id, runId));
 }
 
 /** Explains an open operation from what the Temporal server has, without waiting for a worker. */
@@ -91,10 +93,12 @@ export async function explainWithoutQuery(
 }
 
 /** Derives the final state from the workflow's outcome, because a terminated operation cannot update its memo. */
-function asEnded(reported: Explanation, failure: OperationFailure | undefined): Explanation {
+function asEnded(reported: Explanation, { failure, result }: OperationResultOrFailure): Explanation {
   const { question: _question, paused: _paused, ...rest } = reported;
   const ended = { ...rest, waits: [], youCan: [] };
-  if (failure === undefined) return { ...ended, state: 'done', headline: 'done' };
+  const { unserved } = (result ?? {}) as Pick<RollResult, 'unserved'>;
+  if (failure === undefined)
+    return { ...ended, state: 'done', headline: unservedLines(unserved).join('\n') || 'done' };
   return { ...ended, state: failure.type === 'Aborted' ? 'aborted' : 'failed', headline: failure.message };
 }
 

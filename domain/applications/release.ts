@@ -8,6 +8,7 @@ import type { CountOrPercentage } from '../services/spec/strategy.ts';
 import type { Generation } from '../services/state/record.ts';
 import type { RegistryMap } from '../registry-map.ts';
 import type { ObjectRef } from '../zone/kubernetes/initial-resources.ts';
+import type { UnservedIngress } from './unserved.ts';
 
 /** In a service's description, says that the border releases applications. */
 export const RELEASES_APPLICATIONS = 'applications';
@@ -140,6 +141,8 @@ export interface LivePlan {
   /** The objects that the release creates and an undo leaves, because they may hold data. */
   readonly permanent?: readonly string[];
   readonly routes?: readonly PlannedRoute[];
+  /** The application's Ingresses with hosts that will not answer. Borders report them since 0.7.0. */
+  readonly unserved?: readonly UnservedIngress[];
   /** Repeats the request's. A border before 0.7.0 does not, and cannot release manifests without a Deployment. */
   readonly namespace?: string;
   /** True if an earlier release was kept or terminated. */

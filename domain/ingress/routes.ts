@@ -176,6 +176,12 @@ function writtenRoutes({ spec }: Ingress, hosts: readonly string[], settings: Pa
   return [...paths.filter(({ host }) => hosts.includes(host)), ...defaults];
 }
 
+/** The routes that an Ingress asks for, on the hosts that it names. */
+export function writtenRoutesOf(ingress: Ingress): IngressRoute[] {
+  const [hosts, { policy }] = [hostsOf(ingress), readAnnotations(ingress.metadata.annotations)];
+  return writtenRoutes(ingress, hosts, policy.paths ?? {}).filter(({ host }) => hosts.includes(host));
+}
+
 /** What the annotations ask for one route. */
 function policyOf(
   ingress: Ingress,
@@ -193,7 +199,7 @@ function policyOf(
   };
 }
 
-const tlsOf = ({ spec: { tls } }: Ingress, host: string): Ingress['spec']['tls'][number] | undefined =>
+export const tlsOf = ({ spec: { tls } }: Ingress, host: string): Ingress['spec']['tls'][number] | undefined =>
   tls.find(({ hosts }) => hosts.includes(host)) ??
   tls.find(({ hosts }) => hosts.length === 0 || hosts.includes(wildcardOf(host)));
 

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { UnservedIngress } from '../applications/unserved.ts';
 import { serviceName } from '../services/spec/attributes.ts';
 import { rollOptionsSchema } from '../services/spec/roll-options.ts';
 import { serviceSchema } from '../services/spec/service.ts';
@@ -134,6 +135,8 @@ export interface ApplyServicesResult {
   readonly checks?: readonly CheckResult[];
   /** How many further results there were. */
   readonly omittedChecks?: number;
+  /** The Ingresses with hosts that do not answer: up to 10, each with up to 5 hosts and 3 reasons. Absent if there are none. */
+  readonly unserved?: readonly UnservedIngress[];
 }
 
 export interface RollResult {
@@ -146,6 +149,8 @@ export interface RollResult {
   readonly cut: readonly string[];
   /** The result of each check that the plan lists. */
   readonly checks?: readonly CheckResult[];
+  /** The Ingresses with hosts that do not answer: up to 10, each with up to 5 hosts and 3 reasons. Absent if there are none. */
+  readonly unserved?: readonly UnservedIngress[];
 }
 
 export interface ServicesResults {

@@ -9,6 +9,7 @@ import {
   type ReleasePlan,
 } from '../../domain/plans/application/plan.ts';
 import { changesCluster, hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
+import { unservedLines } from '../../domain/applications/unserved.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { printableMessage } from '../../domain/text/printable.ts';
@@ -70,6 +71,7 @@ export async function compareWithZone(
         .map(({ service }) => service)
         .join(', ')}`,
       ...live.notes.map((note) => `note: ${note}`),
+      ...unservedLines(live.unserved),
     ];
   });
   return {

@@ -35,6 +35,7 @@ import { findDroppedServices, unprunedServicesNotes } from '../compat/stateful-s
 import { withDeployments } from '../compat/deployment-fields.ts';
 import { concurrentApplyId, queuedId } from '../../domain/operations/service-ids.ts';
 import { checkResultLines } from '../../domain/services/health/check-results.ts';
+import { unservedField, unservedLines } from '../../domain/applications/unserved.ts';
 import type { LivePlan } from '../../domain/applications/release.ts';
 import { recordedServicesOf, removedServicesOf } from '../../domain/plans/application/plan.ts';
 
@@ -191,6 +192,7 @@ async function requestApply(
     stopped: [],
     adjusted: [],
     removed: [],
+    ...unservedField(lives),
   };
   const request = withOtherIds({
     type: 'ApplyServices',
@@ -221,7 +223,12 @@ async function requestApply(
       await withAws(context, (aws) => uploadServicesSpec(aws, bucket, services));
     },
     done: (result) =>
-      [appliedText(result), ...addressLines(zoneState, services, only), ...ingressLines(lives)].join('\n'),
+      [
+        appliedText(result),
+        ...addressLines(zoneState, services, only),
+        ...ingressLines(lives),
+        ...unservedLines(lives.flatMap(({ unserved = [] }) => unserved)),
+      ].join('\n'),
   });
   // A plan that has not been compared with the cluster shows no deletions, and must not become applicable by queuing.
   if (!flags.queue || lives.length < releases.length) return request;

@@ -32,6 +32,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import type { PendingBundles } from '../applications/bundles.ts';
 import { computePlan } from '../compute-plan.ts';
 import { deploymentFields, type DeploymentFields } from '../compat/deployment-fields.ts';
+import { unservedLines } from '../../domain/applications/unserved.ts';
 import { checkResultLines, type PlannedCheck } from '../../domain/services/health/check-results.ts';
 import { rollChecksOf } from '../../domain/plans/service/roll.ts';
 
@@ -78,7 +79,8 @@ export async function prepareServiceChange(
     document: { plan, notes, checks, hash },
     hash,
     input: { ...input, ...(applications && { applications }) },
-    done: (result) => [...checkResultLines(result.checks), rolledText(result)].join('\n'),
+    done: (result) =>
+      [...checkResultLines(result.checks), rolledText(result), ...unservedLines(result.unserved)].join('\n'),
   };
   if (!isQueued) return request;
   const [base, next] = [recorded[service]?.spec, afterOpenRoll && (await versioned(afterOpenRoll))];

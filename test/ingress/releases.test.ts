@@ -5,8 +5,11 @@ import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { abort, published, TestApplication } from '../services/applications.ts';
 import { ServiceHarness } from '../services/harness.ts';
 import { annotated, deployment, object } from '../services/manifest-fixtures.ts';
-import { eventually } from '../waiting.ts';
+import { eventually, until } from '../waiting.ts';
 import { waitForQuestion } from '../workflows/toy-runtime.ts';
+import { changeTrafficSplit } from '../../activities/service/traffic.ts';
+import { explainEndedOperation } from '../../clients/runs/explain.ts';
+import { threadReplies } from '../../clients/slack/thread.ts';
 import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
 import { Cluster, ingress, makeZone } from './fixture.ts';
 import { inOwnNetwork } from './own-network.ts';
@@ -38,7 +41,7 @@ const BAD = /the new instances failed .* of their requests/;
 
 inOwnNetwork(
   'a Deployment behind an Ingress is released like a published service',
-  { file: import.meta.filename, count: 16 },
+  { file: import.meta.filename, count: 19 },
   () => {
     let lab, cluster;
     before(async () => {
@@ -231,6 +234,116 @@ inOwnNetwork(
         ])
           assert.match(text, line);
         assert.doesNotMatch(text, /not published/);
+      });
+
+      test('the plan names all obstacles at once, and the result has the hosts that do not answer', async () => {
+        const app = new TestApplication(lab, 'obstacles');
+        const rule = (host, path = '/', service = 'obstacles') => [
+          host,
+          path,
+          'ImplementationSpecific',
+          service,
+        ];
+        const objects = [
+          ...chart('obstacles', '1'),
+          ingress('all', [rule('all.test', '/[0-9]+'), rule('border.zone03.example.com')], {
+            ingressClassName: 'traefik',
+            ...nginx({ 'auth-type': 'basic', 'use-regex': 'true' }),
+          }),
+          ingress('closed', [rule('closed.test')], nginx({ 'server-snippet': 'deny all;' })),
+          ingress('forced', [rule('forced.test')], nginx({ 'force-ssl-redirect': 'true' })),
+          ingress('half', [rule('half.test'), rule('half.test', '/api', 'missing')]),
+        ];
+        const planned = await app.plan(objects);
+        assert.match(planned.text, /classes: \[traefik\].*auth-type.*regular expression.*name of the zone/);
+        const handle = await app.start(objects, { planned });
+        const { unserved } = await handle.result();
+        const silent = [];
+        for (const url of [
+          'obstacles.test',
+          'all.test/1',
+          'border.zone03.example.com',
+          'closed.test',
+          'forced.test',
+          'half.test/api',
+        ])
+          if ((await cluster.outcome(url)) !== 200) silent.push(url.split('/')[0]);
+        assert.deepEqual(
+          unserved.flatMap(({ hosts }) => hosts),
+          silent,
+        );
+        assert.deepEqual(
+          unserved.map(({ isRefused }) => isRefused),
+          [true, true, false, false],
+        );
+        const ended = await explainEndedOperation(lab.client, handle.workflowId, handle.firstExecutionRunId);
+        assert.match(
+          threadReplies(ended, undefined, new Date().toISOString()).at(-1).text,
+          /does not answer: closed.test .*server-snippet.*answers only in part: half.test/s,
+        );
+        assert.match(
+          (await app.plan(objects)).text,
+          /answers only in part: half.test .*"missing" does not exist/,
+        );
+      });
+
+      const STICKY = { replicas: 3, route: nginx({ affinity: 'cookie' }) };
+
+      /** A browser: it returns the last cookie that it got. */
+      const browserOf = (name) => {
+        let cookie = '';
+        return async () => {
+          const { response, content } = await cluster.send(`${name}.test`, { headers: { cookie } });
+          cookie = response.headers['set-cookie']?.[0].split(';')[0] ?? cookie;
+          return `${response.statusCode} ${content.trim()}`;
+        };
+      };
+
+      test('clients with a cookie lose no request in a release, and change their version once', async () => {
+        const app = await installed('sticky', STICKY);
+        const browsers = Array.from({ length: 4 }, () => ({ visit: browserOf('sticky'), seen: [] }));
+        const visitAll = () =>
+          Promise.all(
+            browsers.map(async ({ visit, seen }) => {
+              const one = await visit();
+              if (one !== seen.at(-1)) seen.push(one);
+            }),
+          );
+        await visitAll();
+        let isDone = false;
+        const release = app.apply(chart('sticky', '2', STICKY), SOAK).finally(() => (isDone = true));
+        await Promise.all([
+          release,
+          until('the release has ended', 120, () => visitAll().then(() => isDone), 100),
+        ]);
+        await visitAll();
+        for (const { seen } of browsers) assert.deepEqual(seen, ['200 web:1', '200 web:2']);
+      });
+
+      test('a trial gets its share of new clients, and no cookie reaches a version without traffic', async () => {
+        const app = await installed('tried', STICKY);
+        const [workload, ...others] = chart('tried', '2', STICKY);
+        const handle = await app.start([
+          annotated(workload, { 'zonewright.dev/strategy': 'canary: { traffic_percent: 25 }' }),
+          ...others,
+        ]);
+        await waitForQuestion({ handle });
+        const browsers = Array.from({ length: 40 }, () => browserOf('tried'));
+        const visitAll = () => Promise.all(browsers.map((visit) => visit()));
+        const first = await visitAll();
+        const share = first.filter((one) => one === '200 web:2').length;
+        assert.ok(share >= 6 && share <= 14, `${share} of 40`);
+        assert.deepEqual(await visitAll(), first);
+        // A release sets the split before it deregisters any pod, and a router must obey that alone.
+        for (const [percent, expected] of [
+          [0, '200 web:1'],
+          [100, '200 web:2'],
+        ]) {
+          await changeTrafficSplit(lab.zone.access, 'tried', (stored) => ({ ...stored, percent }));
+          await eventually(async () => assert.deepEqual([...new Set(await visitAll())], [expected]), 10, 200);
+        }
+        await abort(handle);
+        assert.deepEqual([...new Set(await visitAll())], ['200 web:1']);
       });
 
       test('an Ingress does not go around a sign-in', async () => {

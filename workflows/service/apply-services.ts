@@ -35,6 +35,7 @@ import { hashWithLivePlans, type LivePlan } from '../../domain/applications/rele
 import { releaseApplication, rollService } from './rolling-service-update.ts';
 import type { ApplyServicesResult, RollResult } from '../../domain/operations/services.ts';
 import { deletionsOf, queuedApplyHash } from '../../domain/plans/service/queued-apply.ts';
+import { unservedField } from '../../domain/applications/unserved.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { removedServicesOf } from '../../domain/plans/application/plan.ts';
 
@@ -112,6 +113,7 @@ async function changeServices(
     removed: input.prune ? [...gone, ...(released?.removed ?? [])] : [],
     left: input.prune ? [] : [...gone, ...left],
     ...reportedChecks(checkpoint),
+    ...unservedField(checkpoint.lives),
   };
 }
 

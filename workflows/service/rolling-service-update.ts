@@ -33,6 +33,7 @@ import { StatefulSetRoll } from './stateful-set-roll.ts';
 import { splitsTraffic } from './soak.ts';
 import { planChange, readService, resultIfUpToDate, type ServiceChange } from './plan-change.ts';
 import type { CheckResult } from '../../domain/services/health/check-results.ts';
+import { unservedField } from '../../domain/applications/unserved.ts';
 import type { RolloutChecks } from './checks.ts';
 import type { Workload } from './workload.ts';
 
@@ -119,5 +120,9 @@ async function releaseService(
   for (const [at, plan] of releases.entries())
     results.push(await releaseApplication(operation, plan, lives[at] as LivePlan, bucket));
   const own = results.flatMap(({ services }) => services).find(({ result }) => result.service === service);
-  return { ...(own as ServiceResult).result, checks: results.flatMap(({ checks }) => checks) };
+  return {
+    ...(own as ServiceResult).result,
+    checks: results.flatMap(({ checks }) => checks),
+    ...unservedField(lives),
+  };
 }
