@@ -31,6 +31,7 @@ import type { RoutingDefinition, PublicCertificate } from '../../domain/discover
 import { RENEWAL_OVERDUE_METRIC, certificateRenewalOverdueTime } from '../../domain/machines/monitoring.ts';
 import { authorityProfile } from '../../domain/pki/authorities.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
+import { forgedForwardingHeaders } from '../ingress/objects.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { inActivity, uniqueOwner } from '../activities/run-handler.ts';
 import {
@@ -291,9 +292,9 @@ suite('HTTPS for public names', { timeout: deadlineMs(540) }, () => {
     const host = `echo.${DOMAIN}`;
     await served('127.0.0.1', host);
     const { status, text, hsts } = await httpsGet(host, '/x?y=1', {
-      'x-forwarded-proto': 'gopher',
-      'x-forwarded-for': '10.9.9.9',
+      ...forgedForwardingHeaders('forged'),
     });
+    assert.doesNotMatch(text, /forged/);
     const received = JSON.parse(text) as Record<string, string>;
     assert.deepEqual([status, hsts], [200, 'max-age=60']);
     assert.deepEqual([received['x-forwarded-proto'], received['x-forwarded-for']], ['https', '127.0.0.1']);
