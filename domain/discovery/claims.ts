@@ -109,5 +109,6 @@ export const routeMatchesDefinition = (
   definition?.scheme === view?.scheme &&
   definition?.hostPort === view?.hostPort &&
   definition?.signIn === view?.signIn &&
-  isEqualJson(definition?.proxy ?? {}, view?.proxy ?? {}) &&
+  // A border before 0.7.0 leaves `noReuse` out of the routing table.
+  isEqualJson({ ...definition?.proxy, noReuse: true }, { ...view?.proxy, noReuse: true }) &&
   (definition?.publicNames ?? []).toSorted().join() === (view?.names ?? []).toSorted().join();

@@ -2,6 +2,7 @@
  * HAProxy's configuration for services that require sign-in. Requests go to an authenticating proxy, which uses an
  * OpenID provider. The proxy sends authenticated requests back to HAProxy on a Unix socket that only it can open.
  */
+import { NO_REUSE } from './haproxy-reuse.ts';
 import type { NamedServiceRoute } from './values.ts';
 
 export interface RouterSignIn {
@@ -72,6 +73,7 @@ export function haproxySignInSections(
       'backend sign_in',
       [
         unavailable,
+        NO_REUSE,
         // Reject only requests without a session cookie: signed-in users do not need the OpenID provider.
         `http-request return status 503 content-type text/plain string "${UNAVAILABLE}: ${host} does not answer" if { nbsrv(provider) eq 0 } !{ req.cook(${SESSION_COOKIE}) -m found }`,
         `server proxy unix@${proxy}`,

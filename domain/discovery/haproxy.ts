@@ -6,6 +6,7 @@ import {
   withoutHaproxyServerLines,
   upgradesKeySuffix,
 } from './haproxy-servers.ts';
+import { NO_REUSE, REUSING_DEFAULTS, REUSING_SERVER_OPTIONS, SLOW_BACKENDS_TABLE } from './haproxy-reuse.ts';
 import { haproxySignInSections } from './haproxy-sign-in.ts';
 import { routeWeights } from './layout.ts';
 import type { NamedServiceRoute, ServiceRoute, ServiceRoutes } from './values.ts';
@@ -44,9 +45,17 @@ export function renderHaproxy(services: ServiceRoutes, settings: RouterSettings)
   const named = [...services].toSorted(([a], [b]) => (a < b ? -1 : 1));
   const { bind = '', httpPort = HTTP_PORT, https, ingress } = settings;
   const serversOf = ingressServerLister(services);
+  const backends = [
+    ...named.map(([name, view]) => backend(name, view, settings)),
+    ...[...(ingress?.backends ?? [])].flatMap(([id, one]) =>
+      withStandbyApart(id, one, serversOf(one)).map(([name, servers]) =>
+        ingressBackend(name, one, servers, services),
+      ),
+    ),
+  ];
   const body = [
     global(named, settings),
-    DEFAULTS,
+    section('defaults', DEFAULT_LINES),
     section('frontend http', [
       ...httpFrontendLines(named, { bind, port: httpPort, https, ingress }),
       ...clientTimeout(named, ingress),
@@ -55,10 +64,7 @@ export function renderHaproxy(services: ServiceRoutes, settings: RouterSettings)
     upgradesTable(),
     ...named.flatMap(([name, view]) => portFrontend(name, view, settings)),
     ...haproxySignInSections(named, https?.signIn).map(([head, lines]) => section(head, lines)),
-    ...named.map(([name, view]) => backend(name, view, settings)),
-    ...[...(ingress?.backends ?? [])].flatMap(([id, one]) =>
-      withStandbyApart(id, one, serversOf(one)).map(([name, servers]) => ingressBackend(name, one, servers)),
-    ),
+    ...backendSections(backends),
   ].join('\n');
   return withDigest(body);
 }
@@ -68,10 +74,30 @@ export function renderHaproxy(services: ServiceRoutes, settings: RouterSettings)
  * 404 from it, and so fails the TCP health checks of Route 53 and of load balancers.
  */
 export const renderStartingHaproxy = (settings: RouterSettings): string =>
-  withDigest([global([], settings), DEFAULTS, ...metricsFrontend(settings), upgradesTable()].join('\n'));
+  withDigest(
+    [
+      global([], settings),
+      section('defaults', DEFAULT_LINES),
+      ...metricsFrontend(settings),
+      upgradesTable(),
+    ].join('\n'),
+  );
 
 const upgradesTable = (): string =>
   section(`backend ${UPGRADES_TABLE}`, ['stick-table type string len 80 size 100k store conn_cnt']);
+
+interface Backend {
+  readonly text: string;
+  readonly reuses: boolean;
+}
+
+/** A section takes its settings from the last `defaults` above it. */
+const backendSections = (backends: readonly Backend[]): string[] => [
+  ...backends.filter(({ reuses }) => !reuses).map(({ text }) => text),
+  section(`backend ${SLOW_BACKENDS_TABLE}`, ['stick-table type integer size 100k store gpt0']),
+  section('defaults reusing', [...DEFAULT_LINES, ...REUSING_DEFAULTS]),
+  ...backends.filter(({ reuses }) => reuses).map(({ text }) => text),
+];
 
 const withDigest = (body: string): string => `global\n  description ${configDigest(body)}\n${body}`;
 
@@ -125,38 +151,35 @@ function clientTimeout(services: readonly NamedServiceRoute[], ingress: RouterIn
  *
  * - A request that was sent is never retried, because it may not be idempotent. Only failed connection attempts are
  *   retried, on another server, for seven seconds: health checks take five to fail after a machine loses power.
- * - Each request gets a new connection to the service, which could close a kept-alive one just as it is reused.
  * - After a reload, the old process answers one more request on each idle connection and then closes it. Closing at
  *   once would cut requests in flight. An idle connection therefore outlives a reload by at most the keep-alive
  *   timeout.
  * - A response may take one hour, the maximum of `drain_seconds`. TCP keep-alive detects a dead machine within a
  *   minute.
  */
-const DEFAULTS = `\
-defaults
-  log global
-  mode http
-  option dontlognull
-  option dontlog-normal
-  option http-server-close
-  option idle-close-on-response
-  option srvtcpka
-  srvtcpka-idle 20s
-  srvtcpka-intvl 10s
-  srvtcpka-cnt 4
-  option redispatch 1
-  retries 6
-  retry-on conn-failure
-  timeout connect 1s
-  timeout client 60s
-  timeout server 1h
-  timeout queue 5s
-  timeout http-request 10s
-  timeout http-keep-alive 10s
-  timeout tunnel 1h
-  timeout client-fin 10s
-  default-server ${SERVER_CHECK_OPTIONS}
-`;
+const DEFAULT_LINES = [
+  'log global',
+  'mode http',
+  'option dontlognull',
+  'option dontlog-normal',
+  'option idle-close-on-response',
+  'option srvtcpka',
+  'srvtcpka-idle 20s',
+  'srvtcpka-intvl 10s',
+  'srvtcpka-cnt 4',
+  'option redispatch 1',
+  'retries 6',
+  'retry-on conn-failure',
+  'timeout connect 1s',
+  'timeout client 60s',
+  'timeout server 1h',
+  'timeout queue 5s',
+  'timeout http-request 10s',
+  'timeout http-keep-alive 10s',
+  'timeout tunnel 1h',
+  'timeout client-fin 10s',
+  `default-server ${SERVER_CHECK_OPTIONS}`,
+];
 
 /** Infrequent health checks. A failed connection counts as a failed check, and the next check follows soon. */
 const INFREQUENT_CHECKS = 'inter 30s downinter 2s observe layer4 error-limit 1';
@@ -183,7 +206,7 @@ function portFrontend(
   ];
 }
 
-function backend(name: string, view: ServiceRoute, settings: RouterSettings): string {
+function backend(name: string, view: ServiceRoute, settings: RouterSettings): Backend {
   const { scheme, proxy = {} } = view;
   const timeouts = {
     connect: proxy.connectSeconds,
@@ -192,18 +215,21 @@ function backend(name: string, view: ServiceRoute, settings: RouterSettings): st
   };
   const hosts = { ...view.hosts, ...view.unready };
   const authority = scheme === 'https' ? settings.servicesAuthority : undefined;
+  const reuses = scheme === 'http' && !proxy.http2 && !proxy.noReuse;
   const defaults = [
     ...(settings.isOneOfMany ? [INFREQUENT_CHECKS] : []),
+    ...(reuses ? [REUSING_SERVER_OPTIONS] : []),
     ...(authority === undefined ? [] : [tlsTo(`${name}.zone.local`, authority)]),
     ...(proxy.http2 ? [authority === undefined ? 'proto h2' : 'alpn h2'] : []),
   ];
   // A service whose certificate cannot be verified gets no traffic.
   const servers = scheme === 'https' && authority === undefined ? [] : Object.entries(hosts);
   const weights = routeWeights(view);
-  return section(`backend service_${name}`, [
+  const text = section(`backend service_${name}`, [
     `mode ${scheme === 'tcp' ? 'tcp' : 'http'}`,
     `balance ${scheme === 'tcp' ? 'leastconn' : 'roundrobin'}`,
     ...timeoutLines(timeouts),
+    ...(reuses || scheme === 'tcp' ? [] : [NO_REUSE]),
     ...(defaults.length === 0 ? [] : [`default-server ${defaults.join(' ')}`]),
     ...(scheme === 'tcp'
       ? []
@@ -212,6 +238,7 @@ function backend(name: string, view: ServiceRoute, settings: RouterSettings): st
       serverLine({ service: name, number: Number(key), address, weight: weights.get(Number(key)) ?? 0 }),
     ),
   ]);
+  return { text, reuses };
 }
 
 /** Like other ingress controllers, the router does not verify a pod's certificate. */
@@ -219,22 +246,28 @@ function ingressBackend(
   name: string,
   { policy, versions }: IngressBackend,
   servers: readonly IngressServer[],
-): string {
+  services: ServiceRoutes,
+): Backend {
   const { connectSeconds, responseSeconds, tls, http2 } = policy;
+  const isTurnedOff = policy.noReuse || versions.some(({ service }) => services.get(service)?.proxy?.noReuse);
+  const reuses = !tls && !http2 && !isTurnedOff;
   const defaults = [
     // No release waits for the checks of other endpoints, of which a zone can have thousands.
     ...(versions.length === 0 ? [INFREQUENT_CHECKS] : []),
+    ...(reuses ? [REUSING_SERVER_OPTIONS] : []),
     ...(tls ? ['ssl verify none check-ssl'] : []),
     ...(http2 ? [tls ? 'alpn h2' : 'proto h2'] : []),
   ];
-  return section(`backend ${name}`, [
+  const text = section(`backend ${name}`, [
     'balance roundrobin',
+    ...(reuses ? [] : [NO_REUSE]),
     ...timeoutLines({ connect: connectSeconds, server: responseSeconds, tunnel: responseSeconds }),
     ...(defaults.length === 0 ? [] : [`default-server ${defaults.join(' ')}`]),
     ...ingressPolicyRules(policy),
     `http-response track-sc0 srv_name,concat(${upgradesKeySuffix(name)}) table ${UPGRADES_TABLE} if { status 101 }`,
     ...servers.map(serverLine),
   ]);
+  return { text, reuses };
 }
 
 const timeoutLines = (timeouts: Readonly<Record<string, number | undefined>>): string[] =>

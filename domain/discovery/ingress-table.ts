@@ -76,6 +76,8 @@ const policySchema = z.object({
   /** The protocol to the pods. */
   tls: z.literal(true).optional(),
   http2: z.literal(true).optional(),
+  /** Set if every request gets its own connection to a pod. */
+  noReuse: z.literal(true).optional(),
   /** An empty list admits no client. */
   allowedSources: z.array(z.cidrv4()).optional(),
   deniedSources: z.array(z.cidrv4()).optional(),

@@ -51,6 +51,8 @@ export const proxySettingsSchema = z.object({
   responseSeconds: z.number().int().min(1).optional(),
   idleSeconds: z.number().int().min(1).optional(),
   headerKib: z.number().int().min(1).optional(),
+  /** Set if every request gets its own connection. Routers before 0.7.0 ignore this, and reuse no connection. */
+  noReuse: z.literal(true).optional(),
 });
 export type ProxySettings = z.output<typeof proxySettingsSchema>;
 

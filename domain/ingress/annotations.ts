@@ -187,6 +187,7 @@ const NGINX_READERS: Readonly<Record<string, Reader>> = {
     GRPC: { http2: true },
     GRPCS: { tls: true, http2: true },
   }),
+  'connection-proxy-header': oneOf({ close: { noReuse: true }, 'keep-alive': {} }),
   'allowlist-source-range': sources('allowedSources'),
   'whitelist-source-range': sources('allowedSources'),
   'denylist-source-range': sources('deniedSources'),

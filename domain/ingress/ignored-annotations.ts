@@ -43,7 +43,6 @@ const HARMLESS: readonly Rule[] = [
     'affinity-(mode|canary-behavior)',
     'session-cookie-(hash|change-on-failure|conditional-samesite-none)',
   ),
-  rule(ANY, /^keep-alive$/i, 'connection-proxy-header'),
   rule(ANY, /^true$/i, 'preserve-host|enable-websocket'),
   // Features that are turned off.
   rule(

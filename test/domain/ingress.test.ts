@@ -42,7 +42,6 @@ const BY_VALUE = {
   'nginx.ingress.kubernetes.io/configuration-snippet': ['', 'deny all;'],
   'nginx.ingress.kubernetes.io/auth-tls-verify-client': ['off', ''],
   'nginx.ingress.kubernetes.io/rewrite-target': ['/', 'https://example.com/$1'],
-  'nginx.ingress.kubernetes.io/connection-proxy-header': ['keep-alive', 'close'],
   'nginx.org/proxy-read-timeout': ['600s', 'long'],
   'alb.ingress.kubernetes.io/scheme': ['internet-facing', 'internal'],
   'alb.ingress.kubernetes.io/auth-type': ['none', 'oidc'],

@@ -20,6 +20,7 @@ import { temporalTestServer } from './temporal-test-server.ts';
 import { temporalUi } from './temporal-ui.ts';
 import type { Tool } from '../tool.ts';
 import { zlint } from './zlint.ts';
+import { nginx } from './nginx.ts';
 import { traefik, wrk } from './traefik.ts';
 import { stockRootFilesystem } from './stock-root.ts';
 
@@ -55,6 +56,7 @@ export const DEVELOPMENT_TOOLS = {
   'kubernetes-e2e-images': kubernetesE2eImages,
   'argo-rollouts': argoRollouts,
   packer,
+  nginx,
   traefik,
   wrk,
 } as const satisfies Record<string, Tool>;

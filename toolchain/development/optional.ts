@@ -18,6 +18,7 @@ export const OPTIONAL_TOOLS: readonly ToolName[] = [
   'metrics-server',
   'minio',
   'ministack',
+  'nginx',
   'packer',
   'podman',
   'postgresql',

@@ -243,6 +243,7 @@ function proxySettingsOf({ router = {} }: ServiceSpec, scheme: string): ProxySet
     responseSeconds: router.response_timeout_seconds,
     idleSeconds: router.idle_timeout_seconds,
     headerKib: router.max_header_kib,
+    noReuse: router.reuse_connections === false || undefined,
   };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }

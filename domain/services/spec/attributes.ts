@@ -176,6 +176,10 @@ export const routerSchema = z.strictObject({
   http2: z.boolean().optional().meta({
     description: 'Speak HTTP/2 to the service instances. Default: only with scheme "grpc".',
   }),
+  reuse_connections: z.boolean().optional().meta({
+    description:
+      'Let GET, HEAD and OPTIONS requests share connections to the instances. With false, every HTTP/1.1 request gets its own connection. Default: true.',
+  }),
   connect_timeout_seconds: seconds(
     'Seconds to wait for a connection to an instance before trying another. Default: 1.',
   ),
