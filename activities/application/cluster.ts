@@ -30,6 +30,9 @@ export const APPLICATION_LABEL = 'zonewright.dev/application';
 export const RECORDS_NAMESPACE = 'kube-system';
 export const CONCURRENT_REQUESTS = { concurrency: 8 };
 
+/** The notes become part of the operation's error. */
+const MAX_UNDO_NOTES = 20;
+
 export interface LiveObject extends KubernetesObject {
   readonly metadata: KubernetesObject['metadata'] & {
     readonly uid: string;
@@ -53,6 +56,8 @@ export interface ApplicationRecord {
   readonly objects: readonly ListedObject[];
   /** The releases that have begun, and have been neither committed nor undone. */
   readonly operations: readonly string[];
+  /** What the latest undo has left, and what it has removed of other writers' changes. Each note is a sentence. */
+  readonly undone?: { readonly operation: string; readonly notes: readonly string[] } | undefined;
 }
 
 export const bundledRef = ({
@@ -154,13 +159,27 @@ export class ApplicationCluster {
   async writeRecord(record: ApplicationRecord): Promise<void> {
     const { apiVersion, kind, name, namespace } = this.#recordRef;
     const metadata = { name, labels: { [APPLICATION_LABEL]: this.application } };
-    if (record.bundle === undefined && record.objects.length + record.operations.length === 0)
+    if (
+      (record.bundle ?? record.undone) === undefined &&
+      record.objects.length + record.operations.length === 0
+    )
       await this.api.remove(this.#recordRef);
     else
       await this.api.apply(
         { apiVersion, kind, metadata, data: { record: JSON.stringify(record) } },
         namespace,
       );
+  }
+
+  async notesOfUndo(operation: string): Promise<readonly string[]> {
+    const { undone } = await this.record();
+    return undone?.operation === operation ? undone.notes : [];
+  }
+
+  async addNotesOfUndo(operation: string, added: readonly string[]): Promise<void> {
+    if (added.length === 0) return;
+    const notes = [...new Set([...(await this.notesOfUndo(operation)), ...added])].slice(0, MAX_UNDO_NOTES);
+    await this.writeRecord({ ...(await this.record()), undone: { operation, notes } });
   }
 
   async objectsOfOtherApplications(): Promise<(ListedObject & { readonly application: string })[]> {

@@ -36,7 +36,9 @@ import {
 } from './deployments.ts';
 import { markedDeployment, markerOf } from './markers.ts';
 import { notesOnObject } from './notes.ts';
-import { formerInstaller, predictObject } from './objects.ts';
+import { formerInstaller, predictObject, type Prediction } from './objects.ts';
+import { withLiveFields, type Stay } from '../../domain/applications/way-back.ts';
+import { planPartialRollback, type PartialRollback } from './rollback-plan.ts';
 
 interface Question {
   readonly target: DeploymentTarget;
@@ -44,6 +46,7 @@ interface Question {
   readonly bundle: readonly BundledObject[];
   readonly scope: ReleaseRequest['scope'];
   readonly poolsScale: ReleaseRequest['poolsScale'];
+  readonly isRollback: boolean;
   readonly operation: string;
   readonly ingress: DeploymentChange['ingress'];
 }
@@ -55,6 +58,7 @@ export interface PlannedDeployment {
   /** The method as it counts for the approval. */
   readonly approvedMethod: DeploymentChange['method'];
   readonly refusal?: string | undefined;
+  readonly stay?: Stay | undefined;
   readonly notes: readonly string[];
   /** True if an earlier release has left a trial. */
   readonly hasTrial: boolean;
@@ -81,10 +85,9 @@ export async function planDeployment(
   const former = replaced && (await cluster.read<Deployment>(replaced));
   const elsewhere = totalInstances(numbered) + (former?.spec.replicas ?? 0);
   const hasPreStop = !target.isPublished && (await needsPreStopForIngress(cluster, question));
-  const wanted = await question.wanted.of(hasPreStop ? { ...target, isPublished: true } : target, elsewhere);
+  const written = await question.wanted.of(hasPreStop ? { ...target, isPublished: true } : target, elsewhere);
+  const { wanted, object, refusal, stay, keeps } = await predictDeployment(cluster, question, written);
   const { live, content } = wanted;
-  const { object, refusal } =
-    scope === 'routing' ? { object: live } : await predictObject(cluster, wanted, live);
   const template = valueAt(object, 'spec.template');
   const running = sets.filter(({ spec }) => spec.replicas > 0);
   const same = sets.find(
@@ -126,6 +129,7 @@ export async function planDeployment(
     numbered,
     ...(question.ingress && { ingress: question.ingress }),
     ...(hasPreStop && { hasPreStop }),
+    ...(keeps && { keeps }),
   };
   // While another writer's rollout replaces the pods of the wanted version, the method changes by itself.
   const isPassing = !keepsTemplate && same !== undefined && !target.hasCanary;
@@ -142,8 +146,30 @@ export async function planDeployment(
     replaced,
     hasTrial: sets.some(isTrial),
     refusal: refusal ?? taken,
+    stay,
     notes: notesOn(target, wanted, change),
   };
+}
+
+/** In a rollback, the wanted Deployment keeps the live values that the API server does not take back. */
+async function predictDeployment(
+  cluster: ApplicationCluster,
+  { scope, isRollback, bundle }: Question,
+  wanted: WantedDeployment,
+): Promise<
+  Prediction & Partial<Omit<PartialRollback, 'prediction'>> & { readonly wanted: WantedDeployment }
+> {
+  const { live, content } = wanted;
+  const first: Prediction =
+    scope === 'routing' ? { object: live } : await predictObject(cluster, wanted, live);
+  if (!isRollback || live === undefined || first.refusal === undefined) return { ...first, wanted };
+  const { prediction, stay, keeps } = await planPartialRollback(
+    cluster,
+    wanted,
+    { live, reason: first.refusal },
+    bundle,
+  );
+  return { ...prediction, stay, keeps, wanted: { ...wanted, content: withLiveFields(content, live, keeps) } };
 }
 
 /** Only an apply adds or removes the hook, so that an Ingress from kubectl does not turn `service scale` into a roll. */

@@ -10,7 +10,7 @@ import { valueAt } from '../../domain/applications/references.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { httpStatusOfKubernetesError, retryOnConflict } from '../cloud/kubernetes/errors.ts';
+import { retryOnConflict } from '../cloud/kubernetes/errors.ts';
 import {
   installerOf,
   withFieldsTakenOver,
@@ -21,6 +21,7 @@ import {
 import { installObjects, type InstalledObject } from '../cloud/kubernetes/installer.ts';
 import { UnknownKind, withoutContent } from '../cloud/kubernetes/objects-api.ts';
 import { bundledRef, type ApplicationCluster, type LiveObject } from './cluster.ts';
+import { isRefusal } from './refused-fields.ts';
 
 /** A Job that Kubernetes has deleted counts as complete, so it must stay until its failure has been seen. */
 const MIN_JOB_TTL_SECONDS = 60;
@@ -80,7 +81,6 @@ export interface Prediction {
   readonly lacks?: 'namespace' | 'kind' | undefined;
 }
 
-const REFUSED = [400, 403, 413, 422];
 /** Dry-run errors whose cause the release itself may fix before it applies the object. */
 const MISSING_PREREQUISITE = /serviceaccount "[^"]*" not found|no PriorityClass|failed calling webhook/;
 
@@ -101,8 +101,7 @@ export async function predictObject(
   } catch (error) {
     if (error instanceof UnknownKind) return { lacks: 'kind' };
     if (MISSING_PREREQUISITE.test(reasonOf(error))) return {};
-    if (!REFUSED.includes(httpStatusOfKubernetesError(error) ?? 0))
-      throw isSecret ? withoutContent(error) : error;
+    if (!isRefusal(error)) throw isSecret ? withoutContent(error) : error;
     return { refusal: reasonOf(isSecret ? withoutContent(error) : error) };
   }
 }

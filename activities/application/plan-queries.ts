@@ -4,17 +4,18 @@ import { isBuiltIn, isJob, isNeverDeleted, type BundledObject } from '../../doma
 import { objectDifferenceLines } from '../../domain/applications/difference.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { podSpecIn, valueAt } from '../../domain/applications/references.ts';
-import type {
-  ChangedWorkload,
-  HookPhase,
-  LivePlan,
-  ObjectChange,
-  ReleaseRequest,
+import {
+  isIncomplete,
+  type ChangedWorkload,
+  type HookPhase,
+  type LivePlan,
+  type ObjectChange,
+  type ReleaseRequest,
 } from '../../domain/applications/release.ts';
 import { canonicalJson, isEqualJson, sha256Hex } from '../../domain/hash.ts';
 import { podIssues, podNeedsOf } from '../../domain/services/spec/zone-rules.ts';
 import { objectKey, podSpecSchema } from '../../domain/services/spec/deployment.ts';
-import { printableJson } from '../../domain/text/printable.ts';
+import { printable, printableJson } from '../../domain/text/printable.ts';
 import { apisDefinedByCrd } from '../../domain/zone/kubernetes/apis.ts';
 import { jobFailureReason } from '../../domain/zone/kubernetes/readiness.ts';
 import { statefulSetServicesUsing } from '../compat/stateful-set-manifests/conversion.ts';
@@ -44,6 +45,12 @@ import { INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
 import { claimsProblem } from './claims.ts';
 import type { ClusterClaims } from '../../domain/approvals/confined-objects.ts';
 import type { ReleaseReach } from '../../domain/approvals/scope.ts';
+import { withPorts } from '../../domain/applications/service-changes.ts';
+import type { Stay } from '../../domain/applications/way-back.ts';
+import type { ListedObject } from '../../domain/resources/service-objects.ts';
+import { OutsideIngresses } from './outside-ingresses.ts';
+import { refusalOf } from './refused-fields.ts';
+import { planPartialRollback, podsThatStay, type PartialRollback } from './rollback-plan.ts';
 
 export interface PlanInput {
   readonly request: ReleaseRequest;
@@ -75,6 +82,13 @@ export const applicationQueries = (access: ApplicationAccess) => ({
     watchDeployment(access, watch),
   ),
 
+  /** What the undo of an operation has left, and what it has removed of other writers' changes. */
+  'application.undone': asActivity(
+    'read the notes of the undo',
+    ({ application, operation }: { readonly application: string; readonly operation: string }) =>
+      new ApplicationCluster(access, application).notesOfUndo(operation),
+  ),
+
   'application.claims': asActivity(
     'check the release against the cluster',
     async ({
@@ -104,7 +118,10 @@ const startsNewVersion = (live: LiveObject, wanted: unknown): boolean =>
 class Comparison {
   readonly #cluster: ApplicationCluster;
   readonly #request: ReleaseRequest;
-  readonly #bundle: readonly BundledObject[];
+  /** Its Services get the ports that they keep. */
+  readonly #bundle: BundledObject[];
+  readonly #outside: OutsideIngresses;
+  readonly #stays: Stay[] = [];
   readonly #record: ApplicationRecord;
   readonly #refusals: LivePlan['refusals'][number][] = [];
   readonly #notes: string[] = [];
@@ -122,7 +139,8 @@ class Comparison {
   ) {
     this.#cluster = cluster;
     this.#request = request;
-    this.#bundle = bundle;
+    this.#bundle = [...bundle];
+    this.#outside = new OutsideIngresses(cluster, bundle, request.isComplete ? record.objects : []);
     this.#record = record;
   }
 
@@ -130,7 +148,10 @@ class Comparison {
     const [cluster, request, bundle] = [this.#cluster, this.#request, this.#bundle];
     const indices = indicesInScope(request, bundle);
     const changes = await this.#changesOf(indices);
-    const routesPlan = await RoutesPlan.read(cluster, request, bundle, this.#record);
+    const routesPlan = await RoutesPlan.read(cluster, request, bundle, {
+      ...this.#record,
+      objects: await this.#outside.withoutUsedServices(this.#record.objects),
+    });
     const planned = await this.#planDeployments(operation, routesPlan);
     const deployments = planned.map(({ change }) => change);
     const routes = routesPlan && (await this.#planRoutes(routesPlan, deployments));
@@ -139,7 +160,12 @@ class Comparison {
         ? planned.every(({ isNew }) => isNew)
         : this.#createsAll(indices, changes),
     );
-    const { deletions, kept, spared, refusals } = await planDeletions(
+    const {
+      deletions: unneeded,
+      kept,
+      spared,
+      refusals,
+    } = await planDeletions(
       cluster,
       request,
       bundle,
@@ -148,6 +174,8 @@ class Comparison {
     const applied = indices.flatMap((at) => bundle[at] ?? []);
     const review = new IngressReview(cluster, request.scope === 'routing' ? [] : bundle, routesPlan?.table);
     const { unserved, notes: ofIngresses } = await review.findings(applied);
+    const deletions = request.isRollback ? await this.#deletionsInRollback(unneeded) : unneeded;
+    const stays = this.#stays.toSorted((a, b) => (a.label < b.label ? -1 : 1));
     const notes = [
       ...this.#notes.toSorted(),
       ...(request.scope === 'application' ? await notesOnMissingObjects(cluster, bundle) : []),
@@ -164,6 +192,7 @@ class Comparison {
       isUnfinished,
       // An Ingress that goes after the approval would take the error guard with it.
       ...deployments.flatMap(({ service, ingress }) => (ingress ? service : [])),
+      ...stays.map(({ label, fields }) => [label, fields ?? []]),
     ];
     return {
       refusals: [...this.#refusals, ...refusals].toSorted((a, b) => (a.key < b.key ? -1 : 1)),
@@ -173,6 +202,7 @@ class Comparison {
       deletions,
       kept,
       spared,
+      stays,
       ...(routes && { routes }),
       ...(unserved.length > 0 && { unserved }),
       ...(request.namespace !== undefined && { namespace: request.namespace }),
@@ -185,20 +215,21 @@ class Comparison {
   }
 
   async #planDeployments(operation: string, routes: RoutesPlan | undefined): Promise<PlannedDeployment[]> {
-    const [cluster, { deployments, restart, scope, poolsScale }, bundle] = [
+    const [cluster, { deployments, restart, scope, poolsScale, isRollback }, bundle] = [
       this.#cluster,
       this.#request,
       this.#bundle,
     ];
     const wanted = new WantedDeployments(cluster, bundle, restart ? 'now' : undefined);
-    const shared = { wanted, bundle, operation, scope, poolsScale };
+    const shared = { wanted, bundle, operation, scope, poolsScale, isRollback };
     const planned = await pMap(
       deployments,
       async (target) =>
         planDeployment(cluster, { ...shared, target, ingress: await routes?.publicationOf(target.service) }),
       CONCURRENT_REQUESTS,
     );
-    for (const { target, refusal, notes } of planned) {
+    for (const { target, refusal, stay, notes } of planned) {
+      if (stay) this.#stays.push(stay);
       if (refusal !== undefined) this.#refuse(deploymentRef(target), refusal);
       this.#notes.push(...notes);
     }
@@ -210,6 +241,16 @@ class Comparison {
     for (const { entry, reason } of broken) this.#refuse({ ...INGRESS_SOURCES.ingresses, ...entry }, reason);
     this.#notes.push(...notes);
     return routes;
+  }
+
+  async #deletionsInRollback(unneeded: readonly ListedObject[]): Promise<ListedObject[]> {
+    const deletions: ListedObject[] = [];
+    for (const one of isIncomplete({ stays: this.#stays }) ? [] : unneeded) {
+      const reason = await refusalOf(one.kind, this.#cluster.dryRun.remove(one));
+      if (reason === undefined) deletions.push(one);
+      else this.#stays.push({ label: objectLabel(one), reason });
+    }
+    return deletions;
   }
 
   /** Definitions come first, because the API server judges a custom resource by its present definition. */
@@ -225,25 +266,57 @@ class Comparison {
   }
 
   async #changeOf(index: number): Promise<ObjectChange[]> {
-    const one = this.#bundle[index] as BundledObject;
-    const ref = bundledRef(one);
+    const ref = bundledRef(this.#bundle[index] as BundledObject);
     const live = await this.#cluster.read(ref);
-    const prediction = await predictObject(this.#cluster, one, live);
-    const change = { index, label: objectLabel(ref), lines: [] };
+    const ports = await this.#keepPorts(index, live);
+    const one = this.#bundle[index] as BundledObject;
+    const first = await predictObject(this.#cluster, one, live);
+    const change = { index, label: objectLabel(ref), lines: [], ...(ports && { ports }) };
     if (isJob(ref) && live === undefined && this.#hasRun(one)) return [];
     // Only some fields of a Job can be changed, and a failed Job never runs again.
-    if (isJob(ref) && live && (prediction.refusal ?? jobFailureReason(ref, live)) !== undefined) {
-      this.#check(one, await predictObject(this.#cluster, one, undefined));
-      return [{ ...change, action: 'replace', uid: live.metadata.uid }];
-    }
+    const isReplaced = isJob(ref) && live && (first.refusal ?? jobFailureReason(ref, live)) !== undefined;
+    const predicted = isReplaced ? await predictObject(this.#cluster, one, undefined) : first;
+    const partial = await this.#partialRollbackOf(one, isReplaced ? undefined : live, predicted);
+    if (partial && partial.stay.fields === undefined) return [];
+    const prediction = partial?.prediction ?? predicted;
     this.#check(one, prediction);
+    if (isReplaced) return [{ ...change, action: 'replace', uid: live.metadata.uid }];
     if (!live || startsNewVersion(live, prediction.object)) this.#startingPods.add(index);
     if (live === undefined) return [{ ...change, action: 'create' }];
     const lines = this.#linesOf(one, live, prediction);
     this.#notes.push(...notesOnObject(one, live, lines));
     if (lines.length === 0) return [];
     await this.#noteOtherOwners(ref, live);
-    return [{ ...change, action: 'update', lines }];
+    if (this.#request.isRollback)
+      this.#stays.push(...(await podsThatStay(this.#cluster, one, live, prediction)));
+    return [{ ...change, action: 'update', lines, ...(partial && { keeps: partial.keeps }) }];
+  }
+
+  async #keepPorts(index: number, live: LiveObject | undefined): Promise<ObjectChange['ports']> {
+    const one = this.#bundle[index] as BundledObject;
+    const { ports, kept = [], refusal } = (await this.#outside.portsToKeep(one, live)) ?? {};
+    const label = objectLabel(bundledRef(one));
+    this.#notes.push(...kept.map((text) => `${label} ${printable(text)}`));
+    if (refusal !== undefined && this.#request.isRollback)
+      this.#notes.push(`${label}: ${printable(refusal)}`);
+    else if (refusal !== undefined) this.#refuse(bundledRef(one), refusal);
+    this.#bundle[index] = withPorts(one, ports);
+    return ports;
+  }
+
+  /** Returns `undefined` unless this is a rollback that cannot take the whole object back. New pods need their copies. */
+  async #partialRollbackOf(
+    one: BundledObject,
+    live: LiveObject | undefined,
+    prediction: Prediction,
+  ): Promise<PartialRollback | undefined> {
+    const reason =
+      this.#request.isRollback && one.role !== 'copy' ? this.#obstacleOf(one, prediction) : undefined;
+    if (reason === undefined) return undefined;
+    const partial = await planPartialRollback(this.#cluster, one, { live, reason }, this.#bundle);
+    // The later manifests have the object in a version that the API server serves, or have done without it.
+    this.#stays.push(prediction.lacks === 'kind' ? { label: partial.stay.label, reason } : partial.stay);
+    return partial;
   }
 
   async #noteOtherOwners(ref: Parameters<typeof objectKey>[0], { metadata }: LiveObject): Promise<void> {
@@ -306,14 +379,19 @@ class Comparison {
     return { before: await phase(`pre-${action}`), after: await phase(`post-${action}`) };
   }
 
-  #check(one: BundledObject, { refusal, lacks }: Prediction): void {
-    const [ref, { content, namespace }] = [bundledRef(one), one];
-    if (refusal !== undefined && !this.#redefined.has(`${ref.apiVersion}/${ref.kind}`))
-      this.#refuse(ref, refusal);
-    if (lacks === 'kind' && !this.#defines(`${ref.apiVersion}/${ref.kind}`))
-      this.#refuse(ref, `the API server does not serve this kind in ${ref.apiVersion}`);
+  /** Why the API server does not take the object. */
+  #obstacleOf({ content, namespace }: BundledObject, { refusal, lacks }: Prediction): string | undefined {
+    const api = `${content.apiVersion}/${content.kind}`;
+    if (lacks === 'kind' && !this.#defines(api))
+      return `the API server does not serve this kind in ${content.apiVersion}`;
     if (lacks === 'namespace' && content.metadata.namespace !== undefined && !this.#creates(namespace))
-      this.#refuse(ref, `namespace "${namespace}" does not exist`);
+      return `namespace "${namespace}" does not exist`;
+    return this.#redefined.has(api) ? undefined : refusal;
+  }
+
+  #check(one: BundledObject, prediction: Prediction): void {
+    const [ref, { content }, obstacle] = [bundledRef(one), one, this.#obstacleOf(one, prediction)];
+    if (obstacle !== undefined) this.#refuse(ref, obstacle);
     const pods = isBuiltIn(content) ? podSpecSchema.safeParse(podSpecIn(content)).data : undefined;
     for (const { path, value, expected } of pods
       ? podIssues('pods', podNeedsOf(pods), this.#request.rules)

@@ -21,6 +21,8 @@ import { hookOf } from '../../domain/zone/kubernetes/helm-hooks.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { deploymentRef } from './deployments.ts';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
+import type { Stay } from '../../domain/applications/way-back.ts';
+import { refusalOf } from './refused-fields.ts';
 
 export const listedObject = (one: BundledObject): ListedObject => ({
   ...bundledRef(one),
@@ -101,18 +103,30 @@ async function withReasonsToStay<T extends Ref>(
   return candidates.map((one) => ({ ...one, reason: spared.get(one.live) }));
 }
 
-/** Deletes those of the objects that nothing needs by now, and returns the others. */
+/**
+ * Deletes those of the objects that nothing needs by now, and returns the others.
+ *
+ * @param refused collects the deletions that the API server refuses. Default: such a refusal is thrown.
+ */
 export async function deleteUnlessNeeded<T extends Ref>(
   cluster: ApplicationCluster,
   refs: readonly T[],
   rolling: Future['rolling'] = [],
+  refused?: Stay[],
 ): Promise<T[]> {
   const judged = await withReasonsToStay(cluster, await readUnlisted(cluster, refs), {
     rolling: [...rolling, ...refs],
   });
-  for (const { ref, reason } of judged.toSorted((a, b) => applyRank(b.ref) - applyRank(a.ref)))
-    if (reason === undefined) await cluster.api.remove(ref);
-  return judged.flatMap(({ ref, reason }) => (reason === undefined ? [] : ref));
+  const left = judged.flatMap(({ ref, reason }) => (reason === undefined ? [] : ref));
+  for (const { ref } of judged.toSorted((a, b) => applyRank(b.ref) - applyRank(a.ref))) {
+    if (left.includes(ref)) continue;
+    const removal = cluster.api.remove(ref);
+    const reason = refused ? await refusalOf(ref.kind, removal) : void (await removal);
+    if (reason === undefined) continue;
+    refused?.push({ label: objectLabel(ref), reason });
+    left.push(ref);
+  }
+  return left;
 }
 
 /** @param replaced Deployments whose service has moved to a different Deployment */
@@ -198,6 +212,6 @@ export async function deleteUnusedCopies(
   const unused = new Set(
     copies.filter(({ namespace, kind, name }) => !used.has(`${namespace} ${kind} ${name}`)),
   );
-  for (const one of await deleteUnlessNeeded(cluster, [...unused])) unused.delete(one);
+  for (const one of await deleteUnlessNeeded(cluster, [...unused], [], [])) unused.delete(one);
   return objects.filter((one) => !unused.has(one));
 }

@@ -126,7 +126,7 @@ export class ReleaseReadiness {
     const { cluster } = this.#running;
     for (const ref of indices.map((index) => bundledRef(this.#running.objectOf({ index })))) {
       if (ref.apiVersion !== 'apps/v1') continue;
-      if (ref.kind === 'StatefulSet') await replaceStuckPods(cluster, ref, 'forward');
+      await replaceStuckPods(cluster, ref, this.#running.release.isRollback);
       if (ref.kind === 'Deployment') await retryRefusedPods(cluster, { ...ref, service: '' });
     }
   }

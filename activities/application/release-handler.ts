@@ -1,6 +1,6 @@
 /** Opens the release of an application, and undoes all that it has changed. */
 import { isJob } from '../../domain/applications/bundle.ts';
-import { NotYet } from '../../domain/errors.ts';
+import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import { objectKey } from '../../domain/services/spec/deployment.ts';
 import { notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
@@ -10,12 +10,15 @@ import { requireOutOfServices } from '../service/kubernetes-services.ts';
 import { ApplicationCluster, type ApplicationAccess, type ApplicationRecord } from './cluster.ts';
 import { replicaSetRef, type ReplicaSet } from './deployments.ts';
 import { deleteUnlessNeeded, deleteUnusedCopies } from './pruning.ts';
-import { Snapshots, type Snapshot } from './snapshots.ts';
+import type { Snapshot } from './snapshot.ts';
+import { Snapshots } from './snapshots.ts';
 import { goBack, type Versioned, listNewPods } from './traffic.ts';
 import { lostNodes } from '../service/dead-machines.ts';
 import { isTrial } from '../../domain/applications/deployment.ts';
 import { retryRefusedPods } from './quota.ts';
-import { replaceStuckPods } from './workloads.ts';
+import { replacePodsOfRelease } from './workloads.ts';
+import { stayText, type Stay } from '../../domain/applications/way-back.ts';
+import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 
 const DELAY_MS = 500;
 
@@ -37,6 +40,7 @@ export const applicationReleaseHandler = (
     const record = await cluster.record();
     await cluster.writeRecord({
       ...record,
+      undone: undefined,
       operations: [...new Set([...record.operations, owner.operation])],
     });
     return { id: application };
@@ -59,17 +63,55 @@ async function undoRelease(
   versions: readonly Versioned[],
 ): Promise<void> {
   const snapshots = new Snapshots(cluster, operation);
-  await goBack(cluster, snapshots, { operation, versions, sequence: Number.MAX_SAFE_INTEGER });
-  const [saved, record] = [await snapshots.all(), await cluster.record()];
-  for (const one of saved.filter(({ movesTraffic }) => !movesTraffic)) {
-    await snapshots.restore(one);
-    if (one.ref.kind === 'StatefulSet' && one.before && !(await replaceStuckPods(cluster, one.ref, 'back')))
-      throw new NotYet(
-        `waiting until Kubernetes has seen the earlier StatefulSet "${one.ref.name}"`,
-        DELAY_MS,
-      );
+  const saved = await snapshots.all();
+  // What blocks one half may be among the objects of the other.
+  const [first] = await Promise.allSettled([
+    goBack(cluster, snapshots, { operation, versions, sequence: Number.MAX_SAFE_INTEGER }),
+  ]);
+  await snapshots.restore(saved.filter(({ movesTraffic }) => !movesTraffic));
+  if (first.status === 'rejected') throw first.reason;
+  const blocked = snapshots.stays.filter(({ keepsVersion }) => keepsVersion);
+  await untilPodsAreBack(
+    cluster,
+    versions,
+    saved.filter(({ ref }) => !blocked.some(({ label }) => label === objectLabel(ref))),
+  );
+  // The snapshots stay for another attempt, and the version that runs keeps its objects.
+  if (blocked.length > 0)
+    throw new ZonewrightError(
+      'CloudRefused',
+      `The new version still runs, and the other objects were put back. Kubernetes does not take back ${blocked.map(stayText).join('; ')}`,
+    );
+  const undeleted = await deleteCreatedObjects(cluster, saved);
+  await cluster.addNotesOfUndo(
+    operation,
+    [...snapshots.stays, ...undeleted].map((one) => `Not put back: ${stayText(one)}`),
+  );
+  await snapshots.discard('own');
+  const record = await cluster.record();
+  await cluster.writeRecord({ ...record, operations: record.operations.filter((one) => one !== operation) });
+}
+
+async function untilPodsAreBack(
+  cluster: ApplicationCluster,
+  versions: readonly Versioned[],
+  saved: readonly Snapshot[],
+): Promise<void> {
+  const waiting: string[] = [];
+  for (const one of saved) {
+    const problem = await replacePodsOfRelease(cluster, one);
+    if (problem !== undefined) waiting.push(`${objectLabel(one.ref)} has its earlier pods back: ${problem}`);
   }
   for (const version of versions) await removeVersion(cluster, version, saved);
+  if (waiting.length > 0) throw new NotYet(`waiting until ${waiting[0]}`, DELAY_MS);
+}
+
+/** Returns the objects whose deletion the API server refuses. */
+async function deleteCreatedObjects(
+  cluster: ApplicationCluster,
+  saved: readonly Snapshot[],
+): Promise<Stay[]> {
+  const [record, refused] = [await cluster.record(), [] as Stay[]];
   // A migration that is still running may need what the release has created. The next release deletes those objects.
   const mustStay = (await hasRunningJob(cluster, record))
     ? ({ ref }: Snapshot) => !['Deployment', 'Service'].includes(ref.kind)
@@ -81,18 +123,15 @@ async function undoRelease(
     cluster,
     created,
     saved.map(({ ref }) => ref),
+    refused,
   );
   const deleted = new Set(created.filter((ref) => !spared.includes(ref)).map(objectKey));
   const objects = await deleteUnusedCopies(
     cluster,
     record.objects.filter((one) => !deleted.has(objectKey(one))),
   );
-  await snapshots.discard('own');
-  await cluster.writeRecord({
-    ...record,
-    objects,
-    operations: record.operations.filter((one) => one !== operation),
-  });
+  await cluster.writeRecord({ ...record, objects });
+  return refused;
 }
 
 /** Deletes a trial, or waits until Kubernetes has replaced the pods that the Deployment had adopted. */

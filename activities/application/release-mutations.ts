@@ -31,6 +31,7 @@ import { isTrial } from '../../domain/applications/deployment.ts';
 import { stopFailedTrial } from './failed-trial.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
 import { predictHandOver } from './trial.ts';
+import { replacePodsOfRelease } from './workloads.ts';
 
 /** An old pod that is not back in its Services after this long has lost its node. */
 const READMISSION_MS = 30_000;
@@ -115,9 +116,11 @@ export function applicationMutations(access: ApplicationAccess) {
       ({ application, stopsTrials, ...way }: TrafficRollback) => {
         const cluster = new ApplicationCluster(access, application);
         return retryCheckOnRoutingChanges(access, async () => {
-          await goBack(cluster, new Snapshots(cluster, way.operation), way);
+          const snapshots = new Snapshots(cluster, way.operation);
+          await goBack(cluster, snapshots, way);
           if (stopsTrials)
             await pMap(way.versions, (one) => stopFailedTrial(cluster, one), CONCURRENT_REQUESTS);
+          for (const one of await snapshots.all()) await replacePodsOfRelease(cluster, one);
         });
       },
     ),

@@ -4,6 +4,7 @@ import pMap from 'p-map';
 import {
   applyRank,
   isAppliedBeforePods,
+  isConfiguration,
   isJob,
   isNeverDeleted,
   type BundledObject,
@@ -46,9 +47,11 @@ import {
   routesTo,
   steersTraffic,
   takesEndpoints,
+  withPorts,
 } from '../../domain/applications/service-changes.ts';
 import { deleteSavedLogs } from './failed-trial.ts';
 import { recordTargetPorts } from './target-ports.ts';
+import { withLiveFields } from '../../domain/applications/way-back.ts';
 
 /** The API server starts using a changed CustomResourceDefinition shortly after the write, and does not say when. */
 const NEW_SCHEMA_MS = 1_000;
@@ -94,13 +97,18 @@ export class RunningRelease {
     return new RunningRelease(cluster, release, await cluster.bundle(release));
   }
 
-  async versionOf({ target, hash, count, formerCount }: ReleasedDeployment): Promise<NewVersion> {
+  async versionOf({ target, hash, count, formerCount, keeps }: ReleasedDeployment): Promise<NewVersion> {
     const { restart, startedAt } = this.release;
     this.#wanted ??= new WantedDeployments(this.cluster, this.bundle, restart ? startedAt : undefined);
     // If the approved plan does not change the count, it stays with the writer that has scaled the Deployment since.
     const counted = { ...target, ...(count === formerCount && { keepsCount: true as const }) };
     // `count` already includes the pods that the Deployment takes over from other workloads.
-    return { target, hash, wanted: await this.#wanted.of(counted, count) };
+    const wanted = await this.#wanted.of(counted, count);
+    return {
+      target,
+      hash,
+      wanted: { ...wanted, content: withLiveFields(wanted.content, wanted.live, keeps) },
+    };
   }
 
   /** Applies the objects and starts all Deployments. A Deployment with a trial stays as it is. */
@@ -134,8 +142,8 @@ export class RunningRelease {
     return this.#apply(this.#withRoutes(services));
   }
 
-  objectOf({ index }: Pick<ObjectChange, 'index'>): BundledObject {
-    return this.bundle[index] as BundledObject;
+  objectOf({ index, ports }: Pick<ObjectChange, 'index' | 'ports'>): BundledObject {
+    return withPorts(this.bundle[index] as BundledObject, ports);
   }
 
   /** Returns the Services whose change must wait for a trial. They get their new ports now, which other pods may need. */
@@ -220,13 +228,16 @@ export class RunningRelease {
       await installObjects(this.cluster.api, 'delete', [asInstalled(one)]);
       return applyObject(this.cluster, one, undefined);
     }
-    // An undo never reruns a Job, shrinks a claim or deletes data. `deleteUnusedCopies` removes the copies.
-    const isUndone = live
-      ? change.action === 'update' && ref.kind !== 'PersistentVolumeClaim'
-      : one.role !== 'copy' && !isNeverDeleted(one.content);
-    const movesTraffic = steersTraffic(one.content) || ref.kind === 'Deployment';
+    // An undo never reruns a Job or deletes data. `deleteUnusedCopies` removes the copies.
+    const isUndone = live ? change.action === 'update' : one.role !== 'copy' && !isNeverDeleted(one.content);
+    const movesTraffic =
+      steersTraffic(one.content) || ref.apiVersion === 'apps/v1' || isConfiguration(one.content);
     if (isUndone && !isJob(ref)) await this.snapshots.save({ ref, before: live, movesTraffic });
-    await applyObject(this.cluster, one, live);
+    await applyObject(
+      this.cluster,
+      { ...one, content: withLiveFields(one.content, live, change.keeps) },
+      live,
+    );
   }
 
   async #startDeployment(deployment: ReleasedDeployment, trialSize: number): Promise<void> {

@@ -19,7 +19,8 @@ import { whyObjectIsClaimed } from '../../domain/applications/deletion.ts';
 
 const DELAY_MS = 500;
 
-export async function settleRelease(running: RunningRelease): Promise<void> {
+/** Returns the notes of an undo that has preceded a retry. */
+export async function settleRelease(running: RunningRelease): Promise<readonly string[]> {
   const { cluster, release, bundle, deployments, snapshots } = running;
   const { deletions, isUnfinished } = release.live;
   const wanted = new Set(bundle.map((one) => objectKey(bundledRef(one))));
@@ -31,11 +32,14 @@ export async function settleRelease(running: RunningRelease): Promise<void> {
   await snapshots.discard('all');
   const [record, deleted] = [await cluster.record(), new Set(deletions.map(objectKey))];
   const formerCopies = release.formerObjects.filter(({ role }) => role === 'copy');
+  // What a rollback leaves is still the application's, for a later release to delete.
+  const dropsUnwanted = release.isComplete && !release.live.stays?.length;
   const remaining = distinctObjects([...formerCopies, ...record.objects]).filter(
     (one) =>
-      one.role === 'copy' || (release.isComplete ? wanted.has(objectKey(one)) : !deleted.has(objectKey(one))),
+      one.role === 'copy' || (dropsUnwanted ? wanted.has(objectKey(one)) : !deleted.has(objectKey(one))),
   );
   const isGone = release.isComplete && release.bundle === undefined;
+  const notes = await cluster.notesOfUndo(release.operation);
   await cluster.writeRecord({
     bundle: isGone
       ? undefined
@@ -45,6 +49,7 @@ export async function settleRelease(running: RunningRelease): Promise<void> {
     objects: await deleteUnusedCopies(cluster, remaining),
     operations: [],
   });
+  return notes;
 }
 
 async function settleDeployment(

@@ -21,6 +21,7 @@ import { CONCURRENT_REQUESTS, type ApplicationCluster } from './cluster.ts';
 import { deploymentRef, replicaSetRef, type ReplicaSet } from './deployments.ts';
 import type { Snapshots } from './snapshots.ts';
 import { isTrial, podsNeededFor, type Deployment } from '../../domain/applications/deployment.ts';
+import { steersTraffic } from '../../domain/applications/service-changes.ts';
 
 const DELAY_MS = 250;
 
@@ -258,15 +259,20 @@ export async function goBack(
       CONCURRENT_REQUESTS,
     )
   ).flat();
-  for (const one of saved.filter(({ ref }) => ref.kind === 'Deployment')) await snapshots.restore(one);
+  const { steering = [], running = [] } = Object.groupBy(saved, ({ ref }) =>
+    steersTraffic(ref) ? 'steering' : 'running',
+  );
+  // A failure is thrown last, so that it does not keep the requests from the old pods.
+  const [restored] = await Promise.allSettled([snapshots.restore(running)]);
   const withheld = await pMap(instant, (version) => podsToWithhold(cluster, version), CONCURRENT_REQUESTS);
-  for (const one of saved.filter(({ ref }) => ref.kind !== 'Deployment')) await snapshots.restore(one);
+  await snapshots.restore(steering);
   for (const [at, version] of instant.entries()) {
     const pods = withheld[at];
     if (pods === undefined) continue;
     await withholdFuturePods(cluster, version, operation);
     await setPodsDeregistered(cluster.clients, pods, operation);
   }
+  if (restored.status === 'rejected') throw restored.reason;
 }
 
 /** Returns `undefined` if no old pod can serve. @throws {NotYet} until an old pod is back in its Services */

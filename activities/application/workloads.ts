@@ -2,14 +2,25 @@
 import type { V1Pod } from '@kubernetes/client-node';
 import { mapAt, valueAt } from '../../domain/applications/references.ts';
 import { selectorMatches } from '../../domain/zone/kubernetes/disruption-budgets.ts';
-import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
+import type { KubernetesObject, ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import { instancePodOf, type InstancePod } from '../service/instance-pods.ts';
 import { conditionOf } from '../service/pod-health.ts';
 import type { ApplicationCluster, LiveObject } from './cluster.ts';
+import { NotYet } from '../../domain/errors.ts';
+import { isEqualJson } from '../../domain/hash.ts';
+import { notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
+import { isInstaller, managersOf } from '../cloud/kubernetes/field-managers.ts';
+import { lostNodes } from '../service/dead-machines.ts';
+import type { Snapshot } from './snapshot.ts';
+import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 
 /** An old pod that has been down for less time may only be restarting. */
 const STUCK_MS = 10_000;
+/** In a workload that was unhealthy before, a new pod gets this long to start before the next one is replaced. */
+const STARTING_MS = 30_000;
+const DELAY_MS = 500;
+const REVISION_LABEL = 'controller-revision-hash';
 
 /** The selectors of one chart often overlap, so a pod's owner decides. */
 export async function listPodsOf(cluster: ApplicationCluster, workload: LiveObject): Promise<InstancePod[]> {
@@ -30,35 +41,171 @@ export async function listPodsOf(cluster: ApplicationCluster, workload: LiveObje
 }
 
 export const isOutdated = (workload: LiveObject, { labels }: InstancePod): boolean =>
-  workload.kind === 'StatefulSet' &&
-  labels['controller-revision-hash'] !== valueAt(workload, 'status.updateRevision');
+  workload.kind === 'StatefulSet' && labels[REVISION_LABEL] !== valueAt(workload, 'status.updateRevision');
+
+const isUpdatedOnDelete = (workload: KubernetesObject): boolean =>
+  valueAt(workload, 'spec.updateStrategy.type') === 'OnDelete';
+const partitionOf = (workload: KubernetesObject): number =>
+  Number(valueAt(workload, 'spec.updateStrategy.rollingUpdate.partition') ?? 0);
+const isObserved = (workload: LiveObject): boolean =>
+  valueAt(workload, 'status.observedGeneration') === valueAt(workload, 'metadata.generation');
+const hasRevisions = ({ apiVersion, kind }: Pick<ObjectRef, 'apiVersion' | 'kind'>): boolean =>
+  apiVersion === 'apps/v1' && ['StatefulSet', 'DaemonSet'].includes(kind);
+const isDown = ({ isUp, isLeaving }: InstancePod): boolean => !isUp || isLeaving;
+
+/** True if Kubernetes gives the pod a new template by itself. */
+const isRolledByKubernetes = (workload: KubernetesObject, { name }: InstancePod): boolean =>
+  !isUpdatedOnDelete(workload) &&
+  (partitionOf(workload) === 0 ||
+    Number(name.split('-').at(-1)) - Number(valueAt(workload, 'spec.ordinals.start') ?? 0) >=
+      partitionOf(workload));
+
+/** The revision of the template of a StatefulSet or DaemonSet, as its pods are labelled with it. */
+async function latestRevisionOf(cluster: ApplicationCluster, workload: LiveObject): Promise<unknown> {
+  if (workload.kind === 'StatefulSet') return valueAt(workload, 'status.updateRevision');
+  const { namespace, name } = workload.metadata;
+  const all = await cluster.list<{ revision: number }>(
+    { apiVersion: 'apps/v1', kind: 'ControllerRevision', namespace },
+    REVISION_LABEL,
+  );
+  const own = all.filter(({ metadata }) => metadata.ownerReferences?.some((one) => one.name === name));
+  return own.toSorted((a, b) => b.revision - a.revision)[0]?.metadata.labels?.[REVISION_LABEL];
+}
+
+const deletePods = async (cluster: ApplicationCluster, pods: readonly InstancePod[]): Promise<void> => {
+  for (const { name, namespace } of pods)
+    await cluster.api.remove({ apiVersion: 'v1', kind: 'Pod', name, namespace });
+};
 
 /**
- * A StatefulSet does not replace a pod that has never become ready, not even when its template is corrected or put back.
- * Returns false if its controller has not seen the template yet.
+ * A StatefulSet does not replace a pod that has never become ready, not even when its template is corrected.
+ *
+ * @param isRollback also replaces the stuck pods that the update strategy leaves to the workload's owner
  */
 export async function replaceStuckPods(
   cluster: ApplicationCluster,
   ref: ObjectRef,
-  direction: 'forward' | 'back',
-): Promise<boolean> {
-  const set = await cluster.read(ref);
-  if (set === undefined) return true;
-  if (valueAt(set, 'status.observedGeneration') !== valueAt(set, 'metadata.generation')) return false;
-  const down = (await listPodsOf(cluster, set)).filter(({ isUp, isLeaving }) => !isUp || isLeaving);
-  const stuck = down.filter((pod) => isOutdated(set, pod) && !pod.isLeaving);
-  // Going forward, one pod tries the new template at a time, as in Kubernetes' own update.
-  const first = stuck.length === down.length ? stuck.filter((pod) => isDue(set, pod)).slice(0, 1) : [];
-  for (const { name, namespace } of direction === 'back' ? stuck : first)
-    await cluster.api.remove({ apiVersion: 'v1', kind: 'Pod', name, namespace });
-  return true;
+  isRollback: boolean,
+): Promise<void> {
+  const set = hasRevisions(ref) ? await cluster.read(ref) : undefined;
+  if (set === undefined || !isObserved(set) || (ref.kind === 'DaemonSet' && !isRollback)) return;
+  const [latest, down] = [
+    await latestRevisionOf(cluster, set),
+    (await listPodsOf(cluster, set)).filter(isDown),
+  ];
+  const stuck = down.filter((pod) => pod.labels[REVISION_LABEL] !== latest && !pod.isLeaving);
+  if (isRollback) {
+    // A pod below a partition would come back with the same revision.
+    const isFutile = (pod: InstancePod): boolean =>
+      !isUpdatedOnDelete(set) &&
+      !isRolledByKubernetes(set, pod) &&
+      pod.labels[REVISION_LABEL] === valueAt(set, 'status.currentRevision');
+    return deletePods(
+      cluster,
+      stuck.filter((pod) => !isFutile(pod)),
+    );
+  }
+  // One pod tries the new template at a time, as in Kubernetes' own update.
+  if (stuck.length === down.length)
+    await deletePods(cluster, stuck.filter((pod) => isDue(set, pod)).slice(0, 1));
 }
 
 function isDue(set: LiveObject, pod: InstancePod): boolean {
   const downSince = new Date(conditionOf(pod, 'ContainersReady')?.lastTransitionTime ?? pod.createdAt);
-  return (
-    valueAt(set, 'spec.updateStrategy.type') !== 'OnDelete' &&
-    pod.number >= Number(valueAt(set, 'spec.updateStrategy.rollingUpdate.partition') ?? 0) &&
-    temporalNow() - downSince.getTime() >= STUCK_MS
-  );
+  return isRolledByKubernetes(set, pod) && temporalNow() - downSince.getTime() >= STUCK_MS;
 }
+
+/** How many working pods have the live template, and keep it although `wanted` has another. */
+export async function countRunningPodsThatStay(
+  cluster: ApplicationCluster,
+  live: LiveObject,
+  wanted: KubernetesObject,
+): Promise<number> {
+  if (!hasRevisions(live) || isEqualJson(valueAt(live, 'spec.template'), valueAt(wanted, 'spec.template')))
+    return 0;
+  const [latest, pods] = [await latestRevisionOf(cluster, live), await listPodsOf(cluster, live)];
+  return pods.filter(
+    (pod) => !isDown(pod) && pod.labels[REVISION_LABEL] === latest && !isRolledByKubernetes(wanted, pod),
+  ).length;
+}
+
+/**
+ * Below a partition, a StatefulSet creates pods from its current revision. If a release has made that revision its own,
+ * the undo needs the partition at 0 until all pods are back.
+ */
+export function withPartitionLifted(
+  earlier: KubernetesObject,
+  live: LiveObject,
+  before: LiveObject,
+): KubernetesObject {
+  const { currentRevision, updateRevision } = mapAt(live, 'status');
+  if (partitionOf(earlier) === 0 || Object.values(mapAt(before, 'status')).includes(currentRevision))
+    return earlier;
+  const hasTemplate = isEqualJson(valueAt(live, 'spec.template'), valueAt(earlier, 'spec.template'));
+  if (hasTemplate && isObserved(live) && currentRevision === updateRevision) return earlier;
+  const strategy = mapAt(earlier, 'spec.updateStrategy');
+  const updateStrategy = {
+    ...strategy,
+    rollingUpdate: { ...mapAt(strategy, 'rollingUpdate'), partition: 0 },
+  };
+  return { ...earlier, spec: { ...mapAt(earlier, 'spec'), updateStrategy } };
+}
+
+/**
+ * After a StatefulSet or DaemonSet has been put back, replaces the pods of the release's template that Kubernetes would
+ * leave: those that are stuck, and one at a time those that the update strategy does not cover. Returns why the workload is
+ * not back yet.
+ *
+ * @throws {NotYet} until its controller has seen the earlier template
+ */
+export async function replacePodsOfRelease(
+  cluster: ApplicationCluster,
+  { ref, before, savedAt = '' }: Snapshot,
+): Promise<string | undefined> {
+  // The StatefulSet of a service with numbered instances is only ever scaled.
+  const set =
+    before && hasRevisions(ref) && !before.metadata.labels?.[SERVICE_LABEL]
+      ? await cluster.read(ref)
+      : undefined;
+  if (before === undefined || set === undefined) return undefined;
+  if (!isObserved(set))
+    throw new NotYet(`waiting until Kubernetes has seen the earlier ${ref.kind} "${ref.name}"`, DELAY_MS);
+  const [latest, lost] = [await latestRevisionOf(cluster, set), await lostNodes(cluster.clients)];
+  const pods = (await listPodsOf(cluster, set)).filter(({ node }) => !lost.includes(node));
+  const earlier = [latest, valueAt(before, 'status.currentRevision')];
+  const bad = pods.filter(
+    ({ labels, createdAt }) =>
+      !earlier.includes(labels[REVISION_LABEL]) && new Date(createdAt) >= new Date(savedAt),
+  );
+  const wasReady = notReadyReason(ref, before) === undefined;
+  const stuck = pods.filter(
+    (pod) =>
+      !pod.isUp &&
+      !pod.isLeaving &&
+      (bad.includes(pod) || (isOutdated(set, pod) && isRolledByKubernetes(set, pod))),
+  );
+  // A workload that was unhealthy, or has pods on a dead node, may never finish a roll.
+  const mayHang = !wasReady || lost.length > 0;
+  const isSteady = mayHang
+    ? !pods.some(
+        (pod) =>
+          pod.isLeaving || (isDown(pod) && temporalNow() - new Date(pod.createdAt).getTime() < STARTING_MS),
+      )
+    : !pods.some(isDown) &&
+      pods.length >= Number(valueAt(set, 'spec.replicas') ?? valueAt(set, 'status.desiredNumberScheduled'));
+  const left = bad.filter((pod) => mayHang || !isRolledByKubernetes(set, pod));
+  await deletePods(cluster, stuck.length > 0 ? stuck : isSteady ? left.slice(-1) : []);
+  if (bad.length > 0) return `${bad.length} of its pods have the release's template`;
+  if (mayHang) return undefined;
+  const isLifted = partitionOf(set) === 0 && partitionOf(before) > 0 && !hasOthersPartition(set);
+  return notReadyReason(ref, set) ?? (isLifted ? 'its partition is not back' : undefined);
+}
+
+/** True if another writer has set the partition. */
+const hasOthersPartition = (set: LiveObject): boolean =>
+  managersOf(set).some(
+    (one) =>
+      !one.manager.startsWith('zonewright') &&
+      !isInstaller(one) &&
+      valueAt(one.fieldsV1, 'f:spec.f:updateStrategy.f:rollingUpdate.f:partition') !== undefined,
+  );

@@ -12,6 +12,7 @@ import { readStreamLines } from './lines.ts';
 import type { ZoneCredentials } from './credentials.ts';
 import { deploymentPodNumber, TEMPLATE_HASH_LABEL } from '../../domain/discovery/deployment-pods.ts';
 import { SAVED_LOGS_LABEL, type SavedLog } from '../../domain/applications/saved-logs.ts';
+import type { ApplicationMember } from '../../domain/services/spec/deployment.ts';
 
 export interface InstanceLogOptions extends LogFilter {
   /** Read only the logs of the service instance with this number, e.g. 7 for `web@7`. */
@@ -19,6 +20,8 @@ export interface InstanceLogOptions extends LogFilter {
   /** Read the logs from before each container's last restart. */
   readonly previous?: true;
   readonly namespace?: string | undefined;
+  /** For an application without a Deployment: read the pods of these workloads instead. */
+  readonly workloads?: readonly ApplicationMember[] | undefined;
 }
 
 /** The API server's address and the credentials for it. */
@@ -110,27 +113,45 @@ async function savedLines(
 interface ContainerRun {
   readonly id: string;
   readonly pod: string;
+  readonly namespace: string | undefined;
   readonly container: string;
   readonly name: string;
   readonly isRunning: boolean;
 }
+
+async function listPods(
+  request: ApiRequest,
+  service: string,
+  { namespace, workloads }: InstanceLogOptions,
+): Promise<V1Pod[]> {
+  const list = async (path: string): Promise<V1Pod[]> =>
+    (JSON.parse(await text(await request(path))) as { items: V1Pod[] }).items;
+  if (workloads === undefined)
+    return list(`${podsIn(namespace)}?labelSelector=${encodeURIComponent(`${SERVICE_LABEL}=${service}`)}`);
+  const lists = [...Map.groupBy(workloads, (one) => one.namespace)].map(async ([place, some]) =>
+    (await list(podsIn(place))).filter((pod) => some.some((one) => isPodOf(one, pod))),
+  );
+  return (await Promise.all(lists)).flat();
+}
+
+/** A CronJob names each of its Jobs after itself and the time. */
+const isPodOf = ({ kind, name }: ApplicationMember, { metadata }: V1Pod): boolean =>
+  [{ kind: 'Pod', name: metadata?.name ?? '' }, ...(metadata?.ownerReferences ?? [])].some((one) =>
+    kind === 'CronJob'
+      ? one.kind === 'Job' && one.name.replace(/-\d+$/, '') === name
+      : one.kind === kind && one.name === name,
+  );
 
 async function listContainerRuns(
   request: ApiRequest,
   service: string,
   options: InstanceLogOptions,
 ): Promise<ContainerRun[]> {
-  const selector = encodeURIComponent(`${SERVICE_LABEL}=${service}`);
-  const { items } = JSON.parse(
-    await text(await request(`${podsIn(options.namespace)}?labelSelector=${selector}`)),
-  ) as {
-    items: V1Pod[];
-  };
-  return items.flatMap(({ metadata, spec, status }) => {
+  return (await listPods(request, service, options)).flatMap(({ metadata, spec, status }) => {
     const { [INSTANCE_NUMBER_LABEL]: ordinal, [TEMPLATE_HASH_LABEL]: hash = '' } = metadata?.labels ?? {};
     const number = ordinal ?? deploymentPodNumber(hash, status?.podIP);
     if (options.instance !== undefined && Number(number) !== options.instance) return [];
-    const instance = `${service}@${number}`;
+    const instance = options.workloads ? (metadata?.name ?? '') : `${service}@${number}`;
     return (status?.containerStatuses ?? []).flatMap(({ name, containerID, restartCount, state }) => {
       // A container that has not started has no logs.
       if (options.previous ? restartCount === 0 : !containerID) return [];
@@ -140,6 +161,7 @@ async function listContainerRuns(
         {
           id: `${pod} ${containerID}`,
           pod,
+          namespace: metadata?.namespace,
           container: name,
           name: isOnly ? instance : `${instance}/${name}`,
           isRunning: state?.running !== undefined,
@@ -157,7 +179,7 @@ interface LogPosition {
 }
 
 function pathOf(
-  { pod, container }: ContainerRun,
+  { pod, namespace, container }: ContainerRun,
   options: InstanceLogOptions,
   { isFirst, since }: LogPosition,
 ): string {
@@ -173,7 +195,7 @@ function pathOf(
     ...(options.previous ? { previous: 'true' } : {}),
     ...(since === undefined ? wanted : { sinceTime: since }),
   });
-  return `${podsIn(options.namespace)}/${pod}/log?${query.toString()}`;
+  return `${podsIn(namespace ?? options.namespace)}/${pod}/log?${query.toString()}`;
 }
 
 async function read(

@@ -93,3 +93,18 @@ export function withFieldsUndone(
     withFieldsUndone(one, other, [within(now, at), within(then, at)], at),
   );
 }
+
+/** The paths of the fields in `set` that `live` has, and that `result` lacks or has changed. */
+export function lostFields(live: unknown, result: unknown, set: FieldSet, path = ''): string[] {
+  const keys = Object.keys(set).filter((key) => key !== '.');
+  if (live === undefined || isEqualJson(live, result)) return [];
+  if (isWhole(set) || ('.' in set && result === undefined)) return path === '' ? [] : [path];
+  const [liveParts, resultParts] = [new Map(partsOf(live, keys)), new Map(partsOf(result, keys))];
+  return keys.flatMap((key) => {
+    const name = key.startsWith('k:')
+      ? Object.values(JSON.parse(key.slice(2)) as object).join('/')
+      : key.slice(2);
+    const inner = path === '' ? name : `${path}.${name}`;
+    return lostFields(liveParts.get(key), resultParts.get(key), set[key] ?? {}, inner);
+  });
+}

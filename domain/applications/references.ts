@@ -72,7 +72,25 @@ function needsIn(value: unknown, parent: string): string[] {
 /** What a workload, a ServiceAccount or an Ingress cannot work without, each as its kind and name. */
 export function needsOf(object: KubernetesObject): Set<string> {
   const [{ imagePullSecrets }, { serviceName, tls }] = [object, mapAt(object, 'spec')];
-  return new Set(needsIn([podSpecIn(object), { imagePullSecrets, serviceName, tls }], ''));
+  return new Set([
+    ...needsIn([podSpecIn(object), { imagePullSecrets, serviceName, tls }], ''),
+    ...backendsOf(object).map(({ name }) => `Service ${name}`),
+  ]);
+}
+
+/** The Services of an Ingress, each with the name or the number of its port. Empty for any other kind. */
+export function backendsOf(
+  object: KubernetesObject,
+): { readonly name: string; readonly port: string | number }[] {
+  if (object.kind !== 'Ingress') return [];
+  const listAt = (value: unknown, path: string): unknown[] => [valueAt(value, path) ?? []].flat();
+  const paths = listAt(object, 'spec.rules').flatMap((rule) => listAt(rule, 'http.paths'));
+  return [mapAt(object, 'spec.defaultBackend.service'), ...paths.map((one) => mapAt(one, 'backend.service'))]
+    .filter(({ name }) => typeof name === 'string')
+    .map((one) => ({
+      name: one['name'] as string,
+      port: (valueAt(one, 'port.name') ?? valueAt(one, 'port.number')) as string | number,
+    }));
 }
 
 /** Keeps the objects that the pods of `workload` use. All are in its namespace. */

@@ -9,6 +9,8 @@ import type { Generation } from '../services/state/record.ts';
 import type { RegistryMap } from '../registry-map.ts';
 import type { ObjectRef } from '../zone/kubernetes/initial-resources.ts';
 import type { UnservedIngress } from './unserved.ts';
+import type { Port } from './service-changes.ts';
+import type { FieldPath, Stay } from './way-back.ts';
 
 /** In a service's description, says that the border releases applications. */
 export const RELEASES_APPLICATIONS = 'applications';
@@ -77,9 +79,13 @@ export interface ObjectChange {
   readonly uid?: string;
   /** One line for each field that changes. They never hold a value of a Secret. */
   readonly lines: readonly string[];
+  /** In a rollback, the fields that keep their live values. */
+  readonly keeps?: readonly FieldPath[];
+  /** The ports of a Service, if it keeps some for an Ingress outside the manifests. */
+  readonly ports?: readonly Port[];
 }
 
-export interface DeploymentChange {
+export interface DeploymentChange extends Pick<ObjectChange, 'keeps'> {
   readonly service: string;
   /**
    * `apply`: the pod template stays. `install`: no pod runs yet. `trial`: the new version runs beside the Deployment
@@ -145,6 +151,8 @@ export interface LivePlan {
   readonly unserved?: readonly UnservedIngress[];
   /** Repeats the request's. A border before 0.7.0 does not, and cannot release manifests without a Deployment. */
   readonly namespace?: string;
+  /** What a rollback cannot take back. Borders report it since 0.7.0, and then also what an undo has left. */
+  readonly stays?: readonly Stay[];
   /** True if an earlier release was kept or terminated. */
   readonly isUnfinished: boolean;
   readonly notes: readonly string[];
@@ -158,13 +166,17 @@ export interface Release extends ReleaseRequest {
   readonly startedAt: string;
   /** The pools that can grow, and how long a trial's unschedulable pods wait for their nodes. Absent if no pool scales. */
   readonly newNodes?: { readonly pools: readonly PoolPlacement[]; readonly waitMs: number };
-  readonly live: Pick<LivePlan, 'changes' | 'deployments' | 'deletions' | 'isUnfinished'>;
+  readonly live: Pick<LivePlan, 'changes' | 'deployments' | 'deletions' | 'isUnfinished' | 'stays'>;
 }
 
 export const changesCluster = ({ changes, deployments, hooks, deletions, isUnfinished }: LivePlan): boolean =>
   isUnfinished ||
   changes.length + deletions.length + hooks.before.stages + hooks.after.stages > 0 ||
   deployments.some(({ method }) => method !== 'none');
+
+/** True if a rollback leaves a part of the later version running. It then deletes nothing, and fails at its end. */
+export const isIncomplete = ({ stays = [] }: Pick<LivePlan, 'stays'>): boolean =>
+  stays.some(({ keepsVersion }) => keepsVersion);
 
 export const startsNewPods = ({ method }: DeploymentChange): boolean =>
   method !== 'none' && method !== 'apply';

@@ -1,9 +1,10 @@
 /** Splits the change of a Kubernetes Service into what old pods can serve, and what must wait for the new pods. */
 import { isEqualJson } from '../hash.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
-import { valueAt } from './references.ts';
+import type { BundledObject } from './bundle.ts';
+import { mapAt, valueAt } from './references.ts';
 
-interface Port {
+export interface Port {
   readonly name?: string | undefined;
   readonly port: number;
   readonly protocol?: string;
@@ -11,10 +12,15 @@ interface Port {
   readonly nodePort?: number | undefined;
 }
 
-const portsOf = (service: KubernetesObject): readonly Port[] =>
+export const portsOf = (service: KubernetesObject): readonly Port[] =>
   (valueAt(service, 'spec.ports') ?? []) as readonly Port[];
-const idOf = ({ port, protocol = 'TCP' }: Port): string => `${protocol.toLowerCase()}-${port}`;
+export const idOf = ({ port, protocol = 'TCP' }: Port): string => `${protocol.toLowerCase()}-${port}`;
 const routeOf = (one: Port): string => `${idOf(one)} ${one.targetPort ?? one.port}`;
+
+export const withPorts = (service: BundledObject, ports: readonly Port[] | undefined): BundledObject =>
+  ports
+    ? { ...service, content: { ...service.content, spec: { ...mapAt(service.content, 'spec'), ports } } }
+    : service;
 
 /** True if the change selects other pods, or closes or redirects a port. */
 export const takesEndpoints = (live: KubernetesObject, wanted: KubernetesObject): boolean =>
@@ -35,7 +41,7 @@ export function portsWithAdditions(live: KubernetesObject, wanted: KubernetesObj
 }
 
 /** The kinds that decide where requests go. A failed release puts them back together, before it asks the user. */
-export const steersTraffic = ({ apiVersion, kind }: KubernetesObject): boolean =>
+export const steersTraffic = ({ apiVersion, kind }: Pick<KubernetesObject, 'apiVersion' | 'kind'>): boolean =>
   (apiVersion === 'v1' && kind === 'Service') || /^(gateway\.)?networking\.k8s\.io\//.test(apiVersion);
 
 /** True for an Ingress or a Gateway API route that sends requests to the Service. */

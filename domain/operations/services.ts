@@ -137,6 +137,8 @@ export interface ApplyServicesResult {
   readonly omittedChecks?: number;
   /** The Ingresses with hosts that do not answer: up to 10, each with up to 5 hosts and 3 reasons. Absent if there are none. */
   readonly unserved?: readonly UnservedIngress[];
+  /** A sentence for each object that an undo before a retry has taken another writer's change from. Absent if there are none. */
+  readonly warnings?: readonly string[];
 }
 
 export interface RollResult {
@@ -151,6 +153,8 @@ export interface RollResult {
   readonly checks?: readonly CheckResult[];
   /** The Ingresses with hosts that do not answer: up to 10, each with up to 5 hosts and 3 reasons. Absent if there are none. */
   readonly unserved?: readonly UnservedIngress[];
+  /** A sentence for each object that a rollback could not put back. Absent if there are none. */
+  readonly warnings?: readonly string[];
 }
 
 export interface ServicesResults {

@@ -8,7 +8,12 @@ import {
   recordedServicesOf,
   type ReleasePlan,
 } from '../../domain/plans/application/plan.ts';
-import { changesCluster, hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
+import {
+  changesCluster,
+  hashWithLivePlans,
+  isIncomplete,
+  type LivePlan,
+} from '../../domain/applications/release.ts';
 import { unservedLines } from '../../domain/applications/unserved.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
@@ -56,7 +61,7 @@ export async function compareWithZone(
   for (const plan of plans)
     releases.push({ plan, live: denied === undefined ? await ask(sources, plan, bundles) : undefined });
   const isChanged = ({ plan, live }: ComparedRelease): boolean =>
-    live === undefined || changesCluster(live) || changesRecord(plan);
+    live === undefined || changesCluster(live) || isIncomplete(live) || changesRecord(plan);
   const lines = releases.flatMap((one) => {
     const { plan, live } = one;
     const why = denied ?? `${plan.zone}, or the "pki" Temporal worker, is not responding`;

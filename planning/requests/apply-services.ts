@@ -276,6 +276,7 @@ const appliedText = ({
   left,
   checks,
   omittedChecks,
+  warnings = [],
 }: OperationResult<'ApplyServices'>): string =>
   [
     ...checkResultLines(checks),
@@ -286,4 +287,5 @@ const appliedText = ({
     ...removed.map((service) => `${service} removed`),
     ...(unchanged.length > 0 ? [`unchanged: ${unchanged.join(', ')}`] : []),
     ...left.map((service) => `${service} is running but is not in the file; use --prune to stop it`),
+    ...warnings,
   ].join('\n');

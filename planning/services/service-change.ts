@@ -80,7 +80,12 @@ export async function prepareServiceChange(
     hash,
     input: { ...input, ...(applications && { applications }) },
     done: (result) =>
-      [...checkResultLines(result.checks), rolledText(result), ...unservedLines(result.unserved)].join('\n'),
+      [
+        ...checkResultLines(result.checks),
+        rolledText(result),
+        ...(result.warnings ?? []),
+        ...unservedLines(result.unserved),
+      ].join('\n'),
   };
   if (!isQueued) return request;
   const [base, next] = [recorded[service]?.spec, afterOpenRoll && (await versioned(afterOpenRoll))];

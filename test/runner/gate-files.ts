@@ -202,6 +202,8 @@ export const GATE_FILES = {
     'test/services/pipeline-teams.test.ts': 3,
     'test/services/no-room.test.ts': 4,
     'test/services/shared-cluster.test.ts': 3.2,
+    'test/services/way-back.test.ts': 2,
+    'test/services/without-deployment-cli.test.ts': 1.5,
     'test/releases/same-script.test.ts': 9.3,
     'test/services/protocols.test.ts': 0.5,
     'test/system/temporal-cluster.test.ts': 0.6,

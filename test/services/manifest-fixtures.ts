@@ -38,6 +38,15 @@ export const deployment = (
     'apps/v1',
   );
 
+/** A StatefulSet or a DaemonSet with the pods of `deployment`. */
+export const workload = (kind, name, { spec = {}, ...options } = {}) => ({
+  ...deployment(name, {
+    ...options,
+    spec: { ...(kind === 'DaemonSet' && { replicas: undefined }), ...spec },
+  }),
+  kind,
+});
+
 export const service = (name, selector = { app: name }) =>
   object('Service', name, { spec: { selector, ports: [{ port: 80, targetPort: 'http' }] } });
 

@@ -4,12 +4,8 @@ import { after, before, describe, test } from 'node:test';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { TestApplication } from './applications.ts';
 import { ServiceHarness } from './harness.ts';
-import { deployment, hook, job, object, read, service } from './manifest-fixtures.ts';
+import { deployment, hook, job, object, read, service, workload } from './manifest-fixtures.ts';
 
-const statefulSet = (name: string, tag = '1', spec = {}) => ({
-  ...deployment(name, { tag, spec: { serviceName: name, ...spec } }),
-  kind: 'StatefulSet',
-});
 const settings = (name: string, colour: string) => object('ConfigMap', name, { data: { colour } });
 
 let lab: ServiceHarness<HollowZone>;
@@ -31,7 +27,7 @@ describe('an application without a Deployment', { concurrency: true }, () => {
   test('is installed, soaked, rolled back and removed', async () => {
     const app = new TestApplication(lab, 'only-set');
     const version = (tag: string) => [
-      statefulSet('db', tag),
+      workload('StatefulSet', 'db', { tag }),
       service('db'),
       settings('db', tag),
       hook(job('first'), 'pre-install'),

@@ -48,7 +48,7 @@ type ReportedChecks = Pick<ApplyServicesResult, 'checks' | 'omittedChecks'>;
 const MAX_REPORTED_CHECKS = 100;
 
 /** Progress through the plan, carried across continue-as-new. Each service in the plan is changed independently. */
-interface Checkpoint extends ReportedChecks {
+interface Checkpoint extends ReportedChecks, Pick<ApplyServicesResult, 'warnings'> {
   readonly outline: ApplyOutline;
   /** Number of finished items. */
   readonly done: number;
@@ -114,6 +114,7 @@ async function changeServices(
     left: input.prune ? [] : [...gone, ...left],
     ...reportedChecks(checkpoint),
     ...unservedField(checkpoint.lives),
+    ...(checkpoint.warnings && { warnings: checkpoint.warnings }),
   };
 }
 
@@ -219,7 +220,7 @@ async function releaseItem(
   at: number,
 ): Promise<Checkpoint> {
   const plan = await readPlanItem(operation, 'ApplyServices', 'releases', at);
-  const { services, checks } = await releaseApplication(
+  const { services, checks, warnings } = await releaseApplication(
     operation,
     plan,
     checkpoint.lives?.[at] as LivePlan,
@@ -232,6 +233,7 @@ async function releaseItem(
   const { adjusted = [], unchanged = [], removed = [] } = checkpoint.released ?? {};
   return {
     ...afterItem(checkpoint, of('rolled'), checks),
+    ...(warnings && { warnings: [...(checkpoint.warnings ?? []), ...warnings] }),
     released: {
       adjusted: [...adjusted, ...namesOf(of('adjusted'))],
       unchanged: [...unchanged, ...namesOf(of('unchanged'))],

@@ -120,9 +120,11 @@ async function releaseService(
   for (const [at, plan] of releases.entries())
     results.push(await releaseApplication(operation, plan, lives[at] as LivePlan, bucket));
   const own = results.flatMap(({ services }) => services).find(({ result }) => result.service === service);
+  const warnings = results.flatMap((one) => one.warnings ?? []);
   return {
     ...(own as ServiceResult).result,
     checks: results.flatMap(({ checks }) => checks),
+    ...(warnings.length > 0 && { warnings }),
     ...unservedField(lives),
   };
 }

@@ -12,6 +12,7 @@ import type { ZoneCredentials } from '../../access/credentials.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import { integerParser } from '../shared/numbers.ts';
 import { parseLogsSinceOption } from '../shared/operation-options.ts';
+import { hasNoDeployment, workloadsOf } from '../../../domain/applications/without-deployment.ts';
 
 const withLogOptions = (command: CliCommand): CliCommand =>
   command
@@ -83,6 +84,11 @@ async function zoneLogs(output: Output, name: string, options: LogFilter): Promi
   return showStoredLogs(output, await findZone(name), 'all', options);
 }
 
+const onlyForDeployments = (service: string, flag: string): ClientError =>
+  new ClientError('usage', `Cannot use ${flag} for "${service}": the application has no Deployment`, {
+    expectation: `no ${flag}, which reads the logs of all its running pods`,
+  });
+
 async function serviceLogs(
   output: Output,
   name: string,
@@ -101,6 +107,7 @@ async function serviceLogs(
       manifest.state === 'active'
         ? (await readZoneState(loadContext(), name)).recorded[service]?.spec.from
         : undefined;
+    if (from?.hasNoDeployment) throw onlyForDeployments(service, '--gone');
     return showStoredLogs(output, manifest, { service, instance, deployment: from }, options);
   }
   const { zone, recorded } = await readZoneState(loadContext(), name);
@@ -109,13 +116,17 @@ async function serviceLogs(
     throw new ClientError('usage', `Cannot read container logs of "${service}": it runs as a systemd unit`, {
       expectation: `"zonewright node logs ${zone} <node> --unit '${service}@*'"`,
     });
+  const workloads = hasNoDeployment(spec) ? workloadsOf(spec) : undefined;
+  if (workloads && instance !== undefined) throw onlyForDeployments(service, '--instance');
+  if (workloads?.length === 0)
+    throw new ClientError('usage', `Cannot read the logs of "${service}": the application has no workload`);
   const matches = grepExpression(options.grep ?? '');
   return readThroughTunnel(output, zone, undefined, ({ address, entry, signal, problem }) =>
     printLogLines(output, zone, options, (onLine) =>
       streamInstanceLogs(
         { address, entry },
         service,
-        { ...options, namespace: spec.from?.namespace },
+        { ...options, namespace: spec.from?.namespace, workloads },
         { line: (line) => void (matches.test(line.text) && onLine(line)), problem },
         signal,
       ),

@@ -11,6 +11,7 @@ import type { ObjectRef } from '../../zone/kubernetes/initial-resources.ts';
 import { deploymentChecksOf, otherWorkloadChecks, runsHooksAfterChecks, routeChecksOf } from './checks.ts';
 import type { ReleasedService, ReleasePlan } from './plan.ts';
 import {
+  isIncomplete,
   startsNewPods,
   type DeploymentChange,
   type HookPhase,
@@ -18,6 +19,7 @@ import {
 } from '../../applications/release.ts';
 import { batchOf, batchSizesOf } from './batches.ts';
 import { zoneMigrationCommandLine } from '../../zone/state/border-needs.ts';
+import { stayText } from '../../applications/way-back.ts';
 
 export const objectLabel = ({ kind, name, namespace = SERVICES_NAMESPACE }: ObjectRef): string =>
   printable(`${kind} ${namespace === SERVICES_NAMESPACE ? '' : `${namespace}/`}${name}`);
@@ -50,6 +52,14 @@ export function formatReleasePlan(plan: ReleasePlan, live: LivePlan | undefined)
     ...(live?.spared ?? []).map(({ label, reason }) =>
       line('leave', `${label}, because ${printable(reason)}`),
     ),
+    ...(live?.stays ?? []).map((one) => line('stays', stayText(one))),
+    ...(live && isIncomplete(live)
+      ? [
+          detail(
+            'a part of the later version keeps running, so the rollback deletes nothing, and ends as failed',
+          ),
+        ]
+      : []),
     ...(live ? routeChecksOf(plan, live) : [])
       .flatMap(({ listed }) => listed)
       .map(({ skipped }) =>

@@ -123,6 +123,7 @@ export const ADMIN_ACTIVITIES: readonly string[] = [
   'application.shareTraffic',
   'application.shift',
   'application.start',
+  'application.undone',
   'application.watch',
   'application.watchWorkload',
   'cluster.bootstrap',

@@ -66,9 +66,11 @@ const condition =
 const UNREADY: Readonly<Record<string, (state: ObjectState) => string | undefined>> = {
   'apps/Deployment': (state) => (state.spec.paused ? undefined : deploymentProblem(state)),
   'apps/StatefulSet': statefulSetProblem,
-  'apps/DaemonSet': ({ status }) =>
+  'apps/DaemonSet': ({ spec, status }) =>
     availabilityProblem(
-      Math.min(status.updatedNumberScheduled, status.numberAvailable),
+      spec.updateStrategy?.type === 'OnDelete'
+        ? status.numberAvailable
+        : Math.min(status.updatedNumberScheduled, status.numberAvailable),
       status.desiredNumberScheduled,
     ),
   'batch/Job': (state) => (state.spec.suspend ? undefined : condition('Complete')(state)),

@@ -65,6 +65,7 @@ const APPLYING_MANIFESTS = [
   'application.shareTraffic',
   'application.shift',
   'application.start',
+  'application.undone',
   'application.watch',
   'application.watchWorkload',
 ];

@@ -4,7 +4,7 @@ import type { Operation } from '../../runtime/operation.ts';
 import { releaseWaitOptions } from './waits.ts';
 
 /** Adds a sentence to any failure or abort message. */
-function warn(operation: Operation, sentence: string): void {
+export function warn(operation: Operation, sentence: string): void {
   operation.leftInPlace = [...new Set([...(operation.leftInPlace?.split('\n') ?? []), sentence])].join('\n');
 }
 

@@ -7,7 +7,7 @@
  * 4. Start, try and hand over the new versions of all Deployments (`rollOut` in `rolling-service-update.ts`).
  * 5. Commit point: delete what the manifests no longer have, and record the revision of each service.
  */
-import { ApplicationFailure } from '@temporalio/workflow';
+import { ApplicationFailure, CancellationScope } from '@temporalio/workflow';
 import {
   changesRecord,
   olderBorderProblem,
@@ -16,6 +16,7 @@ import {
 } from '../../../domain/plans/application/plan.ts';
 import {
   changesCluster,
+  isIncomplete,
   RELEASES_APPLICATIONS,
   startsNewPods,
   type LivePlan,
@@ -27,7 +28,7 @@ import type { PlannedStep } from '../../../domain/plan.ts';
 import { formatServiceInstanceRange } from '../../../domain/services/state/instances.ts';
 import { zoneMigrationCommandLine } from '../../../domain/zone/state/border-needs.ts';
 import { readRecordedServices } from '../../shared/services.ts';
-import { scheduleMutation } from '../../runtime/activities.ts';
+import { scheduleMutation, scheduleReadOnlyActivity } from '../../runtime/activities.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import { pollingOptions } from '../../runtime/retries.ts';
 import { applyPlan } from '../../runtime/steps.ts';
@@ -39,6 +40,8 @@ import { releaseWaitOptions } from './waits.ts';
 import { requestForBorder } from '../../../domain/plans/application/batches.ts';
 import type { CheckResult } from '../../../domain/services/health/check-results.ts';
 import { runningText } from '../../../domain/applications/without-deployment.ts';
+import { stayText } from '../../../domain/applications/way-back.ts';
+import { warn } from './hooks.ts';
 
 export interface ServiceResult {
   /** `rolled` if its pods were replaced or started. */
@@ -49,6 +52,8 @@ export interface ServiceResult {
 export interface ReleaseResult {
   readonly services: readonly ServiceResult[];
   readonly checks: readonly CheckResult[];
+  /** A sentence for each object that was not put back, or has lost another writer's change. */
+  readonly warnings?: readonly string[];
 }
 
 /** Changes nothing in the cluster, and so needs no approval. */
@@ -106,8 +111,8 @@ export async function withRelease(
   rollOut: (rollout: DeploymentRollout) => Promise<CheckResult[]>,
 ): Promise<ReleaseResult> {
   const [{ zone, request, options }, services] = [plan, recordedServicesOf(plan)];
-  if (!changesCluster(live) && !changesRecord(plan))
-    return { services: resultOf(plan, live, {}), checks: [] };
+  if (!changesCluster(live) && (isIncomplete(live) || !changesRecord(plan)))
+    return { services: resultOf(plan, live, {}), checks: [], ...warningsOf(plan, live) };
   const release: Release = {
     ...request,
     live,
@@ -135,6 +140,7 @@ export async function withRelease(
       wait,
     );
   }
+  if (live.stays) reportNotesOfUndo(operation, plan);
   const rollout = new DeploymentRollout(operation, plan, live, release);
   const rollsBack = services.some(({ spec }) => spec.strategy?.on_failure === 'roll-back');
   const checks = await operation.withFailurePolicy(rollsBack ? 'roll-back' : undefined, async () => {
@@ -143,6 +149,7 @@ export async function withRelease(
     await recorder.begin();
     return services.length > 0 ? rollOut(rollout) : [];
   });
+  let notes: readonly string[] | undefined;
   await operation.passCommitPoint(`${request.application} is released`, async () => {
     for (const { service } of request.removed)
       await deregisterService(
@@ -152,7 +159,7 @@ export async function withRelease(
         recorded[service]?.spec.drain_seconds ?? DEFAULT_DRAIN_SECONDS,
       );
     await stopNumberedInstances(operation, plan, live);
-    await operation.asStep(`settle ${request.application}`, () =>
+    notes = await operation.asStep(`settle ${request.application}`, () =>
       operation.waitFor['application.settle'](
         { release },
         releaseWaitOptions(plan, `the objects that ${request.application} no longer needs to go`),
@@ -160,8 +167,37 @@ export async function withRelease(
     );
     await recorder.finish();
   });
-  return { services: resultOf(plan, live, rollout.traffic.cut), checks };
+  return { services: resultOf(plan, live, rollout.traffic.cut), checks, ...warningsOf(plan, live, notes) };
 }
+
+/** @throws {ApplicationFailure} if a rollback has left a part of the later version running */
+function warningsOf(
+  { request }: ReleasePlan,
+  live: LivePlan,
+  notes?: readonly string[],
+): Pick<ReleaseResult, 'warnings'> {
+  const warnings = [...(live.stays ?? []).map((one) => `Not put back: ${stayText(one)}`), ...(notes ?? [])];
+  if (!isIncomplete(live)) return warnings.length > 0 ? { warnings } : {};
+  const first = `A part of the later version of ${request.application} still runs. Remove the cause, and apply the earlier manifests`;
+  throw ApplicationFailure.nonRetryable([first, ...warnings].join('\n'), 'GateFailed');
+}
+
+/** Adds to the error of a failed or aborted release what its undo has left. */
+function reportNotesOfUndo(operation: Operation, { zone, request: { application } }: ReleasePlan): void {
+  operation.afterFailure(async ({ kept, undone, stuck }) => {
+    if (!kept && (!undone.includes(releaseStepId(application)) || stuck.length > 0)) return;
+    const notes = await CancellationScope.nonCancellable(() =>
+      scheduleReadOnlyActivity['application.undone'](
+        { application, operation: operation.id },
+        { ...pollingOptions(MINUTE), summary: `reading what the undo of ${application} has left` },
+        zone,
+      ),
+    );
+    for (const note of notes) warn(operation, note);
+  });
+}
+
+const releaseStepId = (application: string): string => `applications/${application}`;
 
 /** A trial waits for half of `--give-up`, which leaves the other half for releasing without new nodes. */
 async function possibleNewNodes(
@@ -187,7 +223,7 @@ function releaseStep(
     live.deployments.filter(startsNewPods).map(({ service, hash }) => [service, { hash }]),
   );
   return {
-    step: `applications/${application}`,
+    step: releaseStepId(application),
     kind: 'application-release',
     name: `${zone}-${application}`,
     summary: `opening the release of ${application}`,
