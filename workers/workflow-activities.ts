@@ -14,6 +14,9 @@ const { PARENT_CLOSE_POLICY_ABANDON, PARENT_CLOSE_POLICY_REQUEST_CANCEL } =
 const identitiesOf = (people: AccessUsers): Record<string, string> =>
   Object.fromEntries(Object.entries(people).map(([name, { aws }]) => [name, aws]));
 
+const administratorsOf = (people: AccessUsers): string[] =>
+  Object.keys(people).filter((name) => people[name]?.may === 'cluster-admin');
+
 /** Returns `null` if Temporal has deleted the parent. It decodes no payload, because a team's workflow may have its own codec. */
 async function describeParent({ child, ...execution }: DescribeParentInput): Promise<ParentRecord | null> {
   const { workflowService, options } = Context.current().client;
@@ -44,7 +47,13 @@ export const workflowWorkerActivities = (policy?: ApprovalPolicy, people: Access
   activities: {
     'policy.read': (): Promise<ApprovalPolicy | null> =>
       Promise.resolve(
-        policy ? { ...withEquivalentOperations(policy), identities: identitiesOf(people) } : null,
+        policy
+          ? {
+              ...withEquivalentOperations(policy),
+              identities: identitiesOf(people),
+              administrators: administratorsOf(people),
+            }
+          : null,
       ),
     'parent.describe': describeParent,
   },

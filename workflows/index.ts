@@ -44,6 +44,10 @@ export {
   inspectService as LookAtService,
   inspectZone as LookAtZone,
 } from './zone/inspect.ts';
+export {
+  completeChartBundle as CompleteChartBundle,
+  lookUpForChart as LookUpForChart,
+} from './service/application/chart-queries.ts';
 export { inspectIngressHosts as ListIngressHosts } from './zone/inspect-ingresses.ts';
 export { inspectRemovedApis as ListRemovedApiUses } from './zone/inspect-apis.ts';
 export { updateZone as UpdateZone } from './zone/update-zone.ts';

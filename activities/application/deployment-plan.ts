@@ -192,15 +192,11 @@ const maxUnavailableOf = (deployment: Deployment): number =>
     ? (deployment.spec.replicas ?? 1)
     : rollingUpdateLimits(deployment).unavailable;
 
-function notesOn(
-  target: DeploymentTarget,
-  wanted: WantedDeployment,
-  { method, lines }: DeploymentChange,
-): string[] {
+function notesOn(target: DeploymentTarget, wanted: WantedDeployment, { method }: DeploymentChange): string[] {
   const ref = deploymentRef(target);
   const problem = method === 'none' ? notReadyReason(ref, wanted.live) : undefined;
   return [
-    ...(wanted.live ? notesOnObject(wanted, wanted.live, lines) : []),
+    ...(wanted.live ? notesOnObject(wanted, wanted.live) : []),
     ...(problem === undefined ? [] : [`${objectLabel(ref)} matches its manifest, but ${problem}`]),
   ];
 }

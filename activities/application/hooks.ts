@@ -8,7 +8,8 @@ import { planHookStages, type ApplyStage } from '../../domain/zone/kubernetes/re
 import { installObjects, unreadyObjects, type InstalledObject } from '../cloud/kubernetes/installer.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { pollCheck } from '../service/watch-changes.ts';
-import type { ApplicationCluster } from './cluster.ts';
+import { bundledRef, type ApplicationCluster } from './cluster.ts';
+import { savePreviousSecret } from './previous-secrets.ts';
 import { asInstalled } from './objects.ts';
 
 export interface Hooks {
@@ -47,11 +48,15 @@ export async function runHookStep(
   cluster: ApplicationCluster,
   { release, event, stage, waits }: HookStep,
 ): Promise<string[]> {
-  const { objects, stages } = hooksOf(await cluster.bundle(release), event);
+  const bundle = await cluster.bundle(release);
+  const { objects, stages } = hooksOf(bundle, event);
   const { action = 'apply', objects: positions = [], awaited = [] } = stages[stage] ?? {};
   const at = (some: readonly number[]): InstalledObject[] =>
     some.flatMap((one) => objects[one] ?? []).map(asInstalled);
   if (!waits) {
+    for (const one of positions.flatMap((position) => objects[position] ?? []))
+      if (one.content.kind === 'Secret')
+        await savePreviousSecret(cluster, one, await cluster.read(bundledRef(one)), bundle);
     await installObjects(cluster.api, action, at(positions));
     return at(awaited).map(({ label }) => label);
   }

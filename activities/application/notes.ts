@@ -9,27 +9,17 @@ import { bundledRef, CONCURRENT_REQUESTS, type ApplicationCluster, type LiveObje
 import { formerInstaller } from './objects.ts';
 import { objectKey } from '../../domain/services/spec/deployment.ts';
 
-/** @param lines how the object changes */
-export function notesOnObject(one: BundledObject, live: LiveObject, lines: readonly string[]): string[] {
-  const labels = mapAt(one.content, 'metadata.labels');
-  const isFromChart =
-    'helm.sh/chart' in labels ||
-    [labels['app.kubernetes.io/managed-by'], labels['heritage']].includes('Helm');
-  const keys = lines.flatMap((line) => /^data\.(.+): changed$/.exec(line)?.[1] ?? []);
+export const HELM_RECORD_NOTE = '"helm uninstall';
+
+export function notesOnObject(one: BundledObject, live: LiveObject): string[] {
   const { 'meta.helm.sh/release-name': release, 'meta.helm.sh/release-namespace': namespace } =
     live.metadata.annotations ?? {};
-  const notes: string[] = [];
-  if (live.kind === 'Secret' && isFromChart && keys.length > 0)
-    notes.push(
-      `the chart has new values for ${keys.join(', ')} in ${objectLabel(bundledRef(one))}. If it generates them at every "helm template", pods will be locked out of a database that keeps the old ones: give the chart fixed values or an existing Secret`,
-    );
-  if (release !== undefined && formerInstaller(one.content, live) === 'Helm')
-    notes.push(
-      printable(
-        `"helm uninstall ${release}" would still delete these objects. After the release, make Helm forget them with "kubectl delete secret --namespace ${namespace} --selector owner=helm,name=${release}"`,
-      ),
-    );
-  return notes;
+  if (release === undefined || formerInstaller(one.content, live) !== 'Helm') return [];
+  return [
+    printable(
+      `${HELM_RECORD_NOTE} ${release}" would still delete these objects. After the release, make Helm forget them with "kubectl delete secret --namespace ${namespace} --selector owner=helm,name=${release}"`,
+    ),
+  ];
 }
 
 /** Kubernetes creates these in every namespace. */

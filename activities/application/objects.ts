@@ -5,6 +5,7 @@ import {
   type BundledObject,
   FIELD_MANAGER,
 } from '../../domain/applications/bundle.ts';
+import { isSensitive } from '../../domain/applications/concealed.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { valueAt } from '../../domain/applications/references.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
@@ -33,7 +34,7 @@ export function asInstalled(one: BundledObject): InstalledObject {
   const object = isShortLived
     ? { ...content, spec: { ...(content['spec'] as object), ttlSecondsAfterFinished: MIN_JOB_TTL_SECONDS } }
     : content;
-  return { object, namespace, label: objectLabel(bundledRef(one)), isSecret: content.kind === 'Secret' };
+  return { object, namespace, label: objectLabel(bundledRef(one)), isSecret: isSensitive(content) };
 }
 
 /** Returns kubectl or Helm if an apply will take over that tool's fields. Objects that are filled at run time are exempt. */

@@ -33,7 +33,8 @@ import { deploymentRef, WantedDeployments } from './deployments.ts';
 import { IngressReview } from './ingress-review.ts';
 import { unservedField } from '../../domain/applications/unserved.ts';
 import { hooksOf } from './hooks.ts';
-import { notesOnMissingObjects, notesOnObject, notesOnServing } from './notes.ts';
+import { noteOnOverwrittenKeys, overwrittenKeys } from './previous-secrets.ts';
+import { HELM_RECORD_NOTE, notesOnMissingObjects, notesOnObject, notesOnServing } from './notes.ts';
 import { formerInstaller, predictObject, type Prediction } from './objects.ts';
 import { indicesInScope } from './scope.ts';
 import { planDeletions } from './pruning.ts';
@@ -42,6 +43,9 @@ import { watchWorkload, type WorkloadWatch } from './workload-watch.ts';
 import { RoutesPlan } from './routes-plan.ts';
 import { type RoutesCheck, checkRoutes } from './routes-check.ts';
 import { INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
+import { chartQueries } from './chart-queries.ts';
+import { withoutQuotedValues } from '../../domain/applications/concealed.ts';
+import { isCreateOnly } from '../../domain/applications/charts.ts';
 import { claimsProblem } from './claims.ts';
 import type { ClusterClaims } from '../../domain/approvals/confined-objects.ts';
 import type { ReleaseReach } from '../../domain/approvals/scope.ts';
@@ -59,12 +63,15 @@ export interface PlanInput {
 }
 
 export const applicationQueries = (access: ApplicationAccess) => ({
+  ...chartQueries(access),
+
   'application.plan': asActivity(
     'compare the manifests with the cluster',
     async ({ request, operation }: PlanInput): Promise<LivePlan> => {
       const cluster = new ApplicationCluster(access, request.application);
       const [bundle, record] = await Promise.all([cluster.bundle(request, 'plan'), cluster.record()]);
-      const plan = await new Comparison(cluster, request, bundle, record).plan(operation ?? '');
+      const compared = await new Comparison(cluster, request, bundle, record).plan(operation ?? '');
+      const plan = withoutQuotedValues(compared, bundle);
       if (operation === undefined) return plan;
       const withoutLines = <T>(one: T): T => ({ ...one, lines: [] });
       return {
@@ -127,6 +134,8 @@ class Comparison {
   readonly #notes: string[] = [];
   /** The bundle indices of the objects that are created, or whose change starts pods of a new version. */
   readonly #startingPods = new Set<number>();
+  /** Helm's record has the old values too, so the plan then does not advise deleting it. */
+  #overwritesSecrets = false;
   #ofOthers: ReturnType<ApplicationCluster['objectsOfOtherApplications']> | undefined;
   /** The APIs whose CustomResourceDefinition the release changes. */
   #redefined: ReadonlySet<string> = new Set();
@@ -177,7 +186,9 @@ class Comparison {
     const deletions = request.isRollback ? await this.#deletionsInRollback(unneeded) : unneeded;
     const stays = this.#stays.toSorted((a, b) => (a.label < b.label ? -1 : 1));
     const notes = [
-      ...this.#notes.toSorted(),
+      ...this.#notes
+        .filter((note) => !(this.#overwritesSecrets && note.startsWith(HELM_RECORD_NOTE)))
+        .toSorted(),
       ...(request.scope === 'application' ? await notesOnMissingObjects(cluster, bundle) : []),
       ...ofIngresses,
       ...(await notesOnServing(cluster, applied, bundle)),
@@ -268,6 +279,7 @@ class Comparison {
   async #changeOf(index: number): Promise<ObjectChange[]> {
     const ref = bundledRef(this.#bundle[index] as BundledObject);
     const live = await this.#cluster.read(ref);
+    if (live && isCreateOnly((this.#bundle[index] as BundledObject).content)) return [];
     const ports = await this.#keepPorts(index, live);
     const one = this.#bundle[index] as BundledObject;
     const first = await predictObject(this.#cluster, one, live);
@@ -284,7 +296,8 @@ class Comparison {
     if (!live || startsNewVersion(live, prediction.object)) this.#startingPods.add(index);
     if (live === undefined) return [{ ...change, action: 'create' }];
     const lines = this.#linesOf(one, live, prediction);
-    this.#notes.push(...notesOnObject(one, live, lines));
+    this.#notes.push(...notesOnObject(one, live));
+    this.#noteOverwrittenKeys(one, live);
     if (lines.length === 0) return [];
     await this.#noteOtherOwners(ref, live);
     if (this.#request.isRollback)
@@ -317,6 +330,13 @@ class Comparison {
     // The later manifests have the object in a version that the API server serves, or have done without it.
     this.#stays.push(prediction.lacks === 'kind' ? { label: partial.stay.label, reason } : partial.stay);
     return partial;
+  }
+
+  #noteOverwrittenKeys(one: BundledObject, live: LiveObject): void {
+    const keys = overwrittenKeys(one, live, this.#bundle);
+    if (keys.length === 0) return;
+    this.#overwritesSecrets = true;
+    this.#notes.push(noteOnOverwrittenKeys(this.#cluster, one, keys, this.#bundle));
   }
 
   async #noteOtherOwners(ref: Parameters<typeof objectKey>[0], { metadata }: LiveObject): Promise<void> {

@@ -29,6 +29,7 @@ import {
 import { markedDeployment, markerOf, markService } from './markers.ts';
 import { applyObject, asInstalled } from './objects.ts';
 import { distinctObjects, listedObject } from './pruning.ts';
+import { savePreviousSecret } from './previous-secrets.ts';
 import { indicesInScope } from './scope.ts';
 import { Snapshots } from './snapshots.ts';
 import { endStandby, readmitPods, type CountedVersion } from './traffic.ts';
@@ -228,6 +229,7 @@ export class RunningRelease {
       await installObjects(this.cluster.api, 'delete', [asInstalled(one)]);
       return applyObject(this.cluster, one, undefined);
     }
+    await savePreviousSecret(this.cluster, one, live, this.bundle);
     // An undo never reruns a Job or deletes data. `deleteUnusedCopies` removes the copies.
     const isUndone = live ? change.action === 'update' : one.role !== 'copy' && !isNeverDeleted(one.content);
     const movesTraffic =

@@ -10,6 +10,7 @@ import { deliverToBorders } from './backup-key-mutations.ts';
 import { bundleKey, bundlesDeliveryId } from '../../domain/services/spec/deployment.ts';
 import { openBundle } from '../cloud/store/bundles.ts';
 import { deliveryName } from '../../domain/applications/release.ts';
+import { completeBundle, type Completion } from './bundle-placeholders.ts';
 
 interface Delivery {
   readonly zone: string;
@@ -25,6 +26,10 @@ export const bundleMutations = (
   clients: Pick<WorkerAwsClients, 's3' | 'kms'>,
   { bucket }: StoreSettings,
 ) => ({
+  'manifests.complete': asActivity('keep the Secrets of a chart', (completion: Completion) =>
+    completeBundle(clients, bucket, completion),
+  ),
+
   'manifests.deliver': asActivity(
     'deliver the manifests',
     async ({ zone, service, purpose, wanted, former }: Delivery): Promise<void> => {

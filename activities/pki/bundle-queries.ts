@@ -52,7 +52,7 @@ export const bundleQueries = (clients: Clients, { bucket }: { readonly bucket: s
 });
 
 /** Checks the digest, because the object could be replaced between this check and its delivery. */
-async function openVerified(clients: Clients, bucket: string, digest: string): Promise<string> {
+export async function openVerified(clients: Clients, bucket: string, digest: string): Promise<string> {
   const text = await openBundle(clients, bucket, digest, Context.current().cancellationSignal);
   if (text !== undefined && hash('sha256', text) === digest) return text;
   throw new ZonewrightError(

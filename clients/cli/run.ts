@@ -1,6 +1,7 @@
 /** Runs one command line, and turns any error into a message, a JSON document and an exit code. */
 import { CommanderError, type Command } from 'commander';
 import { EXIT, type ExitCode } from '../../connections/errors.ts';
+import { withJoinedChartVersion } from './service/chart-options.ts';
 import { reportError } from '../terminal/failures.ts';
 import { withRedirectedOutput, type Output } from '../terminal/output.ts';
 
@@ -23,7 +24,9 @@ export async function runCommand(
     });
   }
   try {
-    await withRedirectedOutput(output, () => program.parseAsync(args, { from: 'user' }));
+    await withRedirectedOutput(output, () =>
+      program.parseAsync(withJoinedChartVersion(args), { from: 'user' }),
+    );
     return Number(process.exitCode ?? 0) as ExitCode;
   } catch (error) {
     if (!(error instanceof CommanderError)) return reportError(error, output) as ExitCode;

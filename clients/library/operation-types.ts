@@ -153,6 +153,24 @@ export interface OperationInputs {
     readonly services?: InlineDocument | undefined;
     /** The name of the application for Kubernetes manifests (default: the application that already has their Deployments). */
     readonly application?: string | undefined;
+    /** The name of a chart's release (default: `application`, or else the chart's name). */
+    readonly release?: string | undefined;
+    /** The version of an `oci://` chart (default: the latest). */
+    readonly version?: string | undefined;
+    /** The paths of a chart's values files. */
+    readonly values?: readonly string[] | undefined;
+    /** A chart's values, as for Helm's `--set`. */
+    readonly set?: readonly string[] | undefined;
+    /** A chart's values, as for Helm's `--set-string`. */
+    readonly setString?: readonly string[] | undefined;
+    /** A chart's values, as for Helm's `--set-file`. */
+    readonly setFile?: readonly string[] | undefined;
+    /** Add the values to those of the chart's previous release. */
+    readonly reuseValues?: boolean | undefined;
+    /** Do not use the values of the chart's previous release, even if no values are given. */
+    readonly resetValues?: boolean | undefined;
+    /** Download an `oci://` chart without TLS. */
+    readonly plainHttp?: boolean | undefined;
     /** Change only these services. */
     readonly only?: readonly string[] | undefined;
     /** Also remove services that are not in the services file. */

@@ -27,6 +27,8 @@ const CLI_ONLY_OPTIONS: ReadonlySet<string> = new Set([
   'svg',
   'log',
   'ssh-from',
+  // The bot reads no charts.
+  ...'release values set set-string set-file version plain-http reuse-values reset-values'.split(' '),
 ]);
 
 /** Options that replace a schedule or a zone's retention rules. */

@@ -1,4 +1,4 @@
-/** Checks users' files with the code of the commands that read them, as far as that needs no account, network or tool. */
+/** Checks users' files with the code of the commands that read them, as far as that needs no account or zone. */
 import { existsSync, globSync, statSync } from 'node:fs';
 import { basename, dirname, join, parse as parsePath } from 'node:path';
 import { contextFromDocument } from '../../connections/contexts.ts';
@@ -17,6 +17,7 @@ import { rolloutSettingsOf } from '../../domain/plans/service/rollout-settings.t
 import { serviceSchema, type ServiceSpec } from '../../domain/services/spec/service.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { MachinePlan } from '../../domain/zone/layout/layout.ts';
+import { DEFAULT_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
 import { zoneSpecSchema, type ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import {
   assertNoUrlCredentialsInServices,
@@ -36,6 +37,7 @@ import {
   zoneSpecFromDocument,
   type RecipeFeatures,
 } from '../../planning/zones/read-spec.ts';
+import { isChart, type ChartOptions } from '../../planning/charts/options.ts';
 import type { FileKind } from './file-kinds.ts';
 import { holdsKubernetesObjects } from '../../planning/applications/read.ts';
 import { MANIFEST_FILE_NAME } from '../../planning/kubernetes-manifests/files.ts';
@@ -77,8 +79,19 @@ interface Validation {
 }
 
 /** @param name a file, `-` for the standard input, a folder of Kubernetes manifests, a recipe folder or `builtin:zone` */
-export async function validateFile(name: string, prices: PriceList, kind?: FileKind): Promise<ValidatedFile> {
-  const folderKind = isDirectory(recipeFolderOf(name)) ? kindOfFolder(recipeFolderOf(name), kind) : null;
+export async function validateFile(
+  name: string,
+  prices: PriceList,
+  kind?: FileKind,
+  chartOptions: ChartOptions = {},
+): Promise<ValidatedFile> {
+  const holdsChart =
+    (kind ?? 'services') === 'services' && !existsSync(join(name, 'recipe.yaml')) && (await isChart(name));
+  const folderKind = holdsChart
+    ? 'services'
+    : isDirectory(recipeFolderOf(name))
+      ? kindOfFolder(recipeFolderOf(name), kind)
+      : null;
   const path = folderKind === 'recipe' ? join(recipeFolderOf(name), 'recipe.yaml') : name;
   const file = inputName(path);
   const result: ValidatedFile = { file, kind: kind ?? folderKind, errors: [], warnings: [] };
@@ -93,6 +106,7 @@ export async function validateFile(name: string, prices: PriceList, kind?: FileK
     }
   };
   await check(async () => {
+    if (holdsChart) return validateServices(await renderOffline(name, chartOptions), { check, result });
     if (folderKind === 'services') return validateServices(await servicesInFolder(path), { check, result });
     const bytes = await readServicesInput(path, file);
     result.kind ??= holdsKubernetesObjects(bytes)
@@ -102,6 +116,13 @@ export async function validateFile(name: string, prices: PriceList, kind?: FileK
   });
   result.errors.sort((a, b) => a.file.localeCompare(b.file) || (a.line ?? 0) - (b.line ?? 0));
   return result;
+}
+
+async function renderOffline(chart: string, options: ChartOptions): Promise<unknown> {
+  const { servicesInChartOffline } = await import('../../planning/charts/services.ts');
+  const { toolResolver } = await import('../../planning/recipes/tools.ts');
+  const program = (): Promise<string> => toolResolver({ progress: printWarning })('helm');
+  return servicesInChartOffline(chart, options, { program, kubernetesVersion: DEFAULT_KUBERNETES_VERSION });
 }
 
 /** A folder without a recipe is taken for Kubernetes manifests, if it has files that kubectl would read. */

@@ -2,6 +2,7 @@
 import { differenceText, valueDifferences } from '../services/spec/difference.ts';
 import { printable } from '../text/printable.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
+import { withoutConcealed } from './concealed.ts';
 import { mapAt } from './references.ts';
 
 /** The record of `kubectl apply`, which repeats the whole object, and what controllers and 0.4.0 write. */
@@ -27,11 +28,13 @@ function comparable({ status: _status, metadata, ...fields }: KubernetesObject):
   };
 }
 
-/** One line for each field that differs. Values are hidden for a Secret's fields, and for checksums that may cover a Secret. */
-export const objectDifferenceLines = (live: KubernetesObject, wanted: KubernetesObject): string[] =>
-  valueDifferences(comparable(live), comparable(wanted)).map((difference) => {
+/** One line for each field that differs. It hides a Secret's values, checksums that may cover them, and looked-up values. */
+export function objectDifferenceLines(live: KubernetesObject, wanted: KubernetesObject): string[] {
+  const [shownLive, shownWanted] = withoutConcealed([live, wanted]);
+  return valueDifferences(comparable(shownLive), comparable(shownWanted)).map((difference) => {
     const { path, before, after } = difference;
     const isSecret = live.kind === 'Secret' || /checksum/i.test(path + JSON.stringify([before, after]));
     if (!isSecret) return differenceText(difference);
     return `${printable(path)}: ${before === undefined ? 'added' : after === undefined ? 'removed' : 'changed'}`;
   });
+}

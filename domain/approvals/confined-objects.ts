@@ -2,6 +2,7 @@
 import { mapAt, valueAt, isRecord } from '../applications/references.ts';
 import { selectorMatches } from '../zone/kubernetes/disruption-budgets.ts';
 import { type BundledObject, isConfiguration } from '../applications/bundle.ts';
+import { isReleaseSecret } from '../applications/charts.ts';
 import { leastProblem, podTemplateIn, settingsProblem, podTemplateProblem } from './protected-changes.ts';
 import { type ZoneRules, podIssues, podNeedsOf } from '../services/spec/zone-rules.ts';
 import { objectKey, podSpecSchema } from '../services/spec/deployment.ts';
@@ -95,12 +96,20 @@ export function reachOfObjects(
       podProblem(one.content, bounds.rules)
     );
   };
+  // Every release of a chart writes this Secret. Values in it would reach an administrator's next release.
+  const countsRevision = (one: BundledObject): boolean =>
+    isReleaseSecret(one.content) &&
+    byKey.get(keyOf(one))?.every(({ content }) => isReleaseSecret(content)) === true &&
+    one.content['stringData'] === undefined &&
+    [undefined, btoa('{}')].includes(valueAt(one.content, 'data.values') as string | undefined);
   const staying = new Set(wanted.map(keyOf));
   return [
     ...wanted
       .filter((one) => !unchanged.has(textOf(one)))
       .map((one) =>
-        reachOf(one, 'writes', imageless.has(textOf(withoutImages(one))), () => writeProblem(one)),
+        reachOf(one, 'writes', imageless.has(textOf(withoutImages(one))) || countsRevision(one), () =>
+          writeProblem(one),
+        ),
       ),
     ...committed
       .filter((one) => !staying.has(keyOf(one)))

@@ -113,6 +113,17 @@ export function needsSecondPerson(policy: ApprovalPolicy, { type, zones }: Opera
   return isListed || includes.some((part) => needsSecondPerson(policy, { type: part, zones }));
 }
 
+/** True for a `cluster-admin` user, and for a user who could become one by applying manifests without another's approval. */
+export function mayReadSecrets(policy: ApprovalPolicy, actor: string, zone: string): boolean {
+  if (policy.administrators?.includes(userOf(policy, actor))) return true;
+  const scope = { type: 'ApplyServices', zones: [zone] };
+  return (
+    isPermitted(policy, actor, 'start', scope) &&
+    isPermitted(policy, actor, 'approve', scope) &&
+    !needsSecondPerson(policy, scope)
+  );
+}
+
 /** The users who may approve the operation if `starter` starts it. */
 export function approversOf(policy: ApprovalPolicy, scope: OperationScope, starter: string): string[] {
   const excluded = needsSecondPerson(policy, scope) ? userOf(policy, starter) : undefined;

@@ -90,4 +90,6 @@ export const approvalPolicySchema = z.strictObject({
 export interface ApprovalPolicy extends z.output<typeof approvalPolicySchema> {
   /** The ARN of each person. The `workflows` worker adds them from `people`. */
   readonly identities?: Readonly<Record<string, string>>;
+  /** The people who are `cluster-admin`, from `people` too. */
+  readonly administrators?: readonly string[];
 }

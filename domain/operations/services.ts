@@ -35,6 +35,7 @@ export const servicesOperations = {
           'The name of the application for Kubernetes manifests (default: the application that already has their Deployments).',
         )
         .optional(),
+      ...short.chartSettings,
       only: z.array(z.string().min(1)).min(1).optional().describe('Change only these services.'),
       prune: short.flag('Also remove services that are not in the services file.'),
       remove: short.text('Stop and remove this service, instead of applying a services file.').optional(),

@@ -33,6 +33,21 @@ export const servicesDocument = {
   ).optional(),
   services: inline('The contents of a services file.'),
 };
+const list = (description: string) => z.array(z.string()).optional().describe(description);
+/** Only with a Helm chart in `file`. */
+export const chartSettings = {
+  release: text(
+    "The name of a chart's release (default: `application`, or else the chart's name).",
+  ).optional(),
+  version: text('The version of an `oci://` chart (default: the latest).').optional(),
+  values: list("The paths of a chart's values files."),
+  set: list("A chart's values, as for Helm's `--set`."),
+  setString: list("A chart's values, as for Helm's `--set-string`."),
+  setFile: list("A chart's values, as for Helm's `--set-file`."),
+  reuseValues: flag("Add the values to those of the chart's previous release."),
+  resetValues: flag("Do not use the values of the chart's previous release, even if no values are given."),
+  plainHttp: flag('Download an `oci://` chart without TLS.'),
+};
 export const rolloutSettings = {
   batch: z
     .union([

@@ -18,6 +18,7 @@ const PLANNING_SERVICES: readonly OperationType[] = [
 ];
 
 export const QUERY_WORKFLOWS: Readonly<Record<string, QueryAudience>> = {
+  CompleteChartBundle: PLANNING_SERVICES,
   LetIn: 'all',
   ListIngressHosts: ['UpdateZone', 'UpgradeZone'],
   ListRemovedApiUses: ['UpdateZone', 'UpgradeZone'],
@@ -36,5 +37,6 @@ export const QUERY_WORKFLOWS: Readonly<Record<string, QueryAudience>> = {
   LookAtService: 'all',
   LookAtWorkerIdentity: [],
   LookAtZone: 'all',
+  LookUpForChart: PLANNING_SERVICES,
   PlanObjectRestore: ['RestoreObjects'],
 };

@@ -3,6 +3,7 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readObjectText, writeHashedObject, writeTextIfUnchanged } from '../../connections/zone-store.ts';
 import { bundleKey, BUNDLES_FOLDER, objectKey } from '../../domain/services/spec/deployment.ts';
+import { isReleaseSecret } from '../../domain/applications/charts.ts';
 import { sealText } from '../secrets/resource-secrets.ts';
 import { labelOf, type ManifestObject } from './read.ts';
 import { objectRefOf } from '../../domain/zone/kubernetes/initial-resources.ts';
@@ -34,6 +35,11 @@ export class PendingBundles {
   add(digest: string, text: string, objects: readonly ManifestObject[]): void {
     this.#texts.set(digest, text);
     this.#objects.add(objects);
+  }
+
+  /** True if the objects were rendered from a chart. */
+  get holdsChart(): boolean {
+    return [...this.#objects].flat().some(({ object }) => isReleaseSecret(object));
   }
 
   /** Names the file, the line and the object. @param key an `objectKey` */

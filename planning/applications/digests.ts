@@ -1,4 +1,6 @@
 import { createHmac, hash } from 'node:crypto';
+import { mapData, placeholderOf } from '../../domain/applications/charts.ts';
+import { CONCEALED_ANNOTATION, concealedPathsOf, isSensitive } from '../../domain/applications/concealed.ts';
 import { stringifyExactJson } from '../../domain/input/exact-json.ts';
 import type { PodTemplate } from '../../domain/services/spec/deployment.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
@@ -6,10 +8,12 @@ import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-reso
 /** Digests of Secrets are made with a random key, so that they cannot confirm a guessed password. */
 export class Digests {
   readonly #key: string | undefined;
+  readonly #isChart: boolean;
 
   /** @param key `undefined` if the manifests have no Secrets, or are only being validated */
-  constructor(key: string | undefined) {
+  constructor(key: string | undefined, isChart = false) {
     this.#key = key;
+    this.#isChart = isChart;
   }
 
   keyed(value: unknown): string {
@@ -26,15 +30,30 @@ export class Digests {
     const text = stringifyExactJson(object);
     // A workload may have the checksum of a Secret.
     return (
-      object.kind === 'Secret' || /checksum/i.test(text) ? this.keyed(object) : hash('sha256', text)
+      isSensitive(object) || /checksum/i.test(text)
+        ? this.keyed(this.#comparable(object))
+        : hash('sha256', text)
     ).slice(0, 12);
   }
 
   /** Each version of the pods reads a separate copy, so a new configuration never reaches the old pods. */
-  copyOf({ apiVersion, kind, metadata, type, data, binaryData }: KubernetesObject): KubernetesObject {
+  copyOf(original: KubernetesObject): KubernetesObject {
+    const { apiVersion, kind, metadata, type, data, binaryData } = original;
     const content = { apiVersion, kind, type, data, binaryData };
-    const digest = kind === 'Secret' ? this.keyed(content) : hash('sha256', stringifyExactJson(content));
-    return { ...content, metadata: { name: `${metadata.name.slice(0, 240)}-${digest.slice(0, 10)}` } };
+    const digest = isSensitive(original)
+      ? this.keyed(this.#comparable(content))
+      : hash('sha256', stringifyExactJson(content));
+    const paths = concealedPathsOf(original).join('\n');
+    const marks = paths !== '' && { annotations: { [CONCEALED_ANNOTATION]: paths } };
+    return {
+      ...content,
+      metadata: { name: `${metadata.name.slice(0, 240)}-${digest.slice(0, 10)}`, ...marks },
+    };
+  }
+
+  /** A chart's Secret has the same digest whether it was rendered with the cluster's values or with their placeholders. */
+  #comparable<T extends Pick<KubernetesObject, 'kind'>>(object: T): object {
+    return this.#isChart && object.kind === 'Secret' ? mapData(object, placeholderOf) : object;
   }
 
   /** Charts annotate pods with the plain hash of a Secret. */

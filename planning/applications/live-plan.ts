@@ -128,8 +128,12 @@ async function ask(
   const problem = live && olderBorderProblem(plan, live);
   if (problem !== undefined)
     throw new ClientError('refused', `Cannot release ${request.application}: ${problem}`);
-  if (live === undefined || live.refusals.length === 0) return live;
-  const reasons = live.refusals.map(
+  const refusals = [
+    ...(live?.refusals ?? []),
+    ...(live && bundles?.holdsChart ? refusedIngresses(live) : []),
+  ];
+  if (refusals.length === 0) return live;
+  const reasons = refusals.map(
     ({ key, label, reason }) => `\n  ${bundles?.originOf(key) ?? label}: ${printableMessage(reason)}`,
   );
   throw new ClientError(
@@ -137,3 +141,11 @@ async function ask(
     `${zone} refuses the manifests of "${request.application}":${reasons.join('')}`,
   );
 }
+
+/** For other input, these are only warnings. An Ingress that waits for a certificate or a Service is not among them. */
+const refusedIngresses = ({ unserved = [] }: LivePlan): LivePlan['refusals'] =>
+  unserved
+    .filter(({ isRefused }) => isRefused)
+    .flatMap(({ ingress, reasons }) =>
+      reasons.map((reason) => ({ key: '', label: `Ingress ${ingress} would not be served`, reason })),
+    );

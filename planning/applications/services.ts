@@ -8,6 +8,7 @@ import { autoscalerOf, type ServiceDeployment } from '../../domain/services/spec
 import { readKubernetesManifests, type ObjectWithOrigin } from '../kubernetes-manifests/files.ts';
 import { Application, type ServiceFromManifests } from '../compat/stateful-set-manifests/application.ts';
 import { applicationObjects, isDeployment, labelOf, type ManifestObject } from './read.ts';
+import { isReleaseSecret } from '../../domain/applications/charts.ts';
 import { mapAt } from '../../domain/applications/references.ts';
 import { assertWellFormed, readDeployment } from './checks.ts';
 import { bundleApplication } from './application.ts';
@@ -113,6 +114,7 @@ const digestsFor = async (
 ): Promise<Digests> =>
   new Digests(
     objects.some(({ object }) => object.kind === 'Secret') ? await bundles?.digestKey() : undefined,
+    objects.some(({ object }) => isReleaseSecret(object)),
   );
 
 /** Makes `service` stand for all the objects. */

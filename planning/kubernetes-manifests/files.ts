@@ -53,7 +53,7 @@ export function kubernetesObjectsIn(bytes: Uint8Array, name: string): ObjectWith
     const expected = `a Kubernetes manifest that can be read: ${TOO_LARGE}`;
     throw new InvalidInput(name, [{ path: 'file', value: name, expected }]);
   }
-  const documents = parseKubernetesManifests(decodeKubernetesManifest(bytes), name);
+  const documents = parseKubernetesManifests(withoutPullMessages(decodeKubernetesManifest(bytes)), name);
   return extractKubernetesObjects(
     documents.map(({ value, line, ...rest }) => ({
       ...rest,
@@ -63,8 +63,12 @@ export function kubernetesObjectsIn(bytes: Uint8Array, name: string): ObjectWith
   );
 }
 
+/** `helm template` prints these lines before the objects of a chart from a registry. The line numbers stay. */
+const withoutPullMessages = (text: string): string =>
+  text.replace(/^((Pulled|Digest): \S+\r?\n)+(?=---)/, (lines) => lines.replaceAll(/.+/g, ''));
+
 /** Removes null fields, as `kubectl apply` does. The API server would turn a null label or ConfigMap entry into "". */
-function withoutNulls(value: unknown): unknown {
+export function withoutNulls(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutNulls);
   if (!isRecord(value)) return value;
   const entries = Object.entries(value).filter(([, item]) => item !== null);

@@ -27,6 +27,7 @@ import { compareWithZone } from '../applications/live-plan.ts';
 import { applicationOf } from '../../domain/services/spec/deployment.ts';
 import { deletionsOf } from '../../domain/plans/service/queued-apply.ts';
 import { servicesNamed, type ZoneState } from '../../domain/services/state/zone-state.ts';
+import { refuseChartOptions, type ChartOptions } from '../charts/options.ts';
 import { computePlan } from '../compute-plan.ts';
 import { serviceUrls } from '../../domain/services/state/urls.ts';
 import { rollChecksOf, routingDefinitionWithFqdns } from '../../domain/plans/service/roll.ts';
@@ -40,6 +41,7 @@ import type { LivePlan } from '../../domain/applications/release.ts';
 import { recordedServicesOf, removedServicesOf } from '../../domain/plans/application/plan.ts';
 
 interface ApplyServicesOptions extends RollFlags {
+  readonly chart?: ChartOptions;
   /** The zone to apply the services to. Default: the only active zone. */
   readonly zone?: string;
   readonly namespace?: string;
@@ -62,11 +64,13 @@ export async function prepare(
     const file = requireDocument(input, 'services', what);
     return prepareApplyServices(sources, file, {
       ...flags,
+      chart: input,
       ...defined({ zone, only, prune, namespace, application }),
     });
   }
   for (const other of ['file', 'services', 'only', 'prune', 'application'] as const)
     refuseTogether(input, ['remove', other], what);
+  refuseChartOptions(input, '"remove"');
   if (zone === undefined) throw invalidKey(what, 'zone', zone, 'the zone to remove the service from');
   return prepareServiceRemoval(sources, zone, remove, flags);
 }
@@ -79,9 +83,9 @@ export async function prepare(
 async function prepareApplyServices(
   sources: RequestDependencies,
   servicesFile: UserDocument,
-  flags: ApplyServicesOptions,
+  { chart, ...flags }: ApplyServicesOptions,
 ): Promise<OperationRequest<'ApplyServices'>> {
-  const read = await readFileInZone(sources, servicesFile, 'ApplyServices', flags);
+  const read = await readFileInZone(sources, servicesFile, 'ApplyServices', { ...chart, ...flags });
   const { zoneState, services, bundles, concerns } = read;
   const file = documentName(servicesFile);
   assertNoUrlCredentialsInServices(services, zoneState.recorded, file, sources.progress);

@@ -12,7 +12,8 @@ import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
 import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import { type UserDocument, documentName } from '../input/yaml-file.ts';
 import { PendingBundles } from '../applications/bundles.ts';
-import { openServices } from './read-services.ts';
+import { isChart, refuseChartOptions, type ChartOptions } from '../charts/options.ts';
+import { inputName, openServices, servicesFromDocument, type OpenedServices } from './read-services.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { listManifestsToFindZone } from '../zones/zone-manifests.ts';
 import { findMachineReleaseVersions } from '../zones/releases.ts';
@@ -31,7 +32,7 @@ export interface FileInZone {
   readonly concerns?: readonly string[] | undefined;
 }
 
-interface ReadOptions {
+interface ReadOptions extends ChartOptions {
   readonly zone?: string | undefined;
   readonly namespace?: string | undefined;
   readonly application?: string | undefined;
@@ -44,10 +45,12 @@ export async function readFileInZone(
   sources: RequestDependencies,
   file: UserDocument,
   type: 'ApplyServices' | 'RollingServiceUpdate',
-  { zone, namespace, application, service: required }: ReadOptions,
+  options: ReadOptions,
 ): Promise<FileInZone> {
+  const { zone, namespace, application, service: required } = options;
   if (application !== undefined) parse(serviceName, application, '--application');
-  const [{ read, holdsManifests }, bundles] = [await openServices(file), new PendingBundles(sources)];
+  const bundles = new PendingBundles(sources);
+  const { read, holdsManifests } = await openInput(sources, file, options, bundles);
   const written = await read({ bundles, namespace });
   if (application !== undefined && !holdsManifests)
     throw new ClientError('usage', `Cannot use --application "${application}" with a services file`, {
@@ -88,6 +91,32 @@ export async function readFileInZone(
     bundles,
     concerns: holdsManifests ? [...new Set([...Object.keys(services), ...others])] : undefined,
   };
+}
+
+async function openInput(
+  sources: RequestDependencies,
+  file: UserDocument,
+  options: ReadOptions,
+  bundles: PendingBundles,
+): Promise<OpenedServices> {
+  if (typeof file !== 'string' || !(await isChart(file))) {
+    refuseChartOptions(options, typeof file === 'string' ? inputName(file) : file.name);
+    return openServices(file);
+  }
+  if (options.service !== undefined)
+    throw new ClientError('usage', `Cannot roll "${options.service}" from the chart "${file}"`, {
+      expectation: `"service apply" with the chart and --only ${options.service}`,
+    });
+  const { servicesInChart } = await import('../charts/services.ts');
+  const read: OpenedServices['read'] = async ({ asStatefulSets }) => {
+    if (asStatefulSets)
+      throw new ClientError(
+        'refused',
+        `Cannot release the chart "${file}": the machines of the zone have an older image`,
+      );
+    return servicesFromDocument(await servicesInChart(sources, file, options, bundles), file);
+  };
+  return { holdsManifests: true, read };
 }
 
 /** The release that each machine of a zone runs. */

@@ -1,17 +1,15 @@
 /** Renders Helm charts at plan time, so the user approves plain objects and the cluster holds no Helm release. */
-import { execFile } from 'node:child_process';
 import { resolve } from 'node:path';
-import { promisify } from 'node:util';
-import { InvalidInput } from '../../domain/errors.ts';
 import { stringifyExactJson } from '../../domain/input/exact-json.ts';
-import { sha256Hex } from '../../domain/hash.ts';
 import { BUILT_IN_APIS, apisDefinedByCrd } from '../../domain/zone/kubernetes/apis.ts';
-import {
-  MAX_RENDERED_RESOURCES_BYTES,
-  type InitialResourceSource,
-} from '../../domain/zone/kubernetes/initial-resources.ts';
+import { type InitialResourceSource } from '../../domain/zone/kubernetes/initial-resources.ts';
 import type { HelmHook, ObjectsByHelmInstallPhase } from '../../domain/zone/kubernetes/resource-stages.ts';
-import { parseKubernetesManifests } from '../kubernetes-manifests/text.ts';
+import {
+  documentsInHelmOutput,
+  isRemoteChart,
+  nameGenerator,
+  runHelm,
+} from '../kubernetes-manifests/helm.ts';
 import {
   extractKubernetesObjects,
   type ObjectWithOrigin,
@@ -21,7 +19,7 @@ import { hookOf, hooksOfEvent } from '../../domain/zone/kubernetes/helm-hooks.ts
 import { isSameSecret, secretValuesOf, type SecretValue } from '../../domain/zone/kubernetes/kept-values.ts';
 import { isKubernetesSecret } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import { findGeneratedValues, objectsIn, type GeneratedValues } from './generated-values.ts';
-import { withLookupServer, type LookupResult } from './lookup-server.ts';
+import { withServedSecrets, type LookupResult } from './lookup-server.ts';
 
 export interface HelmSettings {
   /** Resolves the path of the `helm` binary. Called only if the zone has a chart. */
@@ -109,15 +107,9 @@ const upgradeWithLookup = (
   apis: readonly string[],
   secrets: readonly SecretValue[],
 ): Promise<LookupResult<DocumentWithOrigin[]>> =>
-  withLookupServer({ kubernetesVersion: helm.kubernetesVersion, apis, secrets }, (env) =>
+  withServedSecrets({ kubernetesVersion: helm.kubernetesVersion, apis, secrets }, (env) =>
     template(source, folder, helm, ['--is-upgrade', '--dry-run=server', '--disable-openapi-validation'], env),
   );
-
-/** Replaces the API server's random `generateName` suffix with a deterministic one, so retries create no duplicates. */
-function nameGenerator(release: string): (prefix: string) => string {
-  let count = 0;
-  return (prefix) => `${prefix.slice(0, 58)}${sha256Hex(`${release}/${count++}`).slice(0, 5)}`;
-}
 
 /** Runs `helm template` and returns each document with the chart file that it came from. */
 async function template(
@@ -127,26 +119,9 @@ async function template(
   options: readonly string[],
   env: NodeJS.ProcessEnv = process.env,
 ): Promise<DocumentWithOrigin[]> {
-  const where = /^(oci|https?):\/\//.test(chart) ? chart : resolve(folder, chart);
+  const where = isRemoteChart(chart) ? chart : resolve(folder, chart);
   const common = [`--namespace=${namespace}`, `--kube-version=${helm.kubernetesVersion}`, '--values=-'];
   const args = ['template', name, where, ...common, ...options];
-  const rendering = promisify(execFile)(await helm.program(), args, {
-    maxBuffer: MAX_RENDERED_RESOURCES_BYTES,
-    timeout: 120_000,
-    env,
-  });
-  // Ignore EPIPE: if Helm exits before reading the values, its own error is reported below.
-  rendering.child.stdin?.on('error', () => undefined).end(stringifyExactJson(values));
-  const { stdout } = await rendering.catch((cause: Error & { readonly stderr?: string }) => {
-    const helmError = (cause.stderr || cause.message).replace(/^Error: |\s*Use --debug.*/gm, '').trim();
-    const issue = { path: 'chart', value: chart, expected: `a chart that Helm can render: ${helmError}` };
-    throw new InvalidInput(chart, [issue], { cause });
-  });
-  // Skip the registry pull messages that Helm prints before the first file.
-  const [, ...files] = stdout.split(/^---\n# Source: /m);
-  return files.flatMap((file) => {
-    const end = file.indexOf('\n');
-    const origin = file.slice(0, end);
-    return parseKubernetesManifests(file.slice(end + 1), origin).map(({ value }) => ({ value, origin }));
-  });
+  const input = stringifyExactJson(values);
+  return documentsInHelmOutput(await runHelm(await helm.program(), args, { chart, env, input }));
 }

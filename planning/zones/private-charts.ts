@@ -28,14 +28,20 @@ export async function withDownloadedPrivateCharts<T>(
   try {
     const local: InitialResourceSource[] = [];
     for (const source of sources)
-      local.push(isPrivate(source) ? { ...source, chart: await download(source, folder) } : source);
+      local.push(
+        isPrivate(source) ? { ...source, chart: await downloadPrivateChart(source, folder) } : source,
+      );
     return await use(local);
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
 }
 
-async function download({ name, chart = '' }: InitialResourceSource, folder: string): Promise<string> {
+/** Returns the path of the archive. */
+export async function downloadPrivateChart(
+  { name, chart = '' }: Pick<InitialResourceSource, 'name' | 'chart'>,
+  folder: string,
+): Promise<string> {
   const path = join(folder, `${name}.tgz`);
   try {
     const { url, headers } = withBasicAuth(chart);

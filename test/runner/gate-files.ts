@@ -197,6 +197,7 @@ export const GATE_FILES = {
     'test/services/hollow.test.ts': 0.4,
     'test/services/applications.test.ts': 4,
     'test/services/blocked-causes.test.ts': 2,
+    'test/services/charts.test.ts': 2.5,
     'test/services/drain.test.ts': 4.2,
     'test/services/pipeline.test.ts': 2.5,
     'test/services/pipeline-teams.test.ts': 3,

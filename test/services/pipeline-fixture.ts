@@ -27,13 +27,19 @@ export const RESOLVER = '127.65.0.53';
 export const bucket = 'pipeline-store';
 
 /** @param checkout the source of the zone's agents and activities */
-export async function startZone({ clients }, temporal, defer, checkout = join(import.meta.dirname, '../..')) {
+export async function startZone(
+  { clients },
+  temporal,
+  defer,
+  checkout = join(import.meta.dirname, '../..'),
+  options = {},
+) {
   const load = (path) => import(join(checkout, path));
   const { createFencingTokenReader, createZoneLockCheckCache } = await load('activities/cloud/fences.ts');
   const { createZoneActivities } = await load('activities/zone.ts');
   const { recordHollowZone } = await load('sandbox/hollow-zone/store.ts');
   const { HollowZone, INSTANCE_IDS } = await load('sandbox/hollow-zone/zone.ts');
-  const zone = await HollowZone.make();
+  const zone = await HollowZone.make(options);
   defer(() => zone.stop());
   await zone.start();
   const startedAt = new Date().toISOString();
@@ -118,7 +124,7 @@ export async function startServers(defer) {
 }
 
 /** bob may do everything. The pipeline may release the service `hello` and the application `shop` in zone03. lead may approve `hello`. */
-export async function startTeam(defer) {
+export async function startTeam(defer, zoneOptions = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-pipeline-'));
   defer(() => rmSync(folder, { recursive: true, force: true }));
   const { cloud, temporal } = await startServers(defer);
@@ -173,6 +179,6 @@ export async function startTeam(defer) {
   const people = { ...bob.people, lead: { ...lead.people.lead, may: 'view' }, ...pipeline.people };
   writeFileSync(join(contexts, 'server.yaml'), JSON.stringify({ ...context, people, approvals: { rules } }));
   await startControlPlane(cloud, envOf('server'), defer);
-  const zone = await startZone(cloud, temporal, defer);
-  return { folder, cloud, temporal, zone, pipeline, envs, run, good };
+  const zone = await startZone(cloud, temporal, defer, undefined, zoneOptions);
+  return { folder, cloud, temporal, zone, pipeline, envs, envOf, run, good };
 }

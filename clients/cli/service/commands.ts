@@ -8,6 +8,7 @@ import {
   setStartOperationAction,
   type InputAdapter,
 } from '../shared/operation-command.ts';
+import { withChartOptions } from './chart-options.ts';
 import { parseCount, parseCountOrPercent } from '../shared/numbers.ts';
 
 const withRollOptions = (command: CliCommand): CliCommand =>
@@ -42,7 +43,7 @@ const withApplyOptions = (command: CliCommand): CliCommand =>
   withRollOptions(
     command.argument(
       '<file>',
-      'services file, or a file or folder of Kubernetes manifests; "-" reads the standard input',
+      'services file, Helm chart (folder, archive or oci:// reference), or a file or folder of Kubernetes manifests; "-" reads the standard input',
     ),
   )
     .option(...NAMESPACE_OPTION)
@@ -55,6 +56,14 @@ const withApplyOptions = (command: CliCommand): CliCommand =>
     .option(
       '--prune',
       'also remove services that are not in the file; with Kubernetes manifests, only services of the same application',
+    );
+
+const withReleaseOptions = (command: CliCommand): CliCommand =>
+  withChartOptions(command)
+    .option('--reuse-values', "add the values to those of the chart's previous release")
+    .option(
+      '--reset-values',
+      "without values, use the chart's defaults instead of the previous release's values",
     );
 
 const requireImageOrFile: InputAdapter = ({ service, image, file }) => {
@@ -78,19 +87,23 @@ export function addServiceCommands(program: CliCommand): void {
 
   setPrintPlanAction(
     'ApplyServices',
-    withApplyOptions(service.command('plan'))
+    withReleaseOptions(withApplyOptions(service.command('plan')))
       .description('preview what "service apply" would change')
       .example('service plan services.yml --zone zone03'),
   );
 
   setStartOperationAction(
     'ApplyServices',
-    withApplyOptions(service.command('apply'))
+    withReleaseOptions(withApplyOptions(service.command('apply')))
       .option(...QUEUE_OPTION)
       .description(
-        "create or update a zone's services from a services file, or release an application from its manifests",
+        "create or update a zone's services from a services file, or release an application from its chart or manifests",
       )
       .example('service apply services.yml --zone zone03')
+      .example(
+        'service apply ./chart --values prod.yaml --set image.tag=2 --zone zone03',
+        'Release a Helm chart',
+      )
       .example(
         'service apply services.yml --zone zone03 --prune',
         'Also remove services that are not in the file',

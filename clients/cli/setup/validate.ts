@@ -5,14 +5,15 @@ import { formatTable } from '../../../planning/text/table.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import { FILE_KINDS, type FileKind } from '../../validate/file-kinds.ts';
 import type { ValidatedFile } from '../../validate/validate.ts';
+import type { ChartOptions } from '../../../planning/charts/options.ts';
+import { withChartOptions } from '../service/chart-options.ts';
 import type { CliCommand } from '../shared/command.ts';
 
 export function addValidateCommand(program: CliCommand): void {
-  program
-    .command('validate')
+  withChartOptions(program.command('validate'))
     .argument(
       '<files...>',
-      'zone, services, recipe, context, PKI catalog or Kubernetes manifest files, their folders, or -',
+      'zone, services, recipe, context, PKI catalog or Kubernetes manifest files, their folders, Helm charts, or -',
     )
     .addOption(new Option('--kind <kind>', 'kind of all the files (default: detected)').choices(FILE_KINDS))
     .option('--prices <file>', 'price list for the cost of a zone (default: the built-in one)')
@@ -24,7 +25,7 @@ export function addValidateCommand(program: CliCommand): void {
 async function validate(
   output: Output,
   names: readonly string[],
-  options: { readonly kind?: FileKind; readonly prices?: string },
+  options: ChartOptions & { readonly kind?: FileKind; readonly prices?: string },
 ): Promise<ExitCode> {
   const { costsText } = await import('../../../domain/costs.ts');
   const { scalingLines } = await import('../../../domain/plans/zone/scaling.ts');
@@ -32,7 +33,7 @@ async function validate(
   const { validateFile } = await import('../../validate/validate.ts');
   const prices = await readPrices(options.prices);
   const files: ValidatedFile[] = [];
-  for (const name of names) files.push(await validateFile(name, prices, options.kind));
+  for (const name of names) files.push(await validateFile(name, prices, options.kind, options));
   const valid = files.every(({ errors }) => errors.length === 0);
   const lines = files.flatMap((one) => [
     ...linesOf(one),

@@ -115,6 +115,7 @@ export const ADMIN_ACTIVITIES: readonly string[] = [
   'application.goBack',
   'application.handOver',
   'application.hooks',
+  'application.lookUp',
   'application.plan',
   'application.ready',
   'application.claims',

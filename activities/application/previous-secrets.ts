@@ -1,0 +1,71 @@
+/** Saves a Secret before a chart's manifests overwrite it. The old value may be a generated key of which no file has a copy. */
+import type { BundledObject } from '../../domain/applications/bundle.ts';
+import { holdsChart, isReleaseSecret } from '../../domain/applications/charts.ts';
+import { mapAt } from '../../domain/applications/references.ts';
+import { sha256Hex } from '../../domain/hash.ts';
+import { objectLabel } from '../../domain/plans/application/plan-text.ts';
+import { printable } from '../../domain/text/printable.ts';
+import { isKubernetesSecret } from '../../domain/zone/kubernetes/resource-secrets.ts';
+import { withoutContent } from '../cloud/kubernetes/objects-api.ts';
+import { bundledRef, RECORDS_NAMESPACE, type ApplicationCluster, type LiveObject } from './cluster.ts';
+import { formerInstaller } from './objects.ts';
+
+const PREVIOUS_LABEL = 'zonewright.dev/previous-secret-of';
+
+function hasChartLabels({ content }: BundledObject): boolean {
+  const labels = mapAt(content, 'metadata.labels');
+  return (
+    'helm.sh/chart' in labels || [labels['app.kubernetes.io/managed-by'], labels['heritage']].includes('Helm')
+  );
+}
+
+/** The keys whose values must be saved. Other Secrets come from the user's files, or from a chart that could look them up. */
+export function overwrittenKeys(
+  one: BundledObject,
+  live: LiveObject | undefined,
+  bundle: readonly BundledObject[],
+): string[] {
+  const { content } = one;
+  if (!live || !isKubernetesSecret(content) || isReleaseSecret(content)) return [];
+  const isTakenOver = formerInstaller(content, live) !== undefined;
+  const wanted = mapAt(content, 'data');
+  const keys = Object.entries(mapAt(live, 'data')).flatMap(([key, value]) =>
+    value !== '' && (key in wanted ? wanted[key] !== value : isTakenOver) ? key : [],
+  );
+  const isPiped = !holdsChart(bundle) && bundle.some(hasChartLabels);
+  return isPiped || (isTakenOver && (holdsChart(bundle) || formerInstaller(content, live) === 'Helm'))
+    ? keys
+    : [];
+}
+
+export async function savePreviousSecret(
+  cluster: ApplicationCluster,
+  one: BundledObject,
+  live: LiveObject | undefined,
+  bundle: readonly BundledObject[],
+): Promise<void> {
+  if (!live || overwrittenKeys(one, live, bundle).length === 0) return;
+  const { name, uid, resourceVersion } = live.metadata;
+  const metadata = {
+    name: `previous-${name.slice(0, 200)}-${sha256Hex(`${uid} ${resourceVersion}`).slice(0, 10)}`,
+    labels: { [PREVIOUS_LABEL]: cluster.application },
+    annotations: { 'zonewright.dev/original': `${one.namespace}/${name}` },
+  };
+  await cluster.api
+    .create({ apiVersion: 'v1', kind: 'Secret', metadata, data: live['data'] }, RECORDS_NAMESPACE)
+    .catch((error: unknown) => Promise.reject(withoutContent(error)));
+}
+
+export function noteOnOverwrittenKeys(
+  { application }: ApplicationCluster,
+  one: BundledObject,
+  keys: readonly string[],
+  bundle: readonly BundledObject[],
+): string {
+  const remedy = holdsChart(bundle)
+    ? 'give the chart the old values'
+    : 'give "service apply" the chart itself, which can then look up the old values';
+  return printable(
+    `the chart has new values for ${keys.join(', ')} in ${objectLabel(bundledRef(one))}. If it generates them, pods will be locked out of data that needs the old ones: ${remedy}. The old values stay in "kubectl get secrets --namespace ${RECORDS_NAMESPACE} --selector ${PREVIOUS_LABEL}=${application}"`,
+  );
+}

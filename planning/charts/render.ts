@@ -1,0 +1,121 @@
+/** Renders the objects that `helm upgrade --install` would apply. */
+import { CREATE_ONLY_ANNOTATION, type Lookup } from '../../domain/applications/charts.ts';
+import { mapAt } from '../../domain/applications/references.ts';
+import { apisDefinedByCrd } from '../../domain/zone/kubernetes/apis.ts';
+import { hookOf } from '../../domain/zone/kubernetes/helm-hooks.ts';
+import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
+import { isKubernetesSecret } from '../../domain/zone/kubernetes/resource-secrets.ts';
+import {
+  extractKubernetesObjects,
+  withoutNulls,
+  type DocumentWithOrigin,
+  type ObjectWithOrigin,
+} from '../kubernetes-manifests/files.ts';
+import type { Chart, RenderSettings } from './chart.ts';
+import { nameGenerator } from '../kubernetes-manifests/helm.ts';
+
+export interface ClusterSettings extends RenderSettings {
+  readonly find: (lookup: Lookup) => Promise<KubernetesObject | undefined>;
+}
+
+export interface Rendering {
+  readonly objects: readonly ObjectWithOrigin[];
+  readonly values: object;
+}
+
+export const withAnnotation = (one: ObjectWithOrigin, key: string, value: string): ObjectWithOrigin => {
+  const { object } = one;
+  const annotations = { ...mapAt(object, 'metadata.annotations'), [key]: value };
+  return { ...one, object: { ...object, metadata: { ...object.metadata, annotations } } };
+};
+
+const objectsOf = (documents: readonly DocumentWithOrigin[], release: string): ObjectWithOrigin[] =>
+  extractKubernetesObjects(
+    documents.map((one) => ({ ...one, value: withoutNulls(one.value) })),
+    nameGenerator(release),
+  );
+
+export async function renderRelease(chart: Chart, given: ClusterSettings): Promise<Rendering> {
+  const { release } = given;
+  const definitions = (await chart.hasDefinitions())
+    ? objectsOf(await chart.definitions(given), release)
+    : [];
+  // Helm installs crds/ before it renders the templates.
+  const apis = [...given.apis, ...definitions.flatMap(({ object }) => apisDefinedByCrd(object))];
+  const read = new Set<string>();
+  const find: ClusterSettings['find'] = async (lookup) => {
+    if (!given.apis.includes(`${lookup.apiVersion}/${lookup.kind}`)) return undefined;
+    const found = await given.find(lookup);
+    if (found?.kind === 'Secret' && lookup.namespace === given.namespace) read.add(lookup.name);
+    return found;
+  };
+  const settings = { ...given, apis, find };
+  const { objects, values } = await renderTemplates(chart, settings);
+  const all = [...(await omittedSecrets(chart, settings, objects, read)), ...objects];
+  const created = definitions.map((one) => withAnnotation(one, CREATE_ONLY_ANNOTATION, 'true'));
+  return { objects: [...created, ...(await withInstalledHookSecrets(all, settings))], values };
+}
+
+async function renderTemplates(chart: Chart, settings: ClusterSettings): Promise<Rendering> {
+  const { documents, hooks, values } = await chart.render(settings);
+  // A test need not be a valid object.
+  const lasting = hooks.filter(({ value }) => !hookOf(value)?.events.every((one) => one.startsWith('test')));
+  return { objects: objectsOf([...documents, ...lasting], settings.release), values };
+}
+
+const isSecretIn = (namespace: string, { object }: ObjectWithOrigin): boolean =>
+  isKubernetesSecret(object) && (object.metadata.namespace ?? namespace) === namespace;
+
+async function withLiveData(
+  one: ObjectWithOrigin,
+  { find, namespace }: ClusterSettings,
+): Promise<ObjectWithOrigin> {
+  const { stringData: _stringData, ...object } = one.object;
+  const live = await find({ apiVersion: 'v1', kind: 'Secret', namespace, name: object.metadata.name });
+  return live ? { ...one, object: { ...object, data: mapAt(live, 'data') } } : one;
+}
+
+/**
+ * Some charts render a Secret only while it does not exist. It must stay among the objects, or the release would delete it,
+ * and a new zone would lack it.
+ *
+ * @param read the names of the Secrets that the chart has found
+ */
+async function omittedSecrets(
+  chart: Chart,
+  settings: ClusterSettings,
+  objects: readonly ObjectWithOrigin[],
+  read: ReadonlySet<string>,
+): Promise<ObjectWithOrigin[]> {
+  const { namespace, after } = settings;
+  const written = objects
+    .filter((one) => isSecretIn(namespace, one))
+    .map(({ object }) => object.metadata.name);
+  const missing = [...read].filter((name) => !written.includes(name));
+  if (after === 0 || missing.length === 0) return [];
+  const find: ClusterSettings['find'] = async (lookup) =>
+    lookup.kind === 'Secret' && missing.includes(lookup.name) ? undefined : settings.find(lookup);
+  // A chart that fails without a Secret expects another tool to create it.
+  const installed = await renderTemplates(chart, { ...settings, after: 0, find }).catch(() => undefined);
+  const omitted = (installed?.objects ?? []).filter(
+    (one) => isSecretIn(namespace, one) && missing.includes(one.object.metadata.name),
+  );
+  return Promise.all(omitted.map((one) => withLiveData(one, settings)));
+}
+
+/** An upgrade leaves the Secret of an installation hook as it is. The pods' copies and a new zone must get those values too. */
+function withInstalledHookSecrets(
+  objects: readonly ObjectWithOrigin[],
+  settings: ClusterSettings,
+): Promise<ObjectWithOrigin[]> {
+  const stays = (one: ObjectWithOrigin): boolean => {
+    const events = hookOf(one.object)?.events.join() ?? '';
+    return (
+      settings.after > 0 &&
+      isSecretIn(settings.namespace, one) &&
+      /install/.test(events) &&
+      !/upgrade/.test(events)
+    );
+  };
+  return Promise.all(objects.map(async (one) => (stays(one) ? withLiveData(one, settings) : one)));
+}
