@@ -154,7 +154,8 @@ async function restrictedLookUp(
   if (found === undefined) return {};
   const isListed = (await cluster.record()).objects.some((one) => objectKey(one) === objectKey(lookup));
   // An annotation can repeat the data.
-  const metadata = { name, namespace, labels: found.metadata.labels ?? {}, annotations: {} };
+  const managedFields = found.metadata.managedFields?.map(({ manager }) => ({ manager }));
+  const metadata = { name, namespace, labels: found.metadata.labels ?? {}, annotations: {}, managedFields };
   if (apiVersion === 'v1' && kind === 'Secret' && (isListed || restriction?.hasNamespaceToItself)) {
     const isOwn = isListed || hookOf(found) !== undefined;
     const secret = { apiVersion, kind, metadata, type: found['type'], data: found['data'] };

@@ -1,5 +1,6 @@
 /** Renders the objects that `helm upgrade --install` would apply. */
 import { CREATE_ONLY_ANNOTATION, type Lookup } from '../../domain/applications/charts.ts';
+import { FIELD_MANAGER } from '../../domain/applications/bundle.ts';
 import { mapAt } from '../../domain/applications/references.ts';
 import { apisDefinedByCrd } from '../../domain/zone/kubernetes/apis.ts';
 import { hookOf } from '../../domain/zone/kubernetes/helm-hooks.ts';
@@ -35,6 +36,12 @@ const objectsOf = (documents: readonly DocumentWithOrigin[], release: string): O
     nameGenerator(release),
   );
 
+/** False for a Secret that a user or a controller provides in place of the chart's. */
+const isFromRelease = ({ metadata }: KubernetesObject): boolean =>
+  ((metadata['managedFields'] ?? []) as { manager: string }[]).some(({ manager }) =>
+    ['helm', FIELD_MANAGER].includes(manager),
+  );
+
 export async function renderRelease(chart: Chart, given: ClusterSettings): Promise<Rendering> {
   const { release } = given;
   const definitions = (await chart.hasDefinitions())
@@ -46,7 +53,8 @@ export async function renderRelease(chart: Chart, given: ClusterSettings): Promi
   const find: ClusterSettings['find'] = async (lookup) => {
     if (!given.apis.includes(`${lookup.apiVersion}/${lookup.kind}`)) return undefined;
     const found = await given.find(lookup);
-    if (found?.kind === 'Secret' && lookup.namespace === given.namespace) read.add(lookup.name);
+    if (found?.kind === 'Secret' && lookup.namespace === given.namespace && isFromRelease(found))
+      read.add(lookup.name);
     return found;
   };
   const settings = { ...given, apis, find };
@@ -79,7 +87,7 @@ async function withLiveData(
  * Some charts render a Secret only while it does not exist. It must stay among the objects, or the release would delete it,
  * and a new zone would lack it.
  *
- * @param read the names of the Secrets that the chart has found
+ * @param read the names of the release's own Secrets that the chart has found
  */
 async function omittedSecrets(
   chart: Chart,
@@ -87,12 +95,12 @@ async function omittedSecrets(
   objects: readonly ObjectWithOrigin[],
   read: ReadonlySet<string>,
 ): Promise<ObjectWithOrigin[]> {
-  const { namespace, after } = settings;
+  const { namespace } = settings;
   const written = objects
     .filter((one) => isSecretIn(namespace, one))
     .map(({ object }) => object.metadata.name);
   const missing = [...read].filter((name) => !written.includes(name));
-  if (after === 0 || missing.length === 0) return [];
+  if (missing.length === 0) return [];
   const find: ClusterSettings['find'] = async (lookup) =>
     lookup.kind === 'Secret' && missing.includes(lookup.name) ? undefined : settings.find(lookup);
   // A chart that fails without a Secret expects another tool to create it.

@@ -236,8 +236,10 @@ async function requestApply(
   });
   // A plan that has not been compared with the cluster shows no deletions, and must not become applicable by queuing.
   if (!flags.queue || lives.length < releases.length) return request;
-  const { queueApply } = await import('../services/queued-apply.ts');
-  return withOtherIds(await queueApply(sources, request, plan.unchanged));
+  const { queueApply, assertChartCanWait } = await import('../services/queued-apply.ts');
+  const queued = await queueApply(sources, request, plan.unchanged);
+  if (queued !== request && bundles?.holdsChart) assertChartCanWait(lives);
+  return withOtherIds(queued);
 }
 
 /** All services files of a zone have the same standard id, so their other ids name a service. */

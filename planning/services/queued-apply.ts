@@ -1,4 +1,7 @@
 /** `--queue` of `service apply` and `service rm`. */
+import { ClientError } from '../../connections/errors.ts';
+import { releaseSecretName } from '../../domain/applications/charts.ts';
+import type { LivePlan } from '../../domain/applications/release.ts';
 import { lockScopeOf, scopesConflict } from '../../domain/lock/scope.ts';
 import { queuedApplyHash } from '../../domain/plans/service/queued-apply.ts';
 import type { OperationRequest } from '../request.ts';
@@ -47,4 +50,17 @@ export async function queueApply(
     already: undefined,
     document: { ...request.document, hash, after },
   };
+}
+
+/** A chart is rendered before it waits, so it would overwrite a password that the open release has yet to write. */
+export function assertChartCanWait(lives: readonly LivePlan[]): void {
+  const secret = lives
+    .flatMap(({ changes }) => changes)
+    .find(({ label }) => label.startsWith('Secret ') && !label.includes(`/${releaseSecretName('')}`));
+  if (secret)
+    throw new ClientError(
+      'refused',
+      `Cannot queue the chart: it writes ${secret.label}, in which the open release may yet generate other values`,
+      { expectation: 'the same command, after that release has ended' },
+    );
 }

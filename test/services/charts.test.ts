@@ -175,6 +175,14 @@ data:
     await compare('taken', 'left', flags);
 });
 
+/** The second rendering would overwrite the key of the first, which waits for its approval. */
+async function refusesToQueue(chart: string): Promise<void> {
+  const line = `service apply ${chart} --release queued --namespace queued --detach`;
+  const { operation } = JSON.parse(await team.good('bob', `${line} --ask --json`));
+  await refused('bob', `${line} --queue --yes`, /Cannot queue the chart: it writes Secret/);
+  await team.good('bob', `op abort ${operation} --yes`);
+}
+
 test('generated Secrets outlast a takeover, releases and a rollback, and come back if the cluster loses them', async () => {
   const secret = (name, annotations) => `apiVersion: v1
 kind: Secret
@@ -187,6 +195,7 @@ stringData: { key: {{ randAlphaNum 20 }} }
     'templates/hook.yaml': secret('hook', 'helm.sh/hook: "pre-install,pre-rollback"'),
   });
   const keys = () => Promise.all(['key', 'once', 'hook'].map((name) => keyIn('keeper', name)));
+  await refusesToQueue(chart);
   await helm(`install keeper ${chart} -n keeper --create-namespace`);
   const first = await keys();
   assert.match(await apply(chart, '--namespace keeper'), /make Helm forget them/);
