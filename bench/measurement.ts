@@ -10,6 +10,8 @@ export interface Measurement {
   readonly values: readonly number[];
   /** The largest acceptable median. */
   readonly target?: number;
+  /** The smallest acceptable median. */
+  readonly minimum?: number;
   /** The name of a measurement in the same group to compare with. Ratios are less noisy than absolute times. */
   readonly baseline?: string;
   /** The scenario that the measurement belongs to, such as `CreateZone`. */

@@ -107,9 +107,11 @@ export function formatResult({ bench, measurements }: BenchResult): string {
       ({ name, group }) => name === measurement.baseline && group === measurement.group,
     );
     const ratio = baseline ? `, ${(value / median(baseline.values)).toFixed(2)} × baseline` : '';
-    const { unit, target } = measurement;
+    const { unit, target = Infinity, minimum = -Infinity } = measurement;
     const miss =
-      target !== undefined && value > target ? ` (misses target: ${formatValue(target, unit)})` : '';
+      value > target || value < minimum
+        ? ` (misses target: ${formatValue(value > target ? target : minimum, unit)})`
+        : '';
     return `${bench}: ${measurementKey(measurement)}: ${formatValue(value, unit)}${miss}${ratio}`;
   };
   return measurements.map(line).join('\n');

@@ -294,21 +294,26 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   ingress: {
     method:
-      'The router and Traefik 3.7 serve the same Ingresses, each with its own Service, in the zone of [hollow-roll](#hollow-roll). Traefik has its defaults, but applies changes after 100 ms instead of 2 s. By turns, `wrk` sends plain HTTP to each over 32 keep-alive connections for 5 s. The backend, a second HAProxy, answers with two bytes, and all programs share the cores. Traefik reuses its connections to the backend; the router [does not](../services/routing.md#protocols-and-limits). The time for one more Ingress runs from its creation to its first answer, under 100 requests per second to another host.',
+      'The router and Traefik 3.7 serve the same Ingresses, each with its own Service, in the zone of [hollow-roll](#hollow-roll). Traefik has its defaults, but applies changes after 100 ms instead of 2 s. By turns, `wrk` sends plain HTTP to each over 32 keep-alive connections for 5 s, after a warm-up. The backend, a second HAProxy, answers with two bytes, and all programs share the cores. Traefik reuses its connections to the backend for all requests; the router [does so for GET, but not for POST](../services/routing.md#connections-to-pods). Neither logs requests. A ratio is the median of adjacent runs. The time for one more Ingress runs from its creation to its first answer, under 100 requests per second to another host.',
     tables: [
       {
-        head: ['', 'zonewright', 'Traefik'],
-        rows: [
-          ['1 Ingress', 'requests'],
-          ['1 Ingress', '99th percentile'],
-          ['1,000 Ingresses', 'requests'],
-          ['1,000 Ingresses', '99th percentile'],
-          ['1,000 Ingresses', 'one more is served'],
-          ['1,000 Ingresses', 'failed requests'],
-        ].map(([group, figure]) => [
-          `${group}: ${figure}`,
-          `${group}/zonewright: ${figure}`,
-          `${group}/Traefik: ${figure}`,
+        head: ['', 'zonewright', 'Traefik', 'ratio'],
+        rows: ['1 Ingress', '1,000 Ingresses', '1 Ingress, POST'].flatMap((group) =>
+          ['requests', '99th percentile'].map(
+            (figure) =>
+              [
+                `${group}: ${figure}`,
+                ...['zonewright', 'Traefik', 'ratio'].map((column) => `${group}/${column}: ${figure}`),
+              ] as const,
+          ),
+        ),
+      },
+      {
+        head: ['1,000 Ingresses', 'zonewright', 'Traefik'],
+        rows: ['one more is served', 'failed requests'].map((figure) => [
+          figure,
+          `1,000 Ingresses/zonewright: ${figure}`,
+          `1,000 Ingresses/Traefik: ${figure}`,
         ]),
       },
     ],

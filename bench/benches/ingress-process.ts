@@ -20,6 +20,8 @@ import { Measurements } from '../measurement.ts';
 
 const INGRESSES = 1_000;
 const BACKEND_PORT = 8_080;
+const WARM_UP_SECONDS = 1;
+const RUN_SECONDS = 5;
 const { repeat } = JSON.parse(process.argv[2] ?? '') as { readonly repeat: number };
 
 const [figures, zone, folder] = [
@@ -36,6 +38,7 @@ try {
   await cluster.apply('sites');
   await untilServed(await addSite());
   await measureThroughput('1 Ingress', 'site-1.test');
+  await measureThroughput('1 Ingress, POST', 'site-1.test', 'POST');
   await pMap(Array.from({ length: INGRESSES - 2 }), addSite, { concurrency: 8 });
   await untilServed(await addSite());
   while ((await cluster.addressesOf('sites', `site-${INGRESSES}`)).length === 0) await sleep(1_000);
@@ -77,31 +80,57 @@ async function untilServed(host: string): Promise<void> {
   for (const [, port] of PORTS) await cluster.until(host, 200, { port });
 }
 
-async function measureThroughput(group: string, host: string): Promise<void> {
-  const wrk = await obtainToolByName('wrk');
-  for (let round = 0; round < repeat; round++)
-    for (const [tool, port] of PORTS) {
-      const { stdout } = await promisify(execFile)(wrk, [
-        '-t1',
-        '-c32',
-        '-d5s',
-        '--latency',
-        '-H',
-        `Host: ${host}`,
-        `http://127.0.0.1:${port}/`,
-      ]);
-      if (/Non-2xx|Socket errors/.test(stdout)) throw new Error(`Requests through ${tool} failed: ${stdout}`);
-      const [, latency, unit = ''] = /^ +99% +([\d.]+)(\w+)/m.exec(stdout) ?? [];
-      figures.add(`${tool}: requests`, Number(/Requests\/sec: +(\S+)/.exec(stdout)?.[1]), {
-        unit: 'per s',
-        group,
-      });
-      figures.add(
-        `${tool}: 99th percentile`,
-        Number(latency) * ({ us: 0.001, ms: 1, s: 1_000 }[unit] ?? NaN),
-        { unit: 'ms', group },
-      );
+/** The ratios come from adjacent runs, which the computer's other work affects alike. */
+async function measureThroughput(group: string, host: string, method: Method = 'GET'): Promise<void> {
+  for (const [, port] of PORTS) await runWrk(port, host, method, WARM_UP_SECONDS);
+  for (let round = 0; round < repeat; round++) {
+    const byPort = new Map<number, Throughput>();
+    for (const [tool, port] of round % 2 === 0 ? PORTS : PORTS.toReversed()) {
+      const one = await runWrk(port, host, method, RUN_SECONDS);
+      byPort.set(port, one);
+      figures.add(`${tool}: requests`, one.perSecond, { unit: 'per s', group });
+      figures.add(`${tool}: 99th percentile`, one.p99Ms, { unit: 'ms', group });
     }
+    const ratioOf = (figure: keyof Throughput): number =>
+      (byPort.get(zone.router.httpPort)?.[figure] ?? NaN) / (byPort.get(TRAEFIK_PORT)?.[figure] ?? NaN);
+    const about = { unit: 'times', group } as const;
+    figures.add('ratio: requests', ratioOf('perSecond'), {
+      ...about,
+      ...(method === 'GET' && { minimum: 2 }),
+    });
+    figures.add('ratio: 99th percentile', ratioOf('p99Ms'), {
+      ...about,
+      ...(method === 'GET' && { target: 1 }),
+    });
+  }
+}
+
+type Method = 'GET' | 'POST';
+
+interface Throughput {
+  readonly perSecond: number;
+  readonly p99Ms: number;
+}
+
+async function runWrk(port: number, host: string, method: Method, seconds: number): Promise<Throughput> {
+  const script = join(folder, 'post.lua');
+  writeFileSync(script, 'wrk.method = "POST"\nwrk.body = "order=1"\n');
+  const { stdout } = await promisify(execFile)(await obtainToolByName('wrk'), [
+    '-t1',
+    '-c32',
+    `-d${seconds}s`,
+    '--latency',
+    '-H',
+    `Host: ${host}`,
+    ...(method === 'POST' ? ['-s', script] : []),
+    `http://127.0.0.1:${port}/`,
+  ]);
+  if (/Non-2xx|Socket errors/.test(stdout)) throw new Error(`Requests to port ${port} failed: ${stdout}`);
+  const [, latency, unit = ''] = /^ +99% +([\d.]+)(\w+)/m.exec(stdout) ?? [];
+  return {
+    perSecond: Number(/Requests\/sec: +(\S+)/.exec(stdout)?.[1]),
+    p99Ms: Number(latency) * ({ us: 0.001, ms: 1, s: 1_000 }[unit] ?? NaN),
+  };
 }
 
 async function measureChanges(): Promise<void> {
