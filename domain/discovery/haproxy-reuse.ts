@@ -25,8 +25,11 @@ const SLOW_MS = 100;
  */
 export const REUSING_SERVER_OPTIONS = `sni date(0,ms),div(${PERIOD_MS}),mul(txn.reuses) pool-purge-delay ${PURGE_MS}ms pool-low-conn 64 pool-max-conn -1`;
 
-/** A stick table that tells, by backend, whether the last response was slow. */
+/** A stick table that tells, by backend, whether the last response speaks against reuse. */
 export const SLOW_BACKENDS_TABLE = 'slow_backends';
+
+/** Python's own server is single-threaded by default, and its queue of five connections overflows before any is slow. */
+const IS_PYTHONS_SERVER = '{ res.fhdr(server) -m beg BaseHTTP/ SimpleHTTP/ }';
 
 const MAY_REUSE = [
   // A client repeats only these methods if a server that is stopping closes the connection.
@@ -48,7 +51,8 @@ export const REUSING_DEFAULTS = [
   'http-request set-var(txn.sent_at) date(0,ms)',
   `http-request set-var(txn.reuses) int(1) if ${MAY_REUSE}`,
   'http-request add-header Connection close unless { var(txn.reuses) -m found }',
-  `http-response sc-set-gpt0(2) date(0,ms),sub(txn.sent_at),div(${SLOW_MS})`,
+  `http-response sc-set-gpt0(2) date(0,ms),sub(txn.sent_at),div(${SLOW_MS}) unless ${IS_PYTHONS_SERVER}`,
+  `http-response sc-set-gpt0(2) 1 if ${IS_PYTHONS_SERVER}`,
   // Later versions can ignore `sni` without TLS.
   '.if version_atleast(3.0)',
   'option http-server-close',

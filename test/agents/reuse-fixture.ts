@@ -18,7 +18,11 @@ export interface RealServer {
 }
 
 export async function startNode(idleSeconds: number): Promise<RealServer & { closeIdle(): void }> {
-  const server = createServer((incoming, response) => incoming.resume().on('end', () => response.end('ok')));
+  const server = createServer((incoming, response) =>
+    incoming
+      .resume()
+      .on('end', () => setTimeout(() => response.end('ok'), Number(incoming.headers['x-delay'] ?? 0))),
+  );
   Object.assign(server, { keepAliveTimeout: idleSeconds * 1_000, keepAliveTimeoutBuffer: 0 });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return {
@@ -53,12 +57,13 @@ export async function startNginx(idleSeconds: number): Promise<RealServer> {
 }
 
 /** Python's own server accepts no other connection while one is open, and never closes an idle one. */
-export async function startSingleThreaded(): Promise<RealServer> {
+export async function startSingleThreaded(name = 'BaseHTTP/0.6'): Promise<RealServer> {
   const port = await findFreeLocalPort();
   const source = `
 from http.server import BaseHTTPRequestHandler, HTTPServer
 class Handler(BaseHTTPRequestHandler):
     protocol_version = 'HTTP/1.1'
+    server_version = '${name}'
     wbufsize = -1
     def do_GET(self):
         self.rfile.read(int(self.headers.get('Content-Length', 0)))

@@ -371,8 +371,25 @@ suite("a router's connections to pods", { timeout: deadlineMs(180) }, () => {
     assertAnsweredOnce(outcomes, relays);
   });
 
-  test('a single-threaded server answers every client', { skip: withoutPython }, async (t) => {
-    const relay = await publish(t, 'single', await startSingleThreaded());
+  test("no connection to Python's own server is shared", { skip: withoutPython }, async (t) => {
+    const relay = await publish(t, 'python', await startSingleThreaded());
+    const call = clientOf(t, 'python');
+    for (let sent = 0; sent < 20; sent++) await call();
+    assert.deepEqual([relay.ids.length, sharedIds(relay)], [20, []]);
+  });
+
+  test('after a slow response, the next request gets its own connection', async (t) => {
+    const relay = await publish(t, 'slow', await startNode(5));
+    const call = clientOf(t, 'slow');
+    for (let round = 0; round < 5; round++) {
+      await call({ headers: { 'x-delay': 120 } });
+      const [{ id }] = [await call(), await call(), await call()];
+      assert.ok(!sharedIds(relay).includes(id));
+    }
+  });
+
+  test('another single-threaded server answers every client', { skip: withoutPython }, async (t) => {
+    const relay = await publish(t, 'single', await startSingleThreaded('other'));
     const load = { service: 'single', calls: [{}, {}, {}, POST], clients: 4 };
     // The load ends only after another client has got its answers between the others'.
     const outcomes: Outcome[] = [];
