@@ -2,9 +2,16 @@
  * What a simulated pod does. It answers with the name of its image, and `/hold` never ends its response. The start of
  * the image's tag selects other behaviour: `web:hanging-2` is a version whose requests hang.
  */
-import { createServer, type RequestListener, type IncomingMessage, type ServerResponse } from 'node:http';
+import {
+  createServer,
+  get,
+  type RequestListener,
+  type IncomingMessage,
+  type ServerResponse,
+} from 'node:http';
 import { createServer as createHttp2Server } from 'node:http2';
 import type { Server } from 'node:net';
+import type { Upstream } from './upstream.ts';
 
 /** The delay between binding a pod to the node and its containers becoming ready. */
 export const READY_MS = 500;
@@ -13,6 +20,12 @@ export const HEALTH_PATH = '/healthz';
 
 export interface Application {
   readonly startMs?: number;
+  /** How long after its start it listens. Only a readiness probe keeps it from being ready until then. */
+  readonly listensAfterMs?: number;
+  /** It answers every request with 404. */
+  readonly hasNoPages?: true;
+  /** It answers with 500 only below `/api`. */
+  readonly failsApi?: true;
   /** How long after becoming ready it exits with code 1. With 0, it exits before it is ready. */
   readonly exitsAfterMs?: number;
   /** It passes and fails its health check by turns, each for this long. */
@@ -43,6 +56,9 @@ const APPLICATIONS: Readonly<Record<string, Application>> = {
   root: { runsAsRoot: true },
   unreachable: { closesAfterMs: 0 },
   'late-unreachable': { closesAfterMs: 8_000 },
+  'late-listener': { listensAfterMs: 8_000 },
+  'no-pages': { hasNoPages: true },
+  'api-errors': { failsApi: true },
   flaky: { errorRate: 0.02 },
   'slow-start': { startMs: 20_000 },
   grpc: { isGrpc: true },
@@ -52,8 +68,9 @@ const APPLICATIONS: Readonly<Record<string, Application>> = {
 export const applicationOf = (image: string): Application =>
   Object.entries(APPLICATIONS).find(([tag]) => image.includes(`:${tag}`))?.[1] ?? {};
 
-export function createApplicationServer(image: string): Server {
-  const { errorRate = 0, hangs, isUnhealthy, isGrpc, mirrors } = applicationOf(image);
+/** @param upstream a Service that it calls for each request, and whose answer it appends to its own */
+export function createApplicationServer(image: string, upstream?: Upstream): Server {
+  const { errorRate = 0, hasNoPages, failsApi, hangs, isUnhealthy, isGrpc, mirrors } = applicationOf(image);
   if (isGrpc)
     return createHttp2Server((request, response) => {
       response.writeHead(200, { 'content-type': 'application/grpc', image });
@@ -77,12 +94,29 @@ export function createApplicationServer(image: string): Server {
     if (url === HEALTH_PATH && !isUnhealthy) return void response.end(`${image}\n`);
     if (hangs) return;
     if (mirrors) return mirror(image, request, response);
-    response.statusCode = Math.random() < errorRate ? 500 : 200;
+    const fails = Math.random() < errorRate || (failsApi && url?.startsWith('/api'));
+    response.statusCode = fails ? 500 : hasNoPages ? 404 : 200;
+    if (upstream && response.statusCode === 200) return void forward(image, upstream, request, response);
     if (url === '/hold') response.write(`${image}\n`);
     else if (url === '/echo') request.pipe(response.setHeader('address', socket.localAddress ?? ''));
     else response.end(`${image}\n`);
   };
   return createServer({ maxHeaderSize: 2 ** 20 }, answer);
+}
+
+async function forward(
+  image: string,
+  upstream: Upstream,
+  { url }: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const fail = (): unknown => response.headersSent || response.writeHead(502).end(`${image}\n`);
+  const address = await upstream().catch(() => undefined);
+  if (address === undefined) return void fail();
+  get(`http://${address}${url}`, { agent: false }, (answer) => {
+    response.writeHead(answer.statusCode === 200 ? 200 : 502).write(`${image} `);
+    answer.on('error', () => response.destroy()).pipe(response);
+  }).on('error', fail);
 }
 
 function mirror(

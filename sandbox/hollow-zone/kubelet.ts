@@ -13,6 +13,7 @@ import { connectKubernetes, type KubernetesAccess } from '../../activities/cloud
 import { restartWatchUntilAborted } from '../../activities/service/watch-changes.ts';
 import { ApiServerError, type KubernetesApi } from '../../agents/host/kubernetes.ts';
 import { applicationOf, createApplicationServer, READY_MS } from './applications.ts';
+import { Upstreams, type Upstream } from './upstream.ts';
 
 export interface HollowNode {
   readonly node: string;
@@ -59,10 +60,12 @@ class HollowKubelet {
   readonly #conditions = new Map<string, Map<string, Condition>>();
   readonly #deleted = new Set<string>();
   readonly #statusQueue = pLimit(4);
+  readonly #upstreams: Upstreams;
   #last = 1;
 
   constructor(options: HollowNode) {
     this.#options = options;
+    this.#upstreams = new Upstreams(options.access, options.signal);
   }
 
   stop(): void {
@@ -110,7 +113,14 @@ class HollowKubelet {
 
   async #run(pod: V1Pod, signal: AbortSignal): Promise<void> {
     const { name, image = '', ports, readinessProbe, securityContext } = pod.spec?.containers[0] ?? {};
-    const { startMs = READY_MS, exitsAfterMs, flapsMs, closesAfterMs, isUnhealthy } = applicationOf(image);
+    const {
+      startMs = READY_MS,
+      exitsAfterMs,
+      flapsMs,
+      closesAfterMs,
+      listensAfterMs,
+      isUnhealthy,
+    } = applicationOf(image);
     const podIP = this.#nextAddress();
     const history = { restartCount: 0, lastState: {} };
     const report = (ready: boolean, state: object = { running: {} }): Promise<void> =>
@@ -152,7 +162,10 @@ class HollowKubelet {
         return report(false, {
           waiting: { reason: 'ErrImagePull', message: `failed to pull image "${image}": no such host` },
         });
-      const exit = await serve(image, { host: podIP, port: ports?.[0]?.containerPort }, signal);
+      if (listensAfterMs !== undefined)
+        await report(!readinessProbe).then(() => sleep(listensAfterMs, undefined, { signal }));
+      const upstream = await this.#upstreams.of(pod);
+      const exit = await serve(image, { host: podIP, port: ports?.[0]?.containerPort }, signal, upstream);
       if (closesAfterMs !== undefined) setTimeout(exit, closesAfterMs).unref();
       if (exitsAfterMs !== 0) await report(!(isUnhealthy && readinessProbe?.httpGet));
       if (flapsMs !== undefined)
@@ -199,8 +212,13 @@ class HollowKubelet {
 }
 
 /** Starts a pod's server. Returns a function that ends it and cuts its connections, as the signal also does. */
-async function serve(image: string, address: ListenOptions, signal: AbortSignal): Promise<() => void> {
-  const [server, sockets] = [createApplicationServer(image), new Set<Socket>()];
+async function serve(
+  image: string,
+  address: ListenOptions,
+  signal: AbortSignal,
+  upstream?: Upstream,
+): Promise<() => void> {
+  const [server, sockets] = [createApplicationServer(image, upstream), new Set<Socket>()];
   server.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))));
   const exit = (): void => {
     signal.removeEventListener('abort', exit);

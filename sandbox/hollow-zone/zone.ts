@@ -107,7 +107,13 @@ export class HollowZone {
       httpPort: httpPort ?? (await findFreeLocalPort()),
       httpsPort: await findFreeLocalPort(),
     };
-    return new HollowZone(servers, { kubernetes, etcd, discovery, ingress }, router, podRanges);
+    const ports = { httpPort: router.httpPort, httpsPort: router.httpsPort };
+    return new HollowZone(
+      servers,
+      { kubernetes, etcd, discovery, ingress, router: ports },
+      router,
+      podRanges,
+    );
   }
 
   async start(): Promise<void> {
