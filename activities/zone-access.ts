@@ -2,6 +2,7 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import type { EtcdAccess } from './cloud/etcd/client.ts';
 import type { KubernetesAccess } from './cloud/kubernetes/client.ts';
 import type { ScratchEtcdSettings } from './etcd/scratch.ts';
+import type { ServicesAccess } from './service/access.ts';
 import type { IngressSettings } from '../domain/machines/ingress.ts';
 
 /** Connection settings of a zone's Temporal worker, which runs on the border. */
@@ -13,6 +14,7 @@ export interface ZoneConnectionSettings {
   readonly backups: BackupAccess;
   /** Set if the borders serve Ingresses. */
   readonly ingress?: IngressSettings | undefined;
+  readonly router?: ServicesAccess['router'];
   /** Returns the IPv4 addresses of a public DNS name. */
   readonly resolveName?: ((name: string) => Promise<string[]>) | undefined;
   /** Returns a text that a `pki` worker has encrypted for this border, or `undefined` if there is none. */

@@ -132,6 +132,7 @@ export const createZoneMutations = ({
   backups,
   resourceSecrets,
   readDelivered,
+  router,
 }: ZoneConnectionSettings) => ({
   ...applicationMutations({ kubernetes, discovery, readDelivered }),
   ...backupMutations(etcd, backups, kubernetes),
@@ -149,7 +150,7 @@ export const createZoneMutations = ({
   ...restoreMutations(etcd),
   ...routerMutations(discovery),
   ...secretMutations(kubernetes, etcd),
-  ...serviceMutations({ kubernetes, discovery }),
+  ...serviceMutations({ kubernetes, discovery, router }),
   ...serviceObjectsMutations({ kubernetes, readDelivered }),
   ...taintMutations(kubernetes),
   ...storedResourceMutations(kubernetes, backups.s3, resourceSecrets),

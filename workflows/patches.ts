@@ -350,6 +350,11 @@ export const PATCHES = {
     release: '0.7.0',
     before: "Older runs roll back without a question if a step fails after a restore of Temporal's database.",
   },
+  'guards-routes': {
+    release: '0.7.0',
+    before:
+      'Older runs judge only the requests to the new pods of a rolled service, and send none themselves.',
+  },
 } as const satisfies Record<string, Patch>;
 
 export type PatchId = keyof typeof PATCHES;

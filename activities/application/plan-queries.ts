@@ -40,6 +40,7 @@ import { indicesInScope } from './scope.ts';
 import { planDeletions } from './pruning.ts';
 import { watchDeployment, type DeploymentWatch } from './deployment-watch.ts';
 import { watchWorkload, type WorkloadWatch } from './workload-watch.ts';
+import { planGuard } from './guard-plan.ts';
 import { RoutesPlan } from './routes-plan.ts';
 import { type RoutesCheck, checkRoutes } from './routes-check.ts';
 import { INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
@@ -195,6 +196,17 @@ class Comparison {
     ];
     const isUnfinished =
       this.#record.operations.some((one) => one !== operation) || planned.some(({ hasTrial }) => hasTrial);
+    const workloads = this.#workloadsAt(
+      indices.filter((index) => isUnfinished || this.#startingPods.has(index)),
+    );
+    const guard = await planGuard(cluster, request, bundle, {
+      changes,
+      deletions,
+      deployments,
+      workloads,
+      routes,
+      routesPlan,
+    });
     const approved = [
       changes,
       planned.map(({ approvedMethod, change }) => [approvedMethod, change.lines]),
@@ -217,7 +229,8 @@ class Comparison {
       ...(routes && { routes }),
       ...(unserved.length > 0 && { unserved }),
       ...(request.namespace !== undefined && { namespace: request.namespace }),
-      workloads: this.#workloadsAt(indices.filter((index) => isUnfinished || this.#startingPods.has(index))),
+      ...(guard && { guard }),
+      workloads,
       permanent: changes.filter((one) => this.#outlastsUndo(one)).map(({ label }) => label),
       isUnfinished,
       notes: [...new Set(notes)],

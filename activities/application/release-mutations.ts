@@ -30,6 +30,8 @@ import {
 import { isTrial } from '../../domain/applications/deployment.ts';
 import { stopFailedTrial } from './failed-trial.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
+import { withdrawServices } from './withdrawn-services.ts';
+import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { predictHandOver } from './trial.ts';
 import { replacePodsOfRelease } from './workloads.ts';
 
@@ -134,6 +136,12 @@ export function applicationMutations(access: ApplicationAccess) {
           for (const one of trials) if (complete.includes(one.service)) await prepareOldPods(running, one);
           await pMap(trials, (one) => running.handOver(one), CONCURRENT_REQUESTS);
         }),
+    ),
+
+    'application.withdrawServices': asActivity(
+      'take the endpoints of Services away',
+      ({ release, services }: { readonly release: Release; readonly services: readonly ObjectRef[] }) =>
+        inRelease(release, ({ cluster, snapshots }) => withdrawServices(cluster, snapshots, services)),
     ),
 
     /** After the commit: deletes what the application no longer needs, and the undo snapshots. */

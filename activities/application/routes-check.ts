@@ -6,12 +6,15 @@ import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { pollCheck } from '../service/watch-changes.ts';
 import { withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import { readIngressState, type IngressState, readIngressObjects } from '../ingress/state.ts';
-import { NotYet, ZonewrightError } from '../../domain/errors.ts';
+import { NotYet } from '../../domain/errors.ts';
 import { activityAgeMs, temporalNow } from '../runtime/clock.ts';
 import { routeText, buildIngressTable, routesByKey } from '../../domain/ingress/routes.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { whyBackendIsDown } from '../ingress/probe.ts';
 import type { IngressTable } from '../../domain/discovery/ingress-table.ts';
+import type { AnnouncedOutage } from '../../domain/services/health/route-guard.ts';
+import { brokenRoute } from '../routes/route-watch.ts';
+import { arePodsStarting } from '../routes/starting-pods.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 
 const DELAY_MS = 250;
@@ -25,6 +28,8 @@ export interface RoutesCheck {
   /** Before the last check, an Ingress can still wait for the trial of its Service. */
   readonly isLast: boolean;
   readonly changesPolicies: boolean;
+  /** Workflows send it since 0.7.0. */
+  readonly outages?: readonly AnnouncedOutage[] | undefined;
 }
 
 /** Passed from one attempt to the next in the heartbeat details. */
@@ -41,7 +46,7 @@ interface Progress {
  */
 export function checkRoutes(
   access: ApplicationAccess,
-  { routes, isLast, changesPolicies }: RoutesCheck,
+  { routes, isLast, changesPolicies, outages = [] }: RoutesCheck,
 ): Promise<string | undefined> {
   const progress = (lastHeartbeatDetails() as Progress | undefined) ?? {};
   return pollCheck(access, async () => {
@@ -58,11 +63,11 @@ export function checkRoutes(
     ).flat();
     const worst = failures.find(({ mustWork }) => mustWork) ?? failures[0];
     if (worst === undefined) return undefined;
+    if (worst.mustWork && (await arePodsStarting(access, outages))) progress.failingSince = temporalNow();
     progress.failingSince ??= temporalNow();
     sendHeartbeat(progress);
     if (temporalNow() - progress.failingSince < GRACE_MS) throw new NotYet(worst.text, DELAY_MS);
-    if (worst.mustWork)
-      throw new ZonewrightError('GateFailed', `The release has broken a route. ${worst.text}`);
+    if (worst.mustWork) throw brokenRoute(worst.text);
     return worst.text;
   });
 }

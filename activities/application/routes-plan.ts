@@ -34,6 +34,12 @@ import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { targetPortOf } from '../../domain/ingress/backends.ts';
 import type { ListedObject } from '../../domain/resources/service-objects.ts';
 import { stringifyExactJson } from '../../domain/input/exact-json.ts';
+import { ingressBackendName } from '../../domain/discovery/haproxy-servers.ts';
+import {
+  SYNTHETIC_REQUESTS_ANNOTATION,
+  type GuardedRoute,
+} from '../../domain/services/health/route-guard.ts';
+import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { valueAt } from '../../domain/applications/references.ts';
 
 export interface RoutesOutcome extends Pick<LivePlan, 'routes' | 'notes'> {
@@ -64,6 +70,8 @@ export class RoutesPlan {
   readonly #workloads: readonly Workload[];
   /** Each object of the bundle, as its kind and namespaced name. */
   readonly #own: ReadonlySet<string>;
+  /** The Ingresses that turn synthetic requests off. */
+  readonly #withoutRequests: ReadonlySet<string>;
   /** The routes before the release, by `routeKey`. */
   readonly #stored: ReadonlyMap<string, IngressRoute>;
   /** By backend. */
@@ -86,6 +94,13 @@ export class RoutesPlan {
     this.#request = request;
     this.#state = state;
     this.#stored = routesByKey(state.table);
+    this.#withoutRequests = new Set(
+      objects.ingresses
+        .filter(({ metadata }) =>
+          /^(false|off|no)$/i.test(metadata.annotations[SYNTHETIC_REQUESTS_ANNOTATION] ?? ''),
+        )
+        .map(({ metadata }) => namespacedName(metadata)),
+    );
     this.#services = new Map(objects.services.map((one) => [namespacedName(one.metadata), one]));
     this.#own = new Set(bundle.map(bundledRef).map((one) => `${one.kind} ${namespacedName(one)}`));
     const released = new Map(request.deployments.map((one) => [namespacedName(one), one.service]));
@@ -147,6 +162,44 @@ export class RoutesPlan {
       if (before && (await this.#works(before))) return { routes, port };
     }
     return { routes };
+  }
+
+  /**
+   * The planned routes that work now and stay.
+   *
+   * @param changed the objects whose `spec` the release changes
+   */
+  guardedRoutes(planned: readonly PlannedRoute[], changed: readonly BundledObject[]): GuardedRoute[] {
+    const wanted = routesByKey(this.table);
+    const services = new Set(changed.map(bundledRef).map((one) => `${one.kind} ${namespacedName(one)}`));
+    return planned.flatMap(({ ingress, key, mustWork }) => {
+      const [before, after] = [this.#stored.get(key), wanted.get(key)];
+      if (!mustWork || before?.backend === undefined || after?.backend === undefined) return [];
+      const { namespace = '', service: name = '' } = this.table.backends.get(after.backend) ?? {};
+      const isRerouted =
+        before.backend !== after.backend || services.has(`Service ${namespacedName({ namespace, name })}`);
+      return {
+        name: routeText(after),
+        to: { key },
+        backends: [...new Set([before.backend, after.backend])].map(ingressBackendName),
+        ...(isRerouted && { isRerouted }),
+        ...(this.#withoutRequests.has(ingress) && { getsNoSyntheticRequests: true }),
+      };
+    });
+  }
+
+  /** True if a route leads to the Service before the release. */
+  usesService({ name, namespace }: ObjectRef): boolean {
+    return [...this.#state.table.backends.values()].some(
+      (one) => one.service === name && one.namespace === namespace,
+    );
+  }
+
+  /** True if a route leads straight to the pods of this workload. */
+  leadsTo(workload: BundledObject['content']): boolean {
+    return [...routesByKey(this.table).values()].some((route) =>
+      this.#behind(route).some(({ content }) => content === workload),
+    );
   }
 
   async outcome(deployments: readonly DeploymentChange[]): Promise<RoutesOutcome> {

@@ -13,6 +13,7 @@ import { deploymentRef, listReplicaSets, replicaSetRef, templateHashOf } from '.
 import { markerOf, markService } from './markers.ts';
 import { deleteUnlessNeeded, deleteUnusedCopies, distinctObjects } from './pruning.ts';
 import type { ReleasedDeployment, RunningRelease } from './running-release.ts';
+import { readmitServices } from './withdrawn-services.ts';
 import { listNewPods } from './traffic.ts';
 import { isTrial } from '../../domain/applications/deployment.ts';
 import { whyObjectIsClaimed } from '../../domain/applications/deletion.ts';
@@ -28,7 +29,7 @@ export async function settleRelease(running: RunningRelease): Promise<readonly s
   await pMap(changed, (one) => settleDeployment(running, one), CONCURRENT_REQUESTS);
   for (const one of release.removed)
     await removeService(cluster, one, !wanted.has(objectKey(deploymentRef(one))));
-  await deleteUnlessNeeded(cluster, deletions);
+  await readmitServices(cluster, await deleteUnlessNeeded(cluster, deletions));
   await snapshots.discard('all');
   const [record, deleted] = [await cluster.record(), new Set(deletions.map(objectKey))];
   const formerCopies = release.formerObjects.filter(({ role }) => role === 'copy');

@@ -20,7 +20,7 @@ import { routerReportSchema, definitionSchema, type IngressSummary } from '../..
 import type { KubernetesObjectClient } from '../cloud/kubernetes/objects-api.ts';
 import { type IngressObjects, INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
 import { routeText } from '../../domain/ingress/routes.ts';
-import { readServices } from '../../domain/discovery/layout.ts';
+import { readServices, routeWeights } from '../../domain/discovery/layout.ts';
 
 export interface IngressState {
   readonly table: IngressTable;
@@ -29,6 +29,8 @@ export interface IngressState {
   readonly definitions: Definitions;
   /** The addresses that get the requests of a backend. */
   readonly endpointsOf: (backend: IngressBackend) => string[];
+  /** The addresses that get the requests of a service. */
+  readonly instancesOf: (service: string) => string[];
   /** By border, the revision of the table that its router has loaded. A dead border is left out. */
   readonly loaded: ReadonlyMap<string, number>;
   /** The borders whose routers are of 0.6.0. */
@@ -41,7 +43,8 @@ export async function readIngressState(client: Etcd3): Promise<IngressState> {
     prefixes.map(async (prefix) => (await readEtcdKeysWithPrefix(client, prefix)).entries),
   );
   const [changed] = (await client.get(INGRESS_CHANGED_KEY).exec()).kvs;
-  const serversOf = ingressServerLister(readServices(services).services);
+  const routes = readServices(services).services;
+  const serversOf = ingressServerLister(routes);
   const routers = parseEtcdEntries(reports, ROUTER_REPORTS_PREFIX, routerReportSchema, []);
   return {
     table: parseIngressTable(table),
@@ -49,6 +52,10 @@ export async function readIngressState(client: Etcd3): Promise<IngressState> {
     definitions: parseEtcdEntries(definitions, DEFINITIONS_PREFIX, definitionSchema, []),
     endpointsOf: (backend) =>
       serversOf(backend).flatMap(({ address, weight }) => (weight > 0 ? address : [])),
+    instancesOf(service) {
+      const route = routes.get(service);
+      return route ? [...routeWeights(route).keys()].flatMap((number) => route.hosts[number] ?? []) : [];
+    },
     loaded: new Map([...routers].map(([border, { ingressRevision = 0 }]) => [border, ingressRevision])),
     olderRouters: [...routers].flatMap(([border, one]) => (one.hasIngressController ? [] : border)),
   };

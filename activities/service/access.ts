@@ -10,6 +10,8 @@ export interface MetricGateAccess {
 export interface ServicesAccess extends MetricGateAccess {
   readonly kubernetes: KubernetesAccess;
   readonly discovery: EtcdAccess;
+  /** The ports of the router on this machine. Default: 80 and 443. */
+  readonly router?: { readonly httpPort: number; readonly httpsPort: number } | undefined;
   /** How long one activity attempt keeps polling, in milliseconds. Default: a few seconds. */
   readonly attemptMs?: number;
 }

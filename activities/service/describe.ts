@@ -23,6 +23,7 @@ import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 import { deploymentGenerations } from './describe-deployment.ts';
 import { RELEASES_APPLICATIONS } from '../../domain/applications/release.ts';
 import type { ServiceDescription } from '../../domain/services/state/description.ts';
+import { GUARDS_ROUTES } from '../../domain/services/health/route-guard.ts';
 import { CHECKS_CLAIMS } from '../../domain/approvals/confined-objects.ts';
 
 /** @param listed the service's pods, if the caller has just listed them */
@@ -73,7 +74,7 @@ export async function describeService(
     ...(frozenSince === undefined ? {} : { frozenSince }),
     known:
       routersWithoutSplits(routing).length === 0
-        ? [...known, SPLITS_TRAFFIC, RELEASES_APPLICATIONS, CHECKS_CLAIMS]
+        ? [...known, SPLITS_TRAFFIC, RELEASES_APPLICATIONS, CHECKS_CLAIMS, GUARDS_ROUTES]
         : known.filter((path) => !needsCurrentRouters(path)),
     ...(selectors.some((one) => pods.some((pod) => selects(one, pod))) ? { hasKubernetesService: true } : {}),
   };

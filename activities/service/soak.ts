@@ -1,8 +1,8 @@
 /** Watches a release: the health of its instances, and the requests that they fail. */
 import { ApplicationFailure, Context } from '@temporalio/activity';
-import { SERVING_READINESS_GATE } from '../../domain/discovery/values.ts';
+import { SERVING_READINESS_GATE, type RollCounts } from '../../domain/discovery/values.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { errorRateProblem, sumRequestCounts } from '../../domain/services/health/error-rates.ts';
+import { errorRateProblem, sideBySide, sumRequestCounts } from '../../domain/services/health/error-rates.ts';
 import { instanceFailureText } from '../../domain/services/health/instance-changes.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
@@ -39,7 +39,12 @@ export interface ReleaseWatch extends ServiceInstanceRange {
   readonly templateHash?: string | undefined;
   readonly health: HealthCheck;
   /** The request counts to judge, and `strategy.error_threshold`. */
-  readonly errors?: { readonly countAs: string; readonly threshold: number };
+  readonly errors?: {
+    readonly countAs: string;
+    readonly threshold: number;
+    /** Set if another workload's outage can fail the requests. Only old instances that serve at the same time can then clear it. */
+    readonly needsOldTraffic?: true;
+  };
   /** How long the instances must be healthy without a break. Without this, the watch lasts until it is cancelled. */
   readonly seconds?: number;
 }
@@ -48,6 +53,7 @@ export interface ReleaseWatch extends ServiceInstanceRange {
 export interface WatchResult {
   /** How many requests to the new version the error guard has judged. */
   readonly requests?: number;
+  readonly failed?: number;
   /** Set if the watch has ended early, because the new pods are too few for their share of the traffic. */
   readonly lacksCapacity?: true;
   /** Set if a workload has started no pod of its new version, as with `OnDelete`. */
@@ -68,6 +74,8 @@ interface Progress extends TrafficDetails {
   failing: Record<string, { readonly times: number; readonly because: string }>;
   /** Since when a router has lost an instance whose node is alive. */
   lostSince?: number | undefined;
+  /** The routers' counts when the watch began. */
+  firstCounts?: readonly RollCounts[];
 }
 
 export const soakQueries = (access: ServicesAccess) => ({
@@ -145,7 +153,7 @@ class Soak {
       unreached.length > 0 ||
       Object.values(progress.failing).some(({ times, because }) => times > 1 || !isHttpResponse(because));
     if (disturbance === undefined && !isInDoubt && temporalNow() >= until)
-      return this.#requireFewErrors(routing, seconds > 0);
+      return this.#requireFewErrors(routing, seconds > 0 || watch.templateHash !== undefined);
     const what = count === 0 ? `the requests of ${service}` : formatServiceInstanceRange(service, watch);
     const end = Number.isFinite(until) ? ` until ${formatTime(new Date(until).toISOString())}` : '';
     const again = progress.disturbance ? `; started again because ${progress.disturbance}` : '';
@@ -223,14 +231,15 @@ class Soak {
   #requireFewErrors({ routers, service }: ServiceRouting, isAtEnd: boolean): WatchResult {
     const { errors, zone } = this.#watch;
     if (errors === undefined) return {};
-    const counts = [...routers.values()].flatMap((report) => report?.counts?.[errors.countAs] ?? []);
+    const all = [...routers.values()].flatMap((report) => report?.counts?.[errors.countAs] ?? []);
+    const counts = errors.needsOldTraffic ? sideBySide((this.#progress.firstCounts ??= all), all) : all;
     const problem = errorRateProblem(counts, errors.threshold, isAtEnd);
     if (problem !== undefined)
       throw new ZonewrightError(
         'GateFailed',
         `${service}: ${problem}. Logs: "zonewright service logs ${zone} ${service}"`,
       );
-    return { requests: sumRequestCounts(counts.map(({ next }) => next)).requests };
+    return sumRequestCounts(counts.map(({ next }) => next));
   }
 
   #startAgain(disturbance: string): void {

@@ -23,6 +23,8 @@ export interface HaproxyServerState {
   /** The requests for which the instance began a final response, and how many responses had a status of 500 or more. */
   readonly answered: number;
   readonly errors: number;
+  /** The responses with a 4xx status. */
+  readonly rejected: number;
   /** The requests that the instance answered with 101, as for a WebSocket. */
   readonly upgraded: number;
   /** The longest time until a response began. */
@@ -225,6 +227,7 @@ function parseCounters(response: string): Pick<RouterProcess, 'servers' | 'unser
         answered: sum('hrsp_2xx', 'hrsp_3xx', 'hrsp_4xx', 'hrsp_5xx', 'hrsp_other'),
         upgraded: upgrades.get(text('svname') + upgradesKeySuffix(text('pxname'))) ?? 0,
         errors: sum('hrsp_5xx'),
+        rejected: sum('hrsp_4xx'),
         slowestMs: sum('rtime_max'),
       });
   }

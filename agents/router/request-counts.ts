@@ -6,7 +6,7 @@ import {
 } from '../../domain/discovery/haproxy-servers.ts';
 import type { RequestCount, RollCounts, ServiceRoutes } from '../../domain/discovery/values.ts';
 import { getsNoTraffic, type HaproxyServerState, type HaproxyState } from './haproxy-process.ts';
-import { isOldInstance } from '../../domain/discovery/traffic.ts';
+import { isOldInstance, type TrafficSplit } from '../../domain/discovery/traffic.ts';
 
 /** The period before a roll over which the old instances' error rate is measured. */
 const EARLIER_MS = 60_000;
@@ -14,7 +14,8 @@ const EARLIER_MS = 60_000;
 const HANGING_MS = 5_000;
 
 /** What one instance did between two readings of the counters. */
-interface Activity extends Pick<HaproxyServerState, 'answered' | 'errors' | 'slowestMs'> {
+interface Activity extends Pick<HaproxyServerState, 'answered' | 'errors' | 'rejected' | 'slowestMs'> {
+  readonly backend: string;
   readonly service: string;
   readonly number: number;
   /** Requests that ended without a response. */
@@ -23,25 +24,29 @@ interface Activity extends Pick<HaproxyServerState, 'answered' | 'errors' | 'slo
   readonly waiting: number;
 }
 
-interface Reading {
+export interface Reading {
   readonly at: number;
   readonly activities: readonly Activity[];
+  /** By backend, the requests since the last reading that found no instance. */
+  readonly unserved: ReadonlyMap<string, number>;
 }
 
 /** The requests of a group of instances. */
-class Tally {
+export class Tally {
   #requests = 0;
   #failed = 0;
   #slowestMs = 0;
   #recent: { readonly at: number; readonly waiting: number; readonly answered: number }[] = [];
   mostWaiting = 0;
+  rejected = 0;
 
   add({ at, activities }: Reading, isOwn: (activity: Activity) => boolean): void {
     const own = activities.filter(isOwn);
-    const sum = (of: 'answered' | 'errors' | 'lost' | 'waiting'): number =>
+    const sum = (of: 'answered' | 'errors' | 'rejected' | 'lost' | 'waiting'): number =>
       own.reduce((all, one) => all + one[of], 0);
     this.#requests += sum('answered') + sum('lost');
     this.#failed += sum('errors') + sum('lost');
+    this.rejected += sum('rejected');
     this.#slowestMs = Math.max(this.#slowestMs, ...own.map(({ slowestMs }) => slowestMs));
     this.mostWaiting = Math.max(this.mostWaiting, sum('waiting'));
     this.#recent.push({ at, waiting: sum('waiting'), answered: sum('answered') });
@@ -68,7 +73,9 @@ class Tally {
   }
 }
 
-type Totals = Pick<Activity, 'answered' | 'errors' | 'lost'> & { readonly upgraded: number };
+type Totals = Pick<Activity, 'answered' | 'errors' | 'rejected' | 'lost'> & { readonly upgraded: number };
+
+const NO_TOTALS: Totals = { answered: 0, errors: 0, rejected: 0, lost: 0, upgraded: 0 };
 
 /** A service's requests that found no instance, and the instances that they could have gone to. */
 interface Unserved {
@@ -76,13 +83,25 @@ interface Unserved {
   readonly routed: readonly number[];
 }
 
+interface Roll extends Record<keyof RollCounts, Tally> {
+  /** Until a new instance has been reached, it may be starting, as after `Recreate` without a readiness probe. */
+  hasReachedNew: boolean;
+}
+
 export class RequestCounter {
   /** The totals at the last reading, by process and server. */
   #totals: ReadonlyMap<string, Totals> = new Map();
   /** The total at the last reading, by process, service and backend. */
   #unserved = new Map<string, Unserved>();
+  /** The total at the last reading, by process and backend. */
+  #unservedOfBackends = new Map<string, number>();
   #readings: readonly Reading[] = [];
-  #rolls = new Map<string, Record<keyof RollCounts, Tally>>();
+  #rolls = new Map<string, Roll>();
+
+  /** The readings of the last minute. */
+  get readings(): readonly Reading[] {
+    return this.#readings;
+  }
 
   /** Takes a reading. Returns the counts of all HTTP services that are being rolled. */
   update(
@@ -90,7 +109,8 @@ export class RequestCounter {
     services: ServiceRoutes,
     at: number = performance.now(),
   ): Record<string, RollCounts> {
-    const reading = { at, activities: this.#activitiesSinceLastReading(state, services) };
+    const activities = this.#activitiesSinceLastReading(state, services);
+    const reading = { at, activities, unserved: this.#unservedSinceLastReading(state) };
     this.#readings = [...this.#readings.filter((one) => at - one.at < EARLIER_MS), reading];
     const unservedBefore = this.#unserved;
     this.#unserved = new Map();
@@ -103,6 +123,7 @@ export class RequestCounter {
         earlier: new Tally(),
         old: new Tally(),
         next: new Tally(),
+        hasReachedNew: false,
       };
       const { earlier, old, next } = roll;
       if (known.has(traffic.countAs)) {
@@ -111,8 +132,13 @@ export class RequestCounter {
       } else for (const one of this.#readings) earlier.add(one, isOld);
       // An outage of the old instances is not counted, because it would excuse the errors of the new ones.
       for (const { requests, routed } of this.#unservedSince(unservedBefore, state, services, service))
-        if (routed.length > 0 && !routed.some((number) => isOldInstance(number, traffic)))
+        if (
+          roll.hasReachedNew &&
+          routed.length > 0 &&
+          !routed.some((number) => isOldInstance(number, traffic))
+        )
           next.addFailures(requests);
+      roll.hasReachedNew ||= reachesNewInstance(state, service, traffic);
       this.#rolls.set(traffic.countAs, roll);
       const usualWaiting = 2 * Math.max(earlier.mostWaiting, old.mostWaiting);
       counts[traffic.countAs] = {
@@ -147,33 +173,54 @@ export class RequestCounter {
     });
   }
 
+  #unservedSinceLastReading({ current, former }: HaproxyState): Map<string, number> {
+    const [before, since] = [this.#unservedOfBackends, new Map<string, number>()];
+    this.#unservedOfBackends = new Map();
+    for (const { pid, unserved } of [current ?? [], former].flat())
+      for (const [backend, total] of unserved) {
+        if (total === 0) continue;
+        const more = total - (before.get(`${pid} ${backend}`) ?? 0);
+        this.#unservedOfBackends.set(`${pid} ${backend}`, total);
+        if (more > 0) since.set(backend, more + (since.get(backend) ?? 0));
+      }
+    return since;
+  }
+
   #activitiesSinceLastReading({ current, former }: HaproxyState, services: ServiceRoutes): Activity[] {
     const [before, totals] = [this.#totals, new Map<string, Totals>()];
     this.#totals = totals;
     return [current ?? [], former].flat().flatMap(({ pid, servers }) =>
       [...servers].flatMap(([name, server]) => {
-        const { sent, errors, connections, slowestMs } = server;
-        const last = before.get(`${pid} ${name}`) ?? { answered: 0, errors: 0, lost: 0, upgraded: 0 };
+        const { sent, errors, rejected, connections, slowestMs } = server;
+        const last = before.get(`${pid} ${name}`) ?? NO_TOTALS;
         // A replaced process empties its tables.
         const upgraded = Math.max(last.upgraded, server.upgraded);
         const answered = server.answered + upgraded;
         const unanswered = Math.max(0, sent - answered);
         // A connection may carry a response that has begun, so the difference is only a lower bound.
         const lost = Math.min(unanswered, Math.max(last.lost, unanswered - connections));
-        totals.set(`${pid} ${name}`, { answered, errors, lost, upgraded });
+        totals.set(`${pid} ${name}`, { answered, errors, rejected, lost, upgraded });
         const since = {
           answered: answered - last.answered,
           errors: errors - last.errors,
+          rejected: rejected - last.rejected,
           lost: lost - last.lost,
         };
         const waiting = unanswered - lost;
         if ((since.answered === 0 && since.lost === 0 && waiting === 0) || !speaksHttp(name, services))
           return [];
-        return { ...instanceOfServer(name), ...since, waiting, slowestMs };
+        return { ...instanceOfServer(name), backend: backendOfServer(name), ...since, waiting, slowestMs };
       }),
     );
   }
 }
+
+const reachesNewInstance = ({ current }: HaproxyState, service: string, traffic: TrafficSplit): boolean =>
+  [...(current?.servers ?? [])].some(([name, { check, answered }]) => {
+    const instance = instanceOfServer(name);
+    const isNew = instance.service === service && !isOldInstance(instance.number, traffic);
+    return isNew && (check === 'passed' || answered > 0);
+  });
 
 /** A TCP connection has no responses to count. */
 const speaksHttp = (server: string, services: ServiceRoutes): boolean =>

@@ -1,6 +1,11 @@
 import type { Lease } from 'etcd3';
 import { existsSync } from 'node:fs';
-import { HTTPS_PREFIX, SERVICES_PREFIX, INGRESS_CHANGED_KEY } from '../../domain/discovery/keys.ts';
+import {
+  COUNTED_ROUTES_PREFIX,
+  HTTPS_PREFIX,
+  SERVICES_PREFIX,
+  INGRESS_CHANGED_KEY,
+} from '../../domain/discovery/keys.ts';
 import { renderHaproxy, renderStartingHaproxy, type RouterSettings } from '../../domain/discovery/haproxy.ts';
 import { readServices } from '../../domain/discovery/layout.ts';
 import {
@@ -26,6 +31,7 @@ import { readRouterHttpsSettings, type HttpsOptions } from './https.ts';
 import type { RouterMetrics } from './metrics.ts';
 import { readRouterInput, withoutConflictingHostPorts, type RouterInput } from './input.ts';
 import { RequestCounter } from './request-counts.ts';
+import { mayReadCountedRoutes, readCountedRoutes, RouteCounter } from './route-counts.ts';
 import { IngressFiles, type IngressOptions } from './ingress-files.ts';
 
 export interface RouterOptions extends Omit<EtcdSessionOptions, 'name'> {
@@ -74,6 +80,7 @@ export async function runRouter(options: RouterOptions): Promise<void> {
   const trackers = {
     drained: new DrainTracker(),
     requests: new RequestCounter(),
+    routes: options.settings.isOneOfMany ? undefined : new RouteCounter(),
     checks: new CheckTracker(),
     ingress: options.ingress && new IngressFiles(options.ingress),
   };
@@ -87,6 +94,8 @@ export async function runRouter(options: RouterOptions): Promise<void> {
       [...prefixesOf(options), ...(options.ingress ? [INGRESS_CHANGED_KEY] : [])],
       trigger.fire,
     );
+    if (trackers.routes && (await mayReadCountedRoutes(session.client)))
+      await watchPrefixes(session, [COUNTED_ROUTES_PREFIX], trigger.fire);
     await watchKey(session, options.key, (report) => {
       if (!report.includes('"reconnect":true')) return;
       router.mustReconnect = true;
@@ -103,6 +112,8 @@ const prefixesOf = ({ https }: RouterOptions): readonly string[] =>
 interface Trackers {
   readonly drained: DrainTracker;
   readonly requests: RequestCounter;
+  /** Absent on a worker node. */
+  readonly routes: RouteCounter | undefined;
   readonly checks: CheckTracker;
   readonly ingress: IngressFiles | undefined;
 }
@@ -113,10 +124,12 @@ class Router {
   readonly #configuration: RouterConfiguration;
   readonly #drained: DrainTracker;
   readonly #requests: RequestCounter;
+  readonly #routes: RouteCounter | undefined;
   readonly #checks: CheckTracker;
   readonly #ingress: IngressFiles | undefined;
   #ingressRevision: number | undefined;
   #counts: Record<string, RollCounts> = {};
+  #routeCounts: NonNullable<RouterReport['routeCounts']> = {};
   readonly #session: EtcdSession;
   readonly #lease: Lease;
   /** Set if the next round must make the clients of keep-alive connections connect again. */
@@ -133,7 +146,7 @@ class Router {
   constructor(
     options: RouterOptions,
     configuration: RouterConfiguration,
-    { drained, requests, checks, ingress }: Trackers,
+    { drained, requests, routes, checks, ingress }: Trackers,
     session: EtcdSession,
     lease: Lease,
   ) {
@@ -141,6 +154,7 @@ class Router {
     this.#configuration = configuration;
     this.#drained = drained;
     this.#requests = requests;
+    this.#routes = routes;
     this.#checks = checks;
     this.#ingress = ingress;
     this.#session = session;
@@ -184,7 +198,7 @@ class Router {
         this.#drained.isDraining
           ? Math.max(DRAINING_MS, (now - this.#configuration.changedAt) / 10)
           : Infinity,
-        Object.keys(this.#counts).length > 0 ? countingMs : Infinity,
+        Object.keys({ ...this.#counts, ...this.#routeCounts }).length > 0 ? countingMs : Infinity,
         error === undefined ? this.#checkingMs(services) : Infinity,
         error === undefined && this.#portsInUse.length === 0 ? Infinity : INTERVAL_MS,
       )
@@ -232,12 +246,14 @@ class Router {
   async #load(config: string, revision: number, services: ServiceRoutes): Promise<string | undefined> {
     if (this.#rejected?.config === config) return this.#rejected.error;
     try {
+      const counted = this.#routes && (await readCountedRoutes(this.#session.client));
       const needsReload = this.#configuration.needsReload(config);
       const loaded = await this.#configuration.load(config);
       if (needsReload) this.#reloadedAt = Date.now();
       this.#pendingSince = undefined;
       this.#drained.update(loaded, revision);
       this.#counts = this.#requests.update(loaded, services);
+      this.#routeCounts = (counted && this.#routes?.update(counted, this.#requests.readings)) ?? {};
       this.#checks.update(loaded, services);
       this.#rejected = undefined;
       this.#ingressRevision = this.#ingress?.revision;
@@ -272,6 +288,7 @@ class Router {
       draining,
       unreached,
       this.#counts,
+      this.#routeCounts,
       error,
       failing,
     ]);
@@ -283,6 +300,7 @@ class Router {
       draining,
       unreached,
       ...(Object.keys(this.#counts).length === 0 ? {} : { counts: this.#counts }),
+      ...(Object.keys(this.#routeCounts).length === 0 ? {} : { routeCounts: this.#routeCounts }),
       at: new Date().toISOString(),
       ...(error === undefined ? {} : { error: error.slice(0, 1_000) }),
       ...(this.#portsInUse.length === 0 ? {} : { taken: this.#portsInUse }),

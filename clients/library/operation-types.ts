@@ -1125,6 +1125,8 @@ export type ServicesFile<C extends Checking = 'compatible'> = Readonly<
             readonly soak_seconds?: number | `${number}` | undefined;
             /** The error guard fails a roll if the new instances clearly fail more HTTP requests than the old ones, by over this many percentage points. "off" disables the error guard. Default: 2. */
             readonly error_threshold?: number | ('off' | (string & {})) | `${number}` | string | undefined;
+            /** Have the border send GET requests along each route, before a roll and during it, so that a bad version is stopped without any clients. In an application, false in one service counts for all. Default: true. */
+            readonly synthetic_requests?: boolean | ('true' | 'false') | undefined;
             /** Keep the old instances running without traffic until the roll is committed. With false they stop before the soak, and a rollback has to start them again. Default: true. */
             readonly keep_old_instances?: boolean | ('true' | 'false') | undefined;
             /** When the post-upgrade Helm hooks of the manifests in "from" run: as soon as the objects are applied, or after the new version has passed its checks and replaced the old one. Default: before-checks. */
@@ -1326,8 +1328,12 @@ export interface OperationResults {
     readonly left: readonly string[];
     /** The result of each check that the plan lists, up to 100. Absent if there are none. */
     readonly checks?: readonly {
-      /** How many requests to the new version the error guard has judged. Borders report it since 0.6.0. */
+      /** How many requests the check has judged. Borders report it since 0.6.0. */
       readonly requests?: number;
+      /** How many of them have failed. Borders report it since 0.7.0. */
+      readonly failed?: number;
+      /** How many of them the border has sent itself. */
+      readonly synthetic?: number;
       /** How the check differed from its plan. */
       readonly note?: string;
       /** A service, its application, or another workload of that, such as `StatefulSet shop/db`. */
@@ -1351,6 +1357,8 @@ export interface OperationResults {
       readonly isRefused: boolean;
       readonly reasons: readonly string[];
     }[];
+    /** A sentence for each object that an undo before a retry has taken another writer's change from. Absent if there are none. */
+    readonly warnings?: readonly string[];
   };
   readonly RollingServiceUpdate: {
     readonly service: string;
@@ -1362,8 +1370,12 @@ export interface OperationResults {
     readonly cut: readonly string[];
     /** The result of each check that the plan lists. */
     readonly checks?: readonly {
-      /** How many requests to the new version the error guard has judged. Borders report it since 0.6.0. */
+      /** How many requests the check has judged. Borders report it since 0.6.0. */
       readonly requests?: number;
+      /** How many of them have failed. Borders report it since 0.7.0. */
+      readonly failed?: number;
+      /** How many of them the border has sent itself. */
+      readonly synthetic?: number;
       /** How the check differed from its plan. */
       readonly note?: string;
       /** A service, its application, or another workload of that, such as `StatefulSet shop/db`. */
@@ -1385,6 +1397,8 @@ export interface OperationResults {
       readonly isRefused: boolean;
       readonly reasons: readonly string[];
     }[];
+    /** A sentence for each object that a rollback could not put back. Absent if there are none. */
+    readonly warnings?: readonly string[];
   };
   readonly EtcdBackupRestore: {
     readonly backup: string;

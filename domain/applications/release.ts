@@ -6,6 +6,7 @@ import type { ZoneRules } from '../services/spec/zone-rules.ts';
 import type { PodTemplate } from '../services/spec/deployment.ts';
 import type { CountOrPercentage } from '../services/spec/strategy.ts';
 import type { Generation } from '../services/state/record.ts';
+import type { PlannedGuard } from '../services/health/route-guard.ts';
 import type { RegistryMap } from '../registry-map.ts';
 import type { ObjectRef } from '../zone/kubernetes/initial-resources.ts';
 import type { UnservedIngress } from './unserved.ts';
@@ -149,6 +150,8 @@ export interface LivePlan {
   readonly routes?: readonly PlannedRoute[];
   /** The application's Ingresses with hosts that will not answer. Borders report them since 0.7.0. */
   readonly unserved?: readonly UnservedIngress[];
+  /** Absent if the application has no route that works. Borders report it since 0.7.0. */
+  readonly guard?: PlannedGuard;
   /** Repeats the request's. A border before 0.7.0 does not, and cannot release manifests without a Deployment. */
   readonly namespace?: string;
   /** What a rollback cannot take back. Borders report it since 0.7.0, and then also what an undo has left. */

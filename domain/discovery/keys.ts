@@ -47,6 +47,9 @@ export const INGRESS_LOCK_KEY = `${INGRESS_PREFIX}lock`;
 /** Each border's ingress controller keeps a key here, named after its instance id, under its lease. */
 export const INGRESS_CONTROLLERS_PREFIX = `${INGRESS_PREFIX}controllers/`;
 
+/** A release writes a key here, under a lease, to have the borders' routers count the requests of Ingresses and of published services. */
+export const COUNTED_ROUTES_PREFIX = `${INGRESS_PREFIX}counted/`;
+
 /** The exclusive `range_end` for a prefix that ends with a slash. */
 export const prefixRangeEnd = (prefix: string): string => `${prefix.slice(0, -1)}0`;
 

@@ -124,6 +124,24 @@ const rollCountsSchema = z.object({
 });
 export type RollCounts = z.output<typeof rollCountsSchema>;
 
+/** The value of a key below `COUNTED_ROUTES_PREFIX`: groups of HAProxy backends, by name. */
+export const countedRoutesSchema = z.record(z.string(), z.array(z.string()));
+export type CountedRoutes = z.output<typeof countedRoutesSchema>;
+
+/** `rejected` counts the responses with a 4xx status, which are no failures. */
+const routeCountSchema = requestCountSchema.extend({ rejected: z.number() });
+export type RouteCount = z.output<typeof routeCountSchema>;
+
+const routeCountsSchema = z.object({
+  /** When the router began to count, by its own clock. */
+  began: z.number(),
+  /** `earlier` and `lately` are the two parts of the minute before that. */
+  groups: z.record(
+    z.string(),
+    z.object({ earlier: routeCountSchema, lately: routeCountSchema, since: routeCountSchema }),
+  ),
+});
+
 const unreachedInstanceSchema = z.object({
   /** Why the router's check failed. Absent until the first check has a result. */
   failure: z.string().optional(),
@@ -156,6 +174,8 @@ export const routerReportSchema = z.object({
   draining: z.record(z.string(), z.array(z.number())).optional(),
   /** The requests of running rolls, by the `countAs` of their traffic splits. */
   counts: z.record(z.string(), rollCountsSchema).optional(),
+  /** The requests of the routes that releases are watching, by the name of their key. Routers before 0.7.0 omit this. */
+  routeCounts: z.record(z.string(), routeCountsSchema).optional(),
   /**
    * By service and number, the registered instances of published services that have not passed the router's health
    * check. Routers before 0.5.0 omit this.

@@ -20,6 +20,7 @@ const NOT_REPLAYED: Readonly<Record<Branch, Partial<Record<PatchId, string>>>> =
   old: {
     'border-falls-back': 'Only the plans of 0.7.0 have what leads to the call.',
     'replacement-falls-back': 'Only the plans of 0.7.0 have what leads to the call.',
+    'guards-routes': 'Only the borders of 0.7.0 report what leads to the call.',
     'guards-resets': 'The time-skipping server of the tables cannot reset a workflow.',
     'restored-run-keeps-changes': 'No table of an earlier release has a step that fails after a restore.',
   },

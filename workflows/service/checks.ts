@@ -9,9 +9,9 @@ import {
 import type { WatchResult } from '../../activities/service/soak.ts';
 import { MAX_DURATION_MS } from '../../domain/durations.ts';
 import type { ServiceChecks } from '../../domain/plans/service/checks.ts';
-import type { CheckName, CheckResult } from '../../domain/services/health/check-results.ts';
+import type { CheckName, CheckResult, PlannedCheck } from '../../domain/services/health/check-results.ts';
 import { isPatched } from '../patches.ts';
-import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
+import { scheduleMutation, scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { pollingOptions } from '../runtime/retries.ts';
 import { askAboutCanary, canaryDeclined } from './canary.ts';
@@ -28,13 +28,15 @@ const QUICK_MS = 1_000;
 const SHARED_NOTE =
   'the new pods were too few for their share of the traffic, so all pods got an equal share';
 
+export type Findings = Omit<CheckResult, keyof PlannedCheck>;
+
 export class RolloutChecks {
   readonly #operation: Operation;
   readonly #target: ServiceWaitParams;
   readonly #workload: Workload;
   readonly #isStrict = requiresEveryCheck();
   /** By `keyOf`. */
-  readonly #passed = new Map<string, Pick<CheckResult, 'requests' | 'note'>>();
+  readonly #passed = new Map<string, Findings>();
   /** The services whose share of the traffic has been lowered since their last canary or soak. */
   readonly #shared = new Set<string>();
   #isWatchingTogether = false;
@@ -51,12 +53,17 @@ export class RolloutChecks {
 
   tryCanary(canary: Canary): Promise<void> {
     const step = `try ${canary.name}`;
-    const isByClock = !this.#isStrict && this.#workload.retries === 'the release';
+    const isByClock = !this.#isStrict && this.#workload.formerly === 'paused by the clock';
     return this.#operation.asStep(step, async () => {
       await canary.prepare();
-      if (!(await this.#attempt(step, () => this.#pause(canary, isByClock)))) throw canaryDeclined(canary);
+      const pause = (): Promise<boolean> => {
+        const routes = this.#routeWatches();
+        const wait = (): Promise<boolean> => this.#pause(canary, isByClock);
+        return routes.length === 0 ? wait() : this.#unlessWatchFails(wait, routes);
+      };
+      if (!(await this.#workload.attempt(step, pause))) throw canaryDeclined(canary);
       if (isByClock) await this.watchFor(() => 0, canary.services);
-      await this.together(() => this.#waitForGates(canary.services));
+      await this.#workload.together(() => this.#waitForGates(canary.services));
       for (const { service } of canary.services) this.#passWithShare(service, 'canary');
     });
   }
@@ -78,33 +85,42 @@ export class RolloutChecks {
     return this.#unlessWatchFails(askAndSoak, watches, seconds);
   }
 
-  /** Without a soak time, the error guard still needs one reading. */
   async soak(): Promise<void> {
-    const isNeeded = ({ soakSeconds, errorThreshold }: ServiceChecks): boolean =>
-      soakSeconds > 0 || (this.#isStrict && errorThreshold !== undefined);
-    const { name, planned, retries } = this.#workload;
-    if (retries === 'the step' && !planned.some(isNeeded)) return;
+    const { name, planned, hasSoak, judgeRoutes } = this.#workload;
+    if (!hasSoak) return;
     await this.#operation.asStep(`watch ${name}`, () =>
-      this.watchFor(({ checks, soaksLater }) => (soaksLater ? 0 : checks.soakSeconds)),
+      this.watchFor(({ checks, soaksLater }) => (soaksLater ? 0 : checks.soakSeconds), planned, judgeRoutes),
     );
   }
 
-  /** Waits until the new pods have been healthy for the given time without a break. */
-  watchFor(secondsOf: (watch: Watch) => number, some = this.#workload.planned): Promise<void> {
-    return this.#attempt(`watch ${this.#workload.name}`, () => {
+  /**
+   * Waits until the new pods have been healthy for the given time without a break.
+   *
+   * @param beside another check that runs at the same time
+   */
+  watchFor(
+    secondsOf: (watch: Watch) => number,
+    some = this.#workload.planned,
+    beside?: () => Promise<void>,
+  ): Promise<void> {
+    return this.#workload.attempt(`watch ${this.#workload.name}`, () => {
       const watches = this.#workload.watches().filter(({ checks }) => some.includes(checks));
       const longest = Math.max(0, ...watches.map(secondsOf));
       const soaks = watches.map((one) => async () => {
         const result = await this.#watch(one, secondsOf(one));
-        if (result?.hadNoPod) this.pass(one.checks.service, 'soak', 'it had no new pod to judge');
+        if (result?.hadNoPod) this.pass(one.checks.service, 'soak', { note: 'it had no new pod to judge' });
         else if (secondsOf(one) >= one.checks.soakSeconds) this.#passWithShare(one.checks.service, 'soak');
       });
       // Version 0.5.0 soaked numbered instances outside any further cancellation scope. Each scope delays a cancellation, and
       // the two below would move the activity's cancellation after the reply to an abort, which breaks its replay.
-      if (!this.#isStrict && this.#workload.retries === 'the step' && soaks[0]) return soaks[0]();
+      if (!this.#isStrict && this.#workload.formerly === 'soaked outside a scope' && soaks[0])
+        return soaks[0]();
       // A workload with a shorter soak is watched until the others have finished theirs.
       const shorter = watches.filter((one) => secondsOf(one) < longest);
-      return this.#unlessWatchFails(() => this.#operation.runConcurrently(...soaks), shorter);
+      return this.#unlessWatchFails(
+        () => this.#operation.runConcurrently(...soaks, ...(beside ? [beside] : [])),
+        shorter,
+      );
     });
   }
 
@@ -141,8 +157,8 @@ export class RolloutChecks {
   }
 
   /** Records the result of a check that only one kind of workload has. */
-  pass(service: string, check: CheckName, note: string | undefined): void {
-    this.#passed.set(keyOf(service, check), note ? { note } : {});
+  pass(service: string, check: CheckName, findings: Findings): void {
+    this.#passed.set(keyOf(service, check), findings);
   }
 
   /** Reports in the result of its next canary or soak that a service did not have the planned share of the traffic. */
@@ -162,19 +178,18 @@ export class RolloutChecks {
   watching<T>(
     step: string,
     body: () => Promise<T>,
-    watches: () => readonly Watch[] = () => this.#workload.watches(),
+    watches: () => readonly Watch[] = () => this.#allWatches(),
   ): Promise<T> {
     return this.#isWatchingTogether
       ? body()
-      : this.#attempt(step, () => this.#unlessWatchFails(body, watches()));
+      : this.#workload.attempt(step, () => this.#unlessWatchFails(body, watches()));
   }
 
-  /** Steps that are retried together share one watch. */
-  async together(steps: () => Promise<void>): Promise<void> {
-    if (this.#workload.retries === 'the step') return steps();
+  /** The calls of `watching` in these steps start no watches of their own. */
+  async underOneWatch(steps: () => Promise<void>): Promise<void> {
     this.#isWatchingTogether = true;
     try {
-      await this.#unlessWatchFails(steps, this.#workload.watches());
+      await this.#unlessWatchFails(steps, this.#allWatches());
     } finally {
       this.#isWatchingTogether = false;
     }
@@ -190,14 +205,12 @@ export class RolloutChecks {
     }
   }
 
-  #attempt<T>(step: string, body: () => Promise<T>): Promise<T> {
-    if (this.#workload.retries === 'the release') return body();
-    return this.#operation.askOnFailure(step, () =>
-      this.returningTrafficOnFailure(async () => {
-        await this.#workload.resume?.();
-        return body();
-      }),
-    );
+  #routeWatches(): Watch[] {
+    return this.#workload.routeWatches?.() ?? [];
+  }
+
+  #allWatches(): Watch[] {
+    return [...this.#workload.watches(), ...this.#routeWatches()];
   }
 
   /** Runs `body`, unless a watch fails first. Neither runs afterwards. */
@@ -250,7 +263,9 @@ export class RolloutChecks {
       summary,
       cancellationType: ActivityCancellationType.TRY_CANCEL,
     };
-    return scheduleReadOnlyActivity[activity](input as never, options, this.#target.zone);
+    return activity === 'routes.watch'
+      ? scheduleMutation[activity](input, this.#operation, options, this.#target.zone)
+      : scheduleReadOnlyActivity[activity](input as never, options, this.#target.zone);
   }
 }
 

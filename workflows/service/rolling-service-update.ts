@@ -79,12 +79,13 @@ function rollOut(workload: Workload & { readonly checks: RolloutChecks }): Promi
     await workload.startPods((canary) => checks.tryCanary(canary));
     await workload.shiftTraffic();
     await checks.soak();
-    await checks.together(async () => {
+    await workload.together(async () => {
       await checks.metricGates();
       await workload.drainOldPods();
       await checks.waitIfPaused();
     });
     await workload.handOver?.();
+    workload.recordResults();
     return checks.requireResults();
   });
 }

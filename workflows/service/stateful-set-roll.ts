@@ -21,7 +21,9 @@ import { involvesManifests, kubernetesServiceSteps } from '../compat/stateful-se
 import type { PlannedStep } from '../../domain/plan.ts';
 import type { ServiceChecks } from '../../domain/plans/service/checks.ts';
 import { inParallel } from '../runtime/parallel.ts';
-import { RolloutChecks } from './checks.ts';
+import { GUARDS_ROUTES, publishedRoute } from '../../domain/services/health/route-guard.ts';
+import { requiresEveryCheck, RolloutChecks } from './checks.ts';
+import { guardsRoutes, RouteGuard } from './route-guard.ts';
 import type { ServicesRecorder } from './record.ts';
 import { remainingDrainSeconds, type Canary, type Watch, type Workload } from './workload.ts';
 
@@ -29,7 +31,9 @@ type TryCanary = (canary: Canary) => Promise<void>;
 
 export class StatefulSetRoll implements Workload {
   readonly planned: readonly [ServiceChecks];
-  readonly retries = 'the step';
+  readonly formerly = 'soaked outside a scope';
+  readonly hasSoak: boolean;
+  readonly judgeRoutes: (() => Promise<void>) | undefined;
   readonly checks: RolloutChecks;
   /** The old instances that keep running until the commit. */
   readonly standby: readonly Generation[];
@@ -41,6 +45,7 @@ export class StatefulSetRoll implements Workload {
   readonly #plan: RollPlan;
   readonly #recorder: ServicesRecorder;
   readonly #traffic: RollTraffic;
+  readonly #routes: RouteGuard | undefined;
   readonly #hasKubernetesService: boolean;
   #generations: Found;
   /** How many new instances have become healthy. */
@@ -59,6 +64,12 @@ export class StatefulSetRoll implements Workload {
     this.#recorder = recorder;
     this.planned = [rollChecksOf(plan)];
     this.checks = new RolloutChecks(operation, plan, this);
+    const [{ soakSeconds, errorThreshold }] = this.planned;
+    // Without a soak time, the error guard still needs one reading.
+    this.hasSoak = soakSeconds > 0 || (requiresEveryCheck() && errorThreshold !== undefined);
+    const routes = routeGuardOf(operation, plan, found, errorThreshold);
+    this.#routes = routes;
+    this.judgeRoutes = routes && (() => routes.judge(soakSeconds));
     this.#traffic = new RollTraffic(operation, plan);
     this.#generations = found.generations;
     this.#serviceSteps = kubernetesServiceSteps(plan);
@@ -71,7 +82,21 @@ export class StatefulSetRoll implements Workload {
   }
 
   run<T>(steps: () => Promise<T>): Promise<T> {
-    return this.checks.returningTrafficOnFailure(steps);
+    const routes = this.#routes;
+    return this.checks.returningTrafficOnFailure(routes ? () => routes.measure().then(steps) : steps);
+  }
+
+  attempt<T>(step: string, body: () => Promise<T>): Promise<T> {
+    return this.#operation.askOnFailure(step, () =>
+      this.checks.returningTrafficOnFailure(async () => {
+        await this.#traffic.resume(this.#started);
+        return body();
+      }),
+    );
+  }
+
+  async together(steps: () => Promise<void>): Promise<void> {
+    return steps();
   }
 
   /** Usually one stage starts all new instances. Without room for both versions, starts and stops alternate. */
@@ -185,12 +210,14 @@ export class StatefulSetRoll implements Workload {
     this.cut.push(...(await operation.asStep(step, () => this.checks.watching(step, drain))));
   }
 
-  goBack(): Promise<void> {
-    return this.#traffic.goBack();
+  /** The service's only route has the requests of its new instances, and the synthetic ones besides. */
+  recordResults(): void {
+    const result = this.#routes?.result;
+    if (result) this.checks.pass(this.#plan.service, 'error guard', result);
   }
 
-  resume(): Promise<void> {
-    return this.#traffic.resume(this.#started);
+  goBack(): Promise<void> {
+    return this.#traffic.goBack();
   }
 
   /** With a `count` of 0, only the requests are watched. */
@@ -205,4 +232,22 @@ export class StatefulSetRoll implements Workload {
   #newInstances(count = this.#started): string {
     return formatServiceInstanceRange(this.#plan.service, { ...this.#plan.next, count });
   }
+}
+
+function routeGuardOf(
+  operation: Operation,
+  plan: RollPlan,
+  { known = [], definition }: ServiceDescription,
+  threshold: number | undefined,
+): RouteGuard | undefined {
+  const wasPublished = (definition?.scheme ?? 'tcp') !== 'tcp';
+  if (threshold === undefined || !wasPublished || !known.includes(GUARDS_ROUTES) || !guardsRoutes())
+    return undefined;
+  const route = publishedRoute(plan.service);
+  const routes = [
+    plan.spec.strategy?.synthetic_requests === false
+      ? { ...route, getsNoSyntheticRequests: true as const }
+      : route,
+  ];
+  return new RouteGuard(operation, plan, { routes, threshold, outages: [] });
 }

@@ -2,6 +2,7 @@
 import { TemporalFailure } from '@temporalio/workflow';
 import type { DeploymentWatch } from '../../activities/application/deployment-watch.ts';
 import type { WorkloadWatch } from '../../activities/application/workload-watch.ts';
+import type { RouteWatch } from '../../activities/routes/route-watch.ts';
 import type { ReleaseWatch } from '../../activities/service/soak.ts';
 import type { ServiceChecks } from '../../domain/plans/service/checks.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -18,6 +19,7 @@ export type Watch = {
   | { readonly activity: 'service.watch'; readonly input: ReleaseWatch }
   | { readonly activity: 'application.watch'; readonly input: DeploymentWatch }
   | { readonly activity: 'application.watchWorkload'; readonly input: WorkloadWatch }
+  | { readonly activity: 'routes.watch'; readonly input: RouteWatch }
 );
 
 /** One step of the canaries of one or more services. A single answer continues or ends them all. */
@@ -37,22 +39,33 @@ export interface Workload {
   /** Names the new pods in the operation's steps. */
   readonly name: string;
   readonly planned: readonly ServiceChecks[];
-  /** What the answer `retry` repeats. */
-  readonly retries: 'the step' | 'the release';
+  /** False if the soak has nothing to wait for, and is not shown as a step. */
+  readonly hasSoak: boolean;
+  /** How the runs of 0.5.0 differed, which must still replay. */
+  readonly formerly: 'paused by the clock' | 'soaked outside a scope';
+  /** The watches of the new pods. */
   watches(): Watch[];
+  /** The watch of the routes, unless they may fail at present for a reason that the plan has announced. */
+  routeWatches?(): Watch[];
+  /** Runs beside the soak, and decides whether the routes still work. Absent if no route is judged then. */
+  readonly judgeRoutes?: (() => Promise<void>) | undefined;
 
   /** Runs the steps of the rollout. After a failure, the traffic is back with the old pods before the user is asked. */
   run<T>(steps: () => Promise<T>): Promise<T>;
+  /** Runs one check. The answer `retry` repeats either this check, or all of `run`. */
+  attempt<T>(step: string, body: () => Promise<T>): Promise<T>;
+  /** Runs several steps. If they are retried together, they share one watch. */
+  together(steps: () => Promise<void>): Promise<void>;
   startPods(tryCanary: (canary: Canary) => Promise<void>): Promise<void>;
   shiftTraffic(): Promise<void>;
   drainOldPods(): Promise<void>;
   /** Has Kubernetes replace the remaining old pods. */
   handOver?(): Promise<void>;
+  /** Adds what the route guard has found to the results of the checks. */
+  recordResults(): void;
 
   /** Returns the traffic to the old pods. */
   goBack(): Promise<void>;
-  /** Reverses `goBack` before a step is retried. */
-  resume?(): Promise<void>;
   /** Gives every pod of a service an equal share, because its new pods are too few for theirs. */
   shareTraffic?(service: string): Promise<void>;
 }

@@ -8,7 +8,13 @@ import { formatMetricGateThreshold } from '../../services/spec/strategy.ts';
 import { formatServiceInstanceRange } from '../../services/state/instances.ts';
 import { printable } from '../../text/printable.ts';
 import type { ObjectRef } from '../../zone/kubernetes/initial-resources.ts';
-import { deploymentChecksOf, otherWorkloadChecks, runsHooksAfterChecks, routeChecksOf } from './checks.ts';
+import {
+  deploymentChecksOf,
+  otherWorkloadChecks,
+  runsHooksAfterChecks,
+  routeChecksOf,
+  routeGuardOf,
+} from './checks.ts';
 import type { ReleasedService, ReleasePlan } from './plan.ts';
 import {
   isIncomplete,
@@ -17,6 +23,7 @@ import {
   type HookPhase,
   type LivePlan,
 } from '../../applications/release.ts';
+import { SYNTHETIC_USER_AGENT } from '../../services/health/route-guard.ts';
 import { batchOf, batchSizesOf } from './batches.ts';
 import { zoneMigrationCommandLine } from '../../zone/state/border-needs.ts';
 import { stayText } from '../../applications/way-back.ts';
@@ -65,8 +72,9 @@ export function formatReleasePlan(plan: ReleasePlan, live: LivePlan | undefined)
       .map(({ skipped }) =>
         skipped
           ? line('skipped', `routes: ${skipped}`)
-          : line('checks', 'routes: each route of an Ingress that works must keep working'),
+          : line('checks', 'routes: each route that works must keep working'),
       ),
+    ...(live ? routeGuardLines(plan, live) : []),
     ...plan.services.flatMap((one) => serviceLines(plan, one, changes.get(one.service))),
     ...(live ? otherWorkloadChecks(plan, live) : []).flatMap((one) => [
       `${one.service}: Kubernetes starts its pods`,
@@ -82,6 +90,24 @@ export function formatReleasePlan(plan: ReleasePlan, live: LivePlan | undefined)
     ),
     ...(live && !live.workloads ? [olderBorderNote(plan)] : []),
     ...(live?.notes ?? []).map((note) => `note: ${note}`),
+  ];
+}
+
+function routeGuardLines(plan: ReleasePlan, live: LivePlan): string[] {
+  const guard = routeGuardOf(plan, live);
+  if (typeof guard !== 'object')
+    return guard ? [line('skipped', `the requests of the routes: ${guard}`)] : [];
+  const hasRequests = guard.routes.some((one) => !one.getsNoSyntheticRequests);
+  return [
+    detail(
+      `their requests are compared with the time before the release${hasRequests ? `, and the border sends GET requests of its own as ${SYNTHETIC_USER_AGENT}` : ''}`,
+    ),
+    ...guard.outages.map(({ label, reason, recoverySeconds }) =>
+      line(
+        'outage',
+        `${label}: ${reason}. The routes have ${recoverySeconds} s to answer again once it runs`,
+      ),
+    ),
   ];
 }
 

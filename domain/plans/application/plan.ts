@@ -60,6 +60,8 @@ export interface ReleasePlan {
   /** The application's services that are left out, although the objects beside them change. */
   readonly superseded: readonly string[];
   readonly options: RollOptions;
+  /** Set if a service of the application turns them off, even one that is left out. */
+  readonly hasNoSyntheticRequests?: true;
 }
 
 export interface ReleasesRequest {
@@ -182,6 +184,9 @@ function planRelease(
     services,
     ...(only && { withoutDeployment: serviceWithoutDeployment(whole, only) }),
     ...(ended.length > 0 && { ended }),
+    ...([...group.map(([, spec]) => spec), ...others.map(([, { spec }]) => spec)].some(
+      ({ strategy }) => strategy?.synthetic_requests === false,
+    ) && { hasNoSyntheticRequests: true }),
     superseded: superseded.map(([service]) => service),
     options,
   };

@@ -12,8 +12,12 @@ export interface PlannedCheck {
 
 /** A check that is not `skipped` has passed. */
 export interface CheckResult extends PlannedCheck {
-  /** How many requests to the new version the error guard has judged. Borders report it since 0.6.0. */
+  /** How many requests the check has judged. Borders report it since 0.6.0. */
   readonly requests?: number;
+  /** How many of them have failed. Borders report it since 0.7.0. */
+  readonly failed?: number;
+  /** How many of them the border has sent itself. */
+  readonly synthetic?: number;
   /** How the check differed from its plan. */
   readonly note?: string;
 }
@@ -24,9 +28,14 @@ export const checkResultLines = (results: readonly CheckResult[] = []): string[]
     ([service, checks]) => `checks of ${service}: ${checks.map(resultText).join('; ')}`,
   );
 
-function resultText({ check, skipped, requests, note }: CheckResult): string {
+function resultText({ check, skipped, requests, failed, synthetic, note }: CheckResult): string {
   if (skipped) return `${check} skipped (${skipped})`;
-  if (requests === 0) return `${check} had no requests to judge`;
+  const remark = note ? ` (${note})` : '';
+  if (requests === 0) return `${check} had no requests to judge${remark}`;
   const judged = requests === undefined ? '' : ` on ${requests} request${requests === 1 ? '' : 's'}`;
-  return `${check} passed${judged}${note ? ` (${note})` : ''}`;
+  const parts = [
+    ...(synthetic ? [`${synthetic} synthetic`] : []),
+    ...(failed === undefined ? [] : [`${failed} failed`]),
+  ];
+  return `${check} passed${[judged, ...parts].join(', ')}${remark}`;
 }

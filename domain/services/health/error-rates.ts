@@ -14,7 +14,8 @@ export const sumRequestCounts = (counts: readonly RequestCount[]): RequestCount 
   failed: counts.reduce((sum, one) => sum + one.failed, 0),
 });
 
-const rateOf = ({ requests, failed }: RequestCount): number => Math.min(1, failed / Math.max(1, requests));
+export const rateOf = ({ requests, failed }: RequestCount): number =>
+  Math.min(1, failed / Math.max(1, requests));
 
 /** An end of the Wilson score interval: the lowest (-1) or highest (1) true failure rate that fits the count. */
 function bound(count: RequestCount, side: -1 | 1): number {
@@ -44,4 +45,21 @@ export function errorRateProblem(
   if (next.failed < MIN_FAILURES[isAtEnd ? 'atEnd' : 'earlier']) return undefined;
   if (bound(next, -1) <= Math.max(overall, lately) + threshold / 100) return undefined;
   return `the new instances failed ${formatErrorRate(next)} of their requests with a 5xx status or no response, and the old ones ${formatErrorRate(old)}`;
+}
+
+/** The requests between two readings, or nothing if the old instances got too few of them for a comparison. */
+export function sideBySide(first: readonly RollCounts[], last: readonly RollCounts[]): RollCounts[] {
+  const since = (version: 'old' | 'next'): RequestCount => {
+    const sumOf = (all: readonly RollCounts[]): RequestCount =>
+      sumRequestCounts(all.map((one) => one[version]));
+    const [from, to] = [sumOf(first), sumOf(last)];
+    return {
+      requests: Math.max(0, to.requests - from.requests),
+      failed: Math.max(0, to.failed - from.failed),
+    };
+  };
+  const [old, next] = [since('old'), since('next')];
+  return old.requests < Math.max(MIN_FAILURES.earlier, next.requests / 4)
+    ? []
+    : [{ earlier: { requests: 0, failed: 0 }, old, next }];
 }

@@ -173,6 +173,10 @@ export const strategySchema = z.strictObject({
       description:
         'The error guard fails a roll if the new instances clearly fail more HTTP requests than the old ones, by over this many percentage points. "off" disables the error guard. Default: 2.',
     }),
+  synthetic_requests: z.boolean().optional().meta({
+    description:
+      'Have the border send GET requests along each route, before a roll and during it, so that a bad version is stopped without any clients. In an application, false in one service counts for all. Default: true.',
+  }),
   keep_old_instances: z.boolean().optional().meta({
     description:
       'Keep the old instances running without traffic until the roll is committed. With false they stop before the soak, and a rollback has to start them again. Default: true.',

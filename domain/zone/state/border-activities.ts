@@ -94,7 +94,13 @@ const CHANGES: readonly Change[] = [
       deployments.restart ingress.preview`,
     ),
   },
-  { release: '0.7.0', added: ['application.lookUp', 'application.undone'] },
+  {
+    release: '0.7.0',
+    added: names(
+      `application.lookUp application.undone application.withdrawServices routes.baseline routes.judge
+      routes.watch`,
+    ),
+  },
 ];
 
 /** Whether the version `release` is older than `than`. Parts compare numerically, so `0.2.0` is older than `0.10.1`. */

@@ -44,6 +44,9 @@ const ROLLING = [
 /** Called only if the border says that it splits traffic. */
 const SHIFTING = [
   ...activityNamesForResourceKinds('service-traffic'),
+  'routes.baseline',
+  'routes.judge',
+  'routes.watch',
   'service.retire',
   'service.shift',
   'service.watch',
@@ -68,6 +71,7 @@ const APPLYING_MANIFESTS = [
   'application.undone',
   'application.watch',
   'application.watchWorkload',
+  'application.withdrawServices',
 ];
 
 /**

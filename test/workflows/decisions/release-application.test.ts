@@ -96,6 +96,53 @@ table({}, [
   { when: 'it is aborted during the handover', aborted: 'application.handOver', then: 'Aborted' },
 ]);
 
+// The patch guards-routes.
+const route = { name: 'web.zone.local/', to: { service: 'web' }, backends: ['service_web'] };
+const guarded = (change, more) => planning(change, { guard: { routes: [route], outages: [], ...more } });
+const routeStepsOf = ({ cloud }) =>
+  cloud.changes
+    .flatMap(
+      (call) =>
+        /^(?:routes|application)\.(baseline|judge|hooks|handOver|withdraw|settle)/.exec(call)?.[1] ?? [],
+    )
+    .join(' ');
+const routesResultOf = async (run) => (await checksOf(run)).find(({ check }) => check === 'routes');
+
+table({}, [
+  {
+    when: 'its routes keep working',
+    answers: guarded(),
+    ...done,
+    check: async (run) => {
+      assert.equal(routeStepsOf(run), 'baseline hooks hooks judge handOver judge settle');
+      assert.partialDeepStrictEqual(await routesResultOf(run), { requests: 60, failed: 2, synthetic: 20 });
+    },
+  },
+  {
+    when: 'its hooks may have broken the old pods beside a trial',
+    answers: guarded({ trialSize: 1 }),
+    ...done,
+    check: (run) => assert.equal(routeStepsOf(run), 'baseline hooks hooks handOver judge settle'),
+  },
+  {
+    when: 'its commit deletes a Service',
+    answers: guarded({}, { withdrawn: [{ apiVersion: 'v1', kind: 'Service', name: 'old' }] }),
+    ...done,
+    check: (run) => assert.match(routeStepsOf(run), /handOver judge withdraw judge settle$/),
+  },
+  {
+    when: 'it scales a workload behind its routes to zero',
+    answers: guarded({}, { stopped: 'StatefulSet shop/db' }),
+    ...done,
+    check: async (run) => assert.match((await routesResultOf(run)).note, /not judged.*scaled to zero/),
+  },
+  {
+    when: 'a route fails in the soak',
+    answers: { ...guarded(), 'routes.judge': fails('GateFailed') },
+    ...failure,
+  },
+]);
+
 table({ post_upgrade_hooks: 'after-checks' }, [
   {
     when: 'its post-upgrade hooks come last',

@@ -26,12 +26,15 @@ import { errorGuardOf, type Canary, type Watch, type Workload } from '../workloa
 import { ReleaseBatches } from './batches.ts';
 import { runHooks, warnOfWhatStays } from './hooks.ts';
 import { deploymentNameOf, ReleaseTraffic } from './traffic.ts';
+import { ReleaseRoutes } from './routes.ts';
 import { releaseWaitOptions } from './waits.ts';
 
 export class DeploymentRollout implements Workload {
   readonly name: string;
   readonly planned: readonly ServiceChecks[];
-  readonly retries = 'the release';
+  readonly formerly = 'paused by the clock';
+  readonly hasSoak = true;
+  readonly judgeRoutes: (() => Promise<void>) | undefined;
   readonly checks: RolloutChecks;
   readonly traffic: ReleaseTraffic;
   readonly #operation: Operation;
@@ -41,6 +44,7 @@ export class DeploymentRollout implements Workload {
   readonly #rolled: readonly RolledDeployment[];
   readonly #others: readonly ServiceChecks[];
   readonly #batches: ReleaseBatches;
+  readonly #routes: ReleaseRoutes;
   readonly #isStrict = requiresEveryCheck();
   #trials: TrialSizes = {};
   /** A retry cannot repeat the canary of a trial that its Deployment has adopted. */
@@ -60,12 +64,15 @@ export class DeploymentRollout implements Workload {
       ...this.#others,
       ...routeChecksOf(plan, live),
     ];
+    this.#routes = new ReleaseRoutes(operation, plan, live);
+    this.judgeRoutes = this.#routes.judgeBesideSoak;
     this.checks = new RolloutChecks(operation, plan, this);
     this.traffic = new ReleaseTraffic(operation, plan, release, this.#rolled);
   }
 
   async run<T>(steps: () => Promise<T>): Promise<T> {
     const [operation, { before }] = [this.#operation, this.#live.hooks];
+    if (this.#routes.isGuarded) await this.#routes.measure();
     await operation.askOnFailure(`${before.event} hooks of ${this.name}`, () =>
       runHooks(operation, this.#plan, this.#release, before),
     );
@@ -73,9 +80,11 @@ export class DeploymentRollout implements Workload {
     warnOfWhatStays(operation, this.#release, this.#live);
     const attempt = async (retries: number): Promise<T> => {
       this.traffic.attempt = retries;
+      this.#routes.beginAttempt();
       try {
         const result = await steps();
         if (runsHooksAfterChecks(this.#plan, this.#live)) await this.#watching(() => this.#runPostHooks());
+        if (this.#routes.isGuarded) await this.#routes.judgeBeforeCommit(this.#release);
         return result;
       } catch (error) {
         // Move the traffic back even if the watch already has: a mutation that was being cancelled may have moved it forward
@@ -86,6 +95,14 @@ export class DeploymentRollout implements Workload {
       }
     };
     return operation.askOnFailure(`release ${this.name}`, attempt, 'Declined');
+  }
+
+  attempt<T>(_step: string, body: () => Promise<T>): Promise<T> {
+    return body();
+  }
+
+  together(steps: () => Promise<void>): Promise<void> {
+    return this.checks.underOneWatch(steps);
   }
 
   async startPods(tryCanary: (canary: Canary) => Promise<void>): Promise<void> {
@@ -111,21 +128,23 @@ export class DeploymentRollout implements Workload {
   }
 
   async handOver(): Promise<void> {
+    this.#routes.beginHandOver();
     await this.#handOverTrials();
     await this.#checkRoutes(true);
+    if (this.#routes.isGuarded)
+      await this.#watching(() => this.#routes.judgeAfterHandOver(this.#hasHandedOver));
+  }
+
+  recordResults(): void {
+    this.checks.pass(this.name, 'routes', this.#routes.findings);
+  }
+
+  routeWatches(): Watch[] {
+    return this.#routes.watches();
   }
 
   async #checkRoutes(isLast: boolean): Promise<void> {
-    const [{ routes, changes }, [planned]] = [this.#live, routeChecksOf(this.#plan, this.#live)];
-    if (!routes || !planned || planned.listed.some(({ skipped }) => skipped)) return;
-    const changesPolicies = !isLast && changes.some(({ label }) => label.startsWith('NetworkPolicy '));
-    await this.#watching(async () => {
-      const note = await this.#operation.waitOrThrow['application.routes'](
-        { routes, isLast, changesPolicies },
-        releaseWaitOptions(this.#plan, `the routers to serve the Ingresses of ${this.name}`),
-      );
-      if (isLast) this.checks.pass(this.name, 'routes', note);
-    });
+    if (this.#routes.hasIngresses) await this.#watching(() => this.#routes.untilServed(isLast));
   }
 
   async #handOverTrials(): Promise<void> {
@@ -185,7 +204,7 @@ export class DeploymentRollout implements Workload {
           ? { ...health, type: 'tcp' as const, port: ingress.port }
           : health,
       deployment: { ...deploymentNameOf(one), hash, formerCount, count: change.count },
-      ...errorGuardOf(this.#operation, checks, this.traffic.attempt),
+      ...this.#routes.allowingForOutages(one, errorGuardOf(this.#operation, checks, this.traffic.attempt)),
     };
     const soaksLater = this.#soaksLater(one);
     return { activity: 'application.watch', input, checks, soaksLater, pods: `the new pods of ${service}` };

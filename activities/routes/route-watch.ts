@@ -1,0 +1,70 @@
+/** Stops a release while its pods are being replaced, or while it waits, if its routes keep failing. */
+import { NotYet, ZonewrightError } from '../../domain/errors.ts';
+import {
+  ClientsComparison,
+  groupOf,
+  type Baseline,
+  type GuardedRoute,
+} from '../../domain/services/health/route-guard.ts';
+import { temporalNow } from '../runtime/clock.ts';
+import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
+import type { ServicesAccess } from '../service/access.ts';
+import { retryAtOnce } from '../service/soak.ts';
+import { pollCheck } from '../service/watch-changes.ts';
+import { ClientCounts, countBetween, type RouterCounts } from './client-counts.ts';
+
+const DELAY_MS = 500;
+/** A pod that stops without a `preStop` hook fails requests for a moment. Over this time, that stays below the next limit. */
+const PERIOD_MS = 10_000;
+const MIN_THRESHOLD = 25;
+/** A period with failures lasts until it has this many requests. */
+const MIN_REQUESTS = 20;
+
+export interface RouteWatch {
+  /** The id of the routers' counts. */
+  readonly countAs: string;
+  readonly routes: readonly GuardedRoute[];
+  readonly baseline: Baseline;
+  /** `strategy.error_threshold`. */
+  readonly threshold: number;
+}
+
+/** Passed from one attempt to the next in the heartbeat details. */
+interface Period {
+  readonly since: number;
+  readonly start: RouterCounts;
+}
+
+/** For example `shop.example.com/ and shop.example.com/api`. */
+export function routesText(routes: readonly GuardedRoute[], group: string): string {
+  const [first, ...more] = routes.filter((one) => groupOf(one) === group).map(({ name }) => name);
+  return more.length === 0
+    ? `${first}`
+    : `${first} and ${more.length === 1 ? more[0] : `${more.length} more routes`}`;
+}
+
+export const brokenRoute = (text: string): ZonewrightError =>
+  new ZonewrightError('GateFailed', `The release has broken a route. ${text}`);
+
+/** Lasts until it fails or is cancelled. */
+export async function watchRoutes(
+  access: ServicesAccess,
+  { countAs, routes, baseline, threshold }: RouteWatch,
+): Promise<void> {
+  const clients = new ClientCounts(access.discovery, countAs, routes);
+  await clients.ask();
+  return pollCheck(access, async () => {
+    const [counts, period] = [await clients.read(), lastHeartbeatDetails() as Period | undefined];
+    const isOver = period !== undefined && temporalNow() - period.since >= PERIOD_MS;
+    let isOpen = false;
+    for (const group of new Set(routes.map(groupOf))) {
+      const comparison = new ClientsComparison(baseline, group, Math.max(threshold, MIN_THRESHOLD));
+      const count = countBetween(period?.start ?? counts, counts, group);
+      if (isOver && comparison.isClearlyWorse(count, false))
+        throw brokenRoute(`${routesText(routes, group)} ${comparison.text(count)}`);
+      isOpen ||= count.failed > 0 && (!isOver || count.requests < MIN_REQUESTS);
+    }
+    if (!isOpen) sendHeartbeat({ since: temporalNow(), start: counts } satisfies Period);
+    throw new NotYet('watching the requests of the routes', DELAY_MS);
+  }).catch(retryAtOnce);
+}

@@ -1,0 +1,154 @@
+/** The rules of the route guard, which compares the requests of each route with the time before a release. */
+import type { RequestCount, RouteCount } from '../../discovery/values.ts';
+import type { ObjectRef } from '../../zone/kubernetes/initial-resources.ts';
+import { errorRateProblem, formatErrorRate, rateOf, sumRequestCounts } from './error-rates.ts';
+
+/** In a service's description, says that the border has the route guard. */
+export const GUARDS_ROUTES = 'route guard';
+
+export const SYNTHETIC_USER_AGENT = 'zonewright-route-check';
+/** On an Ingress, the value "false" turns the synthetic requests off. */
+export const SYNTHETIC_REQUESTS_ANNOTATION = 'zonewright.dev/synthetic-requests';
+
+/** A way in which clients reach an application, and that exists before and after its release. */
+export interface GuardedRoute {
+  /** For example `shop.example.com/api`. */
+  readonly name: string;
+  /** The `routeKey` of an Ingress's route, or the published service. */
+  readonly to: { readonly key: string } | { readonly service: string };
+  /** The routers' backends before and after the release. The routes that have the same first backend are counted together. */
+  readonly backends: readonly string[];
+  /** Set if the release changes the route's Service, port or annotations. */
+  readonly isRerouted?: true;
+  readonly getsNoSyntheticRequests?: true;
+}
+
+/** A workload whose change can interrupt the requests, although its new version is good. */
+export interface AnnouncedOutage {
+  readonly label: string;
+  readonly reason: string;
+  /** Set if old pods stop before new ones are ready. */
+  readonly stopsFirst?: true;
+  /** How long the routes may still fail once its pods are ready. */
+  readonly recoverySeconds: number;
+  /** Set if its pods have no readiness probe. They are starting for as long as they refuse connections on all these ports. */
+  readonly unprobed?: {
+    readonly namespace: string;
+    readonly selector: string;
+    readonly ports: readonly number[];
+  };
+}
+
+export interface GuardedRoutes {
+  readonly routes: readonly GuardedRoute[];
+  /** `strategy.error_threshold`. */
+  readonly threshold: number;
+  readonly outages: readonly AnnouncedOutage[];
+}
+
+/** What a border finds when it plans a release. */
+export interface PlannedGuard {
+  readonly routes: readonly GuardedRoute[];
+  readonly outages: readonly AnnouncedOutage[];
+  /** A workload that the release scales to zero, although a Service selects it. */
+  readonly stopped?: string;
+  /** Set if the release changes what a Service or a NetworkPolicy lets through. */
+  readonly changesNetwork?: true;
+  /** The Services that the commit deletes, apart from those that an Ingress leads to until then. */
+  readonly withdrawn?: readonly ObjectRef[];
+}
+
+/** What the synthetic requests of a route got. */
+export interface Answers extends RequestCount {
+  /** The status of the last response that was no failure. */
+  readonly status?: number | undefined;
+  /** The status or the error of the last failure. */
+  readonly failure?: string | undefined;
+  readonly slowestMs: number;
+}
+
+/** The time before a release. */
+export interface Baseline {
+  /** By `groupOf`: the clients' requests in the last minute, and in its last seconds. */
+  readonly clients: Readonly<Record<string, { readonly earlier: RouteCount; readonly lately: RouteCount }>>;
+  /** By the route's name. It lacks the routes that get no synthetic requests. */
+  readonly answers: Readonly<Record<string, Answers>>;
+}
+
+export const publishedRoute = (service: string): GuardedRoute => ({
+  name: `${service}.zone.local/`,
+  to: { service },
+  backends: [`service_${service}`],
+});
+
+export const groupOf = ({ backends }: GuardedRoute): string => backends[0] ?? '';
+
+export const NO_REQUESTS: RouteCount = { requests: 0, failed: 0, rejected: 0 };
+const NO_CLIENTS = { earlier: NO_REQUESTS, lately: NO_REQUESTS };
+
+export const sumRouteCounts = (counts: readonly RouteCount[]): RouteCount => ({
+  ...sumRequestCounts(counts),
+  rejected: counts.reduce((sum, one) => sum + one.rejected, 0),
+});
+
+export const hasAnswered = (answers: Answers | undefined): answers is Answers =>
+  answers !== undefined && rateOf(answers) < 0.5;
+
+/** Fewer requests say nothing, even if they all go the same way. */
+const MIN_REQUESTS = 3;
+/** By how much more the synthetic requests must fail than before. They are too few for the margin of the clients' requests. */
+const SYNTHETIC_MARGIN = 0.15;
+/** What a router or a server answers to a request that was not meant for it. */
+const MISDIRECTED: readonly number[] = [400, 404, 405, 415, 421];
+
+/** Judges the clients' requests of one group of routes. */
+export class ClientsComparison {
+  readonly #before: Baseline['clients'][string];
+  readonly #threshold: number;
+
+  /** @param threshold in percentage points */
+  constructor({ clients }: Baseline, group: string, threshold: number) {
+    this.#before = clients[group] ?? NO_CLIENTS;
+    this.#threshold = threshold;
+  }
+
+  /** The share of the requests that failed before the release. */
+  get usualRate(): number {
+    return Math.max(rateOf(this.#before.earlier), rateOf(this.#before.lately));
+  }
+
+  /** True if more requests have failed than before, even if chance can explain it. */
+  looksWorse(now: RequestCount): boolean {
+    return rateOf(now) > this.usualRate + this.#threshold / 100;
+  }
+
+  /** True if chance cannot explain the failures. */
+  isClearlyWorse(next: RequestCount, isAtEnd: boolean): boolean {
+    const { earlier, lately: old } = this.#before;
+    return errorRateProblem([{ earlier, old, next }], this.#threshold, isAtEnd) !== undefined;
+  }
+
+  /** For a route with so few requests that no longer wait would decide. */
+  failsMostly(now: RequestCount): boolean {
+    return now.failed >= MIN_REQUESTS && rateOf(now) > 0.5 && this.usualRate < 0.5 && this.looksWorse(now);
+  }
+
+  /** True if most clients get a 4xx status, which they did not before. */
+  rejectsMostly({ requests, rejected }: RouteCount): boolean {
+    const before = sumRouteCounts([this.#before.earlier, this.#before.lately]);
+    return rejected >= MIN_REQUESTS && 2 * rejected > requests && 2 * before.rejected < before.requests;
+  }
+
+  text(now: RequestCount): string {
+    const before = sumRequestCounts([this.#before.earlier, this.#before.lately]);
+    return `failed ${formatErrorRate(now)} of the requests with a 5xx status or no response, and ${formatErrorRate(before)} before the release`;
+  }
+}
+
+/** True if a route that answered now says that it has no such page. A good release can remove a page, so this alone is no failure. */
+export const isMisdirected = (before: Answers, { status = 0 }: Answers): boolean =>
+  (before.status ?? 0) < 400 && MISDIRECTED.includes(status);
+
+/** @param usualRate the share of the clients' requests that failed before the release */
+export const syntheticRequestsFail = (before: Answers, now: RequestCount, usualRate: number): boolean =>
+  rateOf(now) > Math.max(rateOf(before), Math.min(0.5, usualRate)) + SYNTHETIC_MARGIN;

@@ -1,0 +1,136 @@
+/** Decides when the routes of an application are checked, and which failures the plan has excused. */
+import type { ReleaseWatch } from '../../../activities/service/soak.ts';
+import type { LivePlan, Release } from '../../../domain/applications/release.ts';
+import {
+  routeChecksOf,
+  routeGuardOf,
+  runsHooksAfterChecks,
+  type RolledDeployment,
+  type RouteGuardPlan,
+} from '../../../domain/plans/application/checks.ts';
+import { objectLabel } from '../../../domain/plans/application/plan-text.ts';
+import type { ReleasePlan } from '../../../domain/plans/application/plan.ts';
+import type { ServiceChecks } from '../../../domain/plans/service/checks.ts';
+import type { Operation } from '../../runtime/operation.ts';
+import type { Findings } from '../checks.ts';
+import { guardsRoutes, RouteGuard } from '../route-guard.ts';
+import type { Watch } from '../workload.ts';
+import { deploymentNameOf } from './traffic.ts';
+import { releaseWaitOptions } from './waits.ts';
+
+/** The time that kube-proxy needs for a changed Service. */
+const SERVICE_CHANGE_SECONDS = 3;
+
+type ErrorGuard = Pick<ReleaseWatch, 'errors'>;
+
+export class ReleaseRoutes {
+  readonly judgeBesideSoak: (() => Promise<void>) | undefined;
+  readonly #operation: Operation;
+  readonly #plan: ReleasePlan;
+  readonly #live: LivePlan;
+  /** Absent if the plan does not check the routes. */
+  readonly #checks: ServiceChecks | undefined;
+  readonly #guard: (RouteGuardPlan & { readonly requests: RouteGuard }) | undefined;
+  readonly #whyUnguarded: string | undefined;
+  #stage: 'starting' | 'judged' | 'handing over' = 'starting';
+  /** What is wrong with a route that did not work before either. */
+  #unserved: string | undefined;
+
+  constructor(operation: Operation, plan: ReleasePlan, live: LivePlan) {
+    this.#operation = operation;
+    this.#plan = plan;
+    this.#live = live;
+    this.#checks = routeChecksOf(plan, live).find(({ listed }) => !listed.some(({ skipped }) => skipped));
+    const guard = live.guard && guardsRoutes() ? routeGuardOf(plan, live) : undefined;
+    this.#whyUnguarded =
+      typeof guard === 'string' ? `their requests were not judged, because ${guard}` : undefined;
+    if (typeof guard !== 'object') return;
+    const requests = new RouteGuard(operation, { ...plan, service: plan.request.application }, guard);
+    this.#guard = { ...guard, requests };
+    if (guard.waitsForHandOver) return;
+    this.judgeBesideSoak = async () => {
+      await requests.judge(guard.soakSeconds);
+      this.#stage = 'judged';
+    };
+  }
+
+  get hasIngresses(): boolean {
+    return this.#checks !== undefined && this.#live.routes !== undefined;
+  }
+
+  get isGuarded(): boolean {
+    return this.#guard !== undefined;
+  }
+
+  async measure(): Promise<void> {
+    await this.#guard?.requests.measure();
+  }
+
+  beginAttempt(): void {
+    this.#stage = 'starting';
+    this.#guard?.requests.forgetVerdicts();
+  }
+
+  beginHandOver(): void {
+    this.#stage = 'handing over';
+  }
+
+  /** Waits until the routers have loaded the Ingresses, and can connect to their pods. */
+  async untilServed(isLast: boolean): Promise<void> {
+    const { routes = [], changes, guard } = this.#live;
+    const changesPolicies = !isLast && changes.some(({ label }) => label.startsWith('NetworkPolicy '));
+    this.#unserved = await this.#operation.waitOrThrow['application.routes'](
+      { routes, isLast, changesPolicies, outages: guard?.outages },
+      releaseWaitOptions(
+        this.#plan,
+        `the routers to serve the Ingresses of ${this.#plan.request.application}`,
+      ),
+    );
+  }
+
+  watches(): Watch[] {
+    const [guard, checks] = [this.#guard, this.#checks];
+    if (!guard || !checks) return [];
+    const isExcused = this.#stage !== 'judged' && (guard.outages.length > 0 || guard.waitsForHandOver);
+    return isExcused
+      ? []
+      : [{ activity: 'routes.watch', input: guard.requests.watch, checks, pods: 'the routes' }];
+  }
+
+  /** Keeps the error guard of a Deployment from blaming its new pods for the outage of another workload. */
+  allowingForOutages(one: RolledDeployment, { errors }: ErrorGuard): ErrorGuard {
+    const own = objectLabel({ ...deploymentNameOf(one), apiVersion: 'apps/v1', kind: 'Deployment' });
+    if (errors === undefined || !this.#guard?.outages.some(({ label }) => label !== own))
+      return errors ? { errors } : {};
+    // The old pods stop during the handover, so they cannot show what another workload does to the requests then.
+    return this.#stage === 'handing over' ? {} : { errors: { ...errors, needsOldTraffic: true } };
+  }
+
+  /** @param hasHandedOver whether a trial's Services have changed since the soak */
+  async judgeAfterHandOver(hasHandedOver: boolean): Promise<void> {
+    const { requests, waitsForHandOver, soakSeconds = 0 } = this.#guard ?? {};
+    const forServices = hasHandedOver && this.#live.guard?.changesNetwork ? SERVICE_CHANGE_SECONDS : 0;
+    await requests?.judge(waitsForHandOver ? soakSeconds : Math.min(soakSeconds, forServices));
+  }
+
+  /** The last check, if hooks have run since the handover or the commit deletes Services. */
+  async judgeBeforeCommit(release: Release): Promise<void> {
+    const services = this.#live.guard?.withdrawn;
+    if (services)
+      await this.#operation.waitOrThrow['application.withdrawServices'](
+        { release, services },
+        releaseWaitOptions(
+          this.#plan,
+          `the Services that ${release.application} deletes to lose their endpoints`,
+        ),
+      );
+    if (services || runsHooksAfterChecks(this.#plan, this.#live))
+      await this.#guard?.requests.judge(services ? SERVICE_CHANGE_SECONDS : 0);
+  }
+
+  get findings(): Findings {
+    const result = this.#guard?.requests.result;
+    const note = [this.#unserved, this.#whyUnguarded, result?.note].filter(Boolean).join('; ');
+    return { ...result, ...(note && { note }) };
+  }
+}
