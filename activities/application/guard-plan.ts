@@ -38,11 +38,8 @@ export async function planGuard(
   { routesPlan, ...live }: Changes & { readonly routesPlan: RoutesPlan | undefined },
 ): Promise<PlannedGuard | undefined> {
   // Scaling is no release, and may stop a service on purpose.
-  if (
-    request.scope === 'routing' ||
-    (request.scope === 'deployments' && !live.deployments.some(startsNewPods))
-  )
-    return undefined;
+  const changesMore = request.scope === 'application' && live.changes.length + live.deletions.length > 0;
+  if (request.scope === 'routing' || !(changesMore || live.deployments.some(startsNewPods))) return undefined;
   const workloads = await readWorkloads(cluster, bundle);
   const changed = changedSpecs(live, bundle);
   const routes = [
@@ -53,8 +50,10 @@ export async function planGuard(
   const replacements = workloads.flatMap((one) => replacementOf(one, request, bundle, live) ?? []);
   const stopped = replacements.find(({ count, formerCount }) => count === 0 && formerCount > 0);
   const changesNetwork = changed.some(({ content }) => ['Service', 'NetworkPolicy'].includes(content.kind));
-  const withdrawn = live.deletions.filter(
-    (one) => one.apiVersion === 'v1' && one.kind === 'Service' && !routesPlan?.usesService(one),
+  const withdrawn = live.deletions.filter((one) =>
+    one.kind === 'Ingress'
+      ? routesPlan?.passesRouteOn(one)
+      : one.apiVersion === 'v1' && one.kind === 'Service' && !routesPlan?.usesService(one),
   );
   return {
     routes,

@@ -30,7 +30,7 @@ import {
 import { isTrial } from '../../domain/applications/deployment.ts';
 import { stopFailedTrial } from './failed-trial.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
-import { withdrawServices } from './withdrawn-services.ts';
+import { withdrawObjects } from './withdrawn-objects.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { predictHandOver } from './trial.ts';
 import { replacePodsOfRelease } from './workloads.ts';
@@ -138,10 +138,10 @@ export function applicationMutations(access: ApplicationAccess) {
         }),
     ),
 
-    'application.withdrawServices': asActivity(
-      'take the endpoints of Services away',
-      ({ release, services }: { readonly release: Release; readonly services: readonly ObjectRef[] }) =>
-        inRelease(release, ({ cluster, snapshots }) => withdrawServices(cluster, snapshots, services)),
+    'application.withdraw': asActivity(
+      'stop the use of what the release deletes',
+      ({ release, objects }: { readonly release: Release; readonly objects: readonly ObjectRef[] }) =>
+        inRelease(release, ({ cluster, snapshots }) => withdrawObjects(cluster, snapshots, objects)),
     ),
 
     /** After the commit: deletes what the application no longer needs, and the undo snapshots. */

@@ -176,12 +176,14 @@ export class RoutesPlan {
       const [before, after] = [this.#stored.get(key), wanted.get(key)];
       if (!mustWork || before?.backend === undefined || after?.backend === undefined) return [];
       const { namespace = '', service: name = '' } = this.table.backends.get(after.backend) ?? {};
+      const released = this.#behind(after).find(({ service }) => service)?.service;
       const isRerouted =
         before.backend !== after.backend || services.has(`Service ${namespacedName({ namespace, name })}`);
       return {
         name: routeText(after),
         to: { key },
         backends: [...new Set([before.backend, after.backend])].map(ingressBackendName),
+        ...(released && { service: released }),
         ...(isRerouted && { isRerouted }),
         ...(this.#withoutRequests.has(ingress) && { getsNoSyntheticRequests: true }),
       };
@@ -193,6 +195,13 @@ export class RoutesPlan {
     return [...this.#state.table.backends.values()].some(
       (one) => one.service === name && one.namespace === namespace,
     );
+  }
+
+  /** True if the Ingress has a route that another will serve after the release. */
+  passesRouteOn({ name, namespace = '' }: ObjectRef): boolean {
+    const wanted = routesByKey(this.table);
+    const { routes = [] } = this.#state.table.ingresses.get(namespacedName({ name, namespace })) ?? {};
+    return routes.some((route) => wanted.has(routeKey(route)));
   }
 
   /** True if a route leads straight to the pods of this workload. */

@@ -13,7 +13,7 @@ import { deploymentRef, listReplicaSets, replicaSetRef, templateHashOf } from '.
 import { markerOf, markService } from './markers.ts';
 import { deleteUnlessNeeded, deleteUnusedCopies, distinctObjects } from './pruning.ts';
 import type { ReleasedDeployment, RunningRelease } from './running-release.ts';
-import { readmitServices } from './withdrawn-services.ts';
+import { readmitServices } from './withdrawn-objects.ts';
 import { listNewPods } from './traffic.ts';
 import { isTrial } from '../../domain/applications/deployment.ts';
 import { whyObjectIsClaimed } from '../../domain/applications/deletion.ts';

@@ -68,6 +68,10 @@ export class ClientCounts {
 export const silentRouters = (counts: RouterCounts): string[] =>
   Object.keys(counts).filter((border) => counts[border] === undefined);
 
+/** True if a router that counted at the first reading has lost its counts. */
+export const hasLostCounts = (first: RouterCounts, last: RouterCounts): boolean =>
+  Object.entries(first).some(([border, one]) => one !== undefined && one.began !== last[border]?.began);
+
 export const countBefore = (counts: RouterCounts, group: string, period: 'earlier' | 'lately'): RouteCount =>
   sumRouteCounts(Object.values(counts).flatMap((one) => one?.groups[group]?.[period] ?? []));
 

@@ -3,7 +3,6 @@
  * ones. That order keeps successful synthetic requests from hiding the failures of a few clients.
  */
 import { Context } from '@temporalio/activity';
-import pMap from 'p-map';
 import type { RequestCount, RouteCount } from '../../domain/discovery/values.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { sumRequestCounts } from '../../domain/services/health/error-rates.ts';
@@ -12,16 +11,18 @@ import {
   groupOf,
   hasAnswered,
   isMisdirected,
+  judgeRounds,
+  MAX_ROUNDS,
   NO_REQUESTS,
-  syntheticRequestsFail,
   SYNTHETIC_USER_AGENT,
+  thresholdOf,
   type AnnouncedOutage,
   type Answers,
   type GuardedRoute,
 } from '../../domain/services/health/route-guard.ts';
 import { withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import { readIngressState } from '../ingress/state.ts';
-import { activityAgeMs, temporalNow } from '../runtime/clock.ts';
+import { temporalNow } from '../runtime/clock.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import type { ServicesAccess } from '../service/access.ts';
 import { retryAtOnce } from '../service/soak.ts';
@@ -29,13 +30,14 @@ import { pollCheck } from '../service/watch-changes.ts';
 import {
   ClientCounts,
   countBetween,
+  hasLostCounts,
   ROUTER_REPLY_MS,
   silentRouters,
   type RouterCounts,
 } from './client-counts.ts';
 import { brokenRoute, routesText, type RouteWatch } from './route-watch.ts';
 import { arePodsStarting } from './starting-pods.ts';
-import { CONCURRENT_ROUTES, SyntheticRequests } from './synthetic-requests.ts';
+import { forSomeRoutes, SyntheticRequests } from './synthetic-requests.ts';
 
 const DELAY_MS = 250;
 /** Even without an announced outage, kube-proxy and the routers need a moment to follow the last change. */
@@ -46,8 +48,6 @@ const EXTENSION_MS = 60_000;
 const CLEAN_REQUESTS = 20;
 /** A route that has failed in an earlier judgement needs this many requests. */
 const REQUESTS_AFTER_DOUBT = 5;
-/** A route fails only over this many rounds of synthetic requests, with this pause between them. */
-const ROUNDS = 5;
 const ROUND_PAUSE_MS = 1_000;
 
 export interface RouteJudgement extends RouteWatch {
@@ -67,16 +67,23 @@ export interface RouteVerdict extends RequestCount {
   readonly notes: readonly string[];
 }
 
+/** The time in which the clients' requests are judged. */
+interface Period {
+  readonly since: number;
+  readonly start: RouterCounts;
+  /** By group, its count at the last failure. */
+  readonly cleanFrom: Record<string, RequestCount>;
+}
+
 /** Passed from one attempt to the next in the heartbeat details. */
 interface Progress {
   /** Failures before this time restart the judgement. */
   recoversUntil: number;
-  /** The period in which the clients' requests are judged. `cleanFrom` is, by group, its count at the last failure. */
-  period?: {
-    readonly since: number;
-    readonly start: RouterCounts;
-    readonly cleanFrom: Record<string, RequestCount>;
-  };
+  /** Until when a router that counts nothing is awaited. */
+  routersReplyBy: number;
+  /** The groups that need requests to pass, because some have failed before the period. */
+  readonly doubted: string[];
+  period?: Period | undefined;
   /** By group. Set once the clients' requests have passed. */
   clients?: Record<string, RouteCount>;
   silent: readonly string[];
@@ -105,6 +112,8 @@ class Judge {
     this.counts = new ClientCounts(access.discovery, input.countAs, input.routes);
     const first = {
       recoversUntil: this.#endOfRecovery(),
+      routersReplyBy: temporalNow() + ROUTER_REPLY_MS,
+      doubted: [...input.doubted],
       silent: [],
       rounds: {},
       passed: [],
@@ -125,15 +134,13 @@ class Judge {
 
   async #judgeClients(): Promise<Record<string, RouteCount>> {
     const [{ routes, seconds }, progress, counts] = [this.#input, this.#progress, await this.counts.read()];
-    progress.silent = silentRouters(counts);
-    if (progress.period === undefined && progress.silent.length > 0 && activityAgeMs() < ROUTER_REPLY_MS)
-      throw new NotYet(`waiting for the HAProxy router of ${progress.silent[0]} to count requests`, DELAY_MS);
-    const { since, start } = (progress.period ??= { since: temporalNow(), start: counts, cleanFrom: {} });
+    const { since, start } = this.#periodAt(counts);
     const groups = routes.map(groupOf).map((group) => [group, countBetween(start, counts, group)] as const);
-    const worse = groups.find(([group, count]) => this.#comparisonOf(group).looksWorse(count));
-    if (worse && (await this.#isRecovering())) {
+    const worse = groups.filter(([group, count]) => this.#comparisonOf(group).looksWorse(count));
+    for (const [group] of worse) if (!progress.doubted.includes(group)) progress.doubted.push(group);
+    if (worse[0] && (await this.#isRecovering())) {
       progress.period = { since: temporalNow(), start: counts, cleanFrom: {} };
-      throw new NotYet(`waiting for ${routesText(routes, worse[0])} to answer again`, DELAY_MS);
+      throw new NotYet(`waiting for ${routesText(routes, worse[0][0])} to answer again`, DELAY_MS);
     }
     const overtimeMs = temporalNow() - since - seconds * 1_000;
     const [open] = groups.filter(([group, count]) => !this.#isDecided(group, count, overtimeMs));
@@ -146,6 +153,21 @@ class Judge {
     );
   }
 
+  /** The period begins again if a router has lost its counts, as after a restart of the router or of this activity's worker. */
+  #periodAt(counts: RouterCounts): Period {
+    const progress = this.#progress;
+    if (progress.period && hasLostCounts(progress.period.start, counts))
+      [progress.period, progress.routersReplyBy] = [undefined, temporalNow() + ROUTER_REPLY_MS];
+    progress.silent = silentRouters(counts);
+    if (
+      progress.period === undefined &&
+      progress.silent.length > 0 &&
+      temporalNow() < progress.routersReplyBy
+    )
+      throw new NotYet(`waiting for the HAProxy router of ${progress.silent[0]} to count requests`, DELAY_MS);
+    return (progress.period ??= { since: temporalNow(), start: counts, cleanFrom: {} });
+  }
+
   /** @param overtimeMs how much longer than planned the period has lasted */
   #isDecided(group: string, count: RouteCount, overtimeMs: number): boolean {
     const [comparison, { cleanFrom = {} } = {}] = [this.#comparisonOf(group), this.#progress.period];
@@ -156,7 +178,7 @@ class Judge {
     if (isLast) return true;
     if (comparison.looksWorse(count))
       return count.requests - (cleanFrom[group]?.requests ?? 0) >= CLEAN_REQUESTS;
-    return count.requests >= REQUESTS_AFTER_DOUBT || !this.#input.doubted.includes(group);
+    return count.requests >= REQUESTS_AFTER_DOUBT || !this.#progress.doubted.includes(group);
   }
 
   async #judgeSyntheticRequests(clients: Record<string, RouteCount>): Promise<void> {
@@ -167,10 +189,11 @@ class Judge {
       const state = await withDiscoveryEtcd(this.#access.discovery, readIngressState);
       const requests = new SyntheticRequests(this.#access, state, Context.current().cancellationSignal);
       const judgeRound = async (route: GuardedRoute): Promise<void> => {
-        const round = await requests.round(route, baseline.answers[route.name]?.slowestMs);
+        const size = progress.rounds[route.name] ? 'afterFailure' : 'first';
+        const round = await requests.round(route, size, baseline.answers[route.name]?.slowestMs);
         await this.#judgeRound(route, round, clients[groupOf(route)] ?? NO_REQUESTS);
       };
-      await pMap(pending(), judgeRound, CONCURRENT_ROUTES);
+      await forSomeRoutes(pending(), judgeRound);
       progress.nextRoundAt = temporalNow() + ROUND_PAUSE_MS;
     }
     const [open] = pending();
@@ -187,11 +210,11 @@ class Judge {
     ];
     const isWrong = isMisdirected(before, round) && (route.isRerouted || comparison.rejectsMostly(clients));
     const judged = isWrong ? { ...round, failed: round.requests, failure: `HTTP ${round.status}` } : round;
-    const all = (rounds[name] = [...(rounds[name] ?? []), judged].slice(-ROUNDS));
-    const [count, isClean] = [sumRequestCounts(all), all.slice(-2).every(({ failed }) => failed === 0)];
-    if (!isClean && all.length < ROUNDS) return;
-    if (isClean || !syntheticRequestsFail(before, count, comparison.usualRate)) return void passed.push(name);
-    if (judged.failed === 0 || (await this.#isRecovering())) return;
+    const all = (rounds[name] = [...(rounds[name] ?? []), judged].slice(-MAX_ROUNDS));
+    const verdict = judgeRounds(before, all, comparison.usualRate);
+    if (verdict === 'undecided' || (verdict !== 'passes' && (await this.#isRecovering()))) return;
+    if (verdict !== 'fails') return void passed.push(name);
+    const count = sumRequestCounts(all);
     throw brokenRoute(
       `${name} answered ${before.status} before the release, and now ${count.failed} of ${count.requests} GET requests from ${SYNTHETIC_USER_AGENT} have failed (${judged.failure})`,
     );
@@ -209,12 +232,12 @@ class Judge {
   }
 
   #comparisonOf(group: string): ClientsComparison {
-    return new ClientsComparison(this.#input.baseline, group, this.#input.threshold);
+    return new ClientsComparison(this.#input.baseline, group, thresholdOf(this.#input.routes, group));
   }
 
   #verdict(clients: Record<string, RouteCount>): RouteVerdict {
     const { rounds, silent } = this.#progress;
-    const synthetic = sumRequestCounts(Object.values(rounds).flatMap((all) => all.slice(-2)));
+    const synthetic = sumRequestCounts(Object.values(rounds).flat());
     const looksWorse = ([group, count]: [string, RouteCount]): boolean =>
       this.#comparisonOf(group).looksWorse(count);
     return {
@@ -232,11 +255,11 @@ class Judge {
 
   #noteOn({ name }: GuardedRoute, clients: RouteCount | undefined): string | undefined {
     const [before, now] = [this.#input.baseline.answers[name], this.#progress.rounds[name]?.at(-1)];
-    if (before && now)
-      return (before.status ?? 0) < 400 && (now.status ?? 0) >= 400
-        ? `${name} answered ${before.status} before, and now answers ${now.status}`
-        : undefined;
+    const isRejected = (now?.status ?? 0) >= 400;
+    if (isRejected && (before?.status ?? 0) < 400)
+      return `${name} answered ${before?.status} before, and now answers ${now?.status}`;
     if (clients?.requests) return undefined;
+    if (now) return isRejected ? `${name} had no client, and answers ${now.status} as before` : undefined;
     const why = before
       ? `it failed GET requests before the release (${before.failure})`
       : 'synthetic requests are off';

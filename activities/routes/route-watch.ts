@@ -3,8 +3,10 @@ import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import {
   ClientsComparison,
   groupOf,
+  thresholdOf,
   type Baseline,
   type GuardedRoute,
+  type JudgedRoute,
 } from '../../domain/services/health/route-guard.ts';
 import { temporalNow } from '../runtime/clock.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
@@ -23,10 +25,8 @@ const MIN_REQUESTS = 20;
 export interface RouteWatch {
   /** The id of the routers' counts. */
   readonly countAs: string;
-  readonly routes: readonly GuardedRoute[];
+  readonly routes: readonly JudgedRoute[];
   readonly baseline: Baseline;
-  /** `strategy.error_threshold`. */
-  readonly threshold: number;
 }
 
 /** Passed from one attempt to the next in the heartbeat details. */
@@ -49,7 +49,7 @@ export const brokenRoute = (text: string): ZonewrightError =>
 /** Lasts until it fails or is cancelled. */
 export async function watchRoutes(
   access: ServicesAccess,
-  { countAs, routes, baseline, threshold }: RouteWatch,
+  { countAs, routes, baseline }: RouteWatch,
 ): Promise<void> {
   const clients = new ClientCounts(access.discovery, countAs, routes);
   await clients.ask();
@@ -58,7 +58,8 @@ export async function watchRoutes(
     const isOver = period !== undefined && temporalNow() - period.since >= PERIOD_MS;
     let isOpen = false;
     for (const group of new Set(routes.map(groupOf))) {
-      const comparison = new ClientsComparison(baseline, group, Math.max(threshold, MIN_THRESHOLD));
+      const threshold = Math.max(thresholdOf(routes, group), MIN_THRESHOLD);
+      const comparison = new ClientsComparison(baseline, group, threshold);
       const count = countBetween(period?.start ?? counts, counts, group);
       if (isOver && comparison.isClearlyWorse(count, false))
         throw brokenRoute(`${routesText(routes, group)} ${comparison.text(count)}`);

@@ -1,12 +1,16 @@
 /** The border's own GET requests along a route. They carry no credentials, and `SYNTHETIC_USER_AGENT` identifies them. */
+import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { get as getHttp, type IncomingMessage } from 'node:http';
 import { get as getHttps } from 'node:https';
 import { finished } from 'node:stream/promises';
-import { ANY_HOST } from '../../domain/discovery/ingress-table.ts';
+import pMap from 'p-map';
+import { ANY_HOST, type IngressPolicy } from '../../domain/discovery/ingress-table.ts';
+import { NotYet } from '../../domain/errors.ts';
 import { routesByKey } from '../../domain/ingress/routes.ts';
 import { splitHostPort } from '../../domain/network/host-port.ts';
 import {
+  NO_RESPONSE,
   SYNTHETIC_USER_AGENT,
   type Answers,
   type GuardedRoute,
@@ -14,7 +18,8 @@ import {
 import type { IngressState } from '../ingress/state.ts';
 import type { ServicesAccess } from '../service/access.ts';
 
-const REQUESTS_PER_ROUND = 10;
+/** The least and the most requests of a round. It ends early at a failure. */
+export const ROUND_SIZES = { baseline: [3, 10], first: [1, 10], afterFailure: [1, 1] } as const;
 /** A round of a slow route has fewer requests. */
 const ROUND_MS = 1_000;
 const TIMEOUT_MS = 5_000;
@@ -22,7 +27,10 @@ const TIMEOUT_MS = 5_000;
 const BODY_MS = 100;
 const MAX_REDIRECTS = 3;
 
-export const CONCURRENT_ROUTES = { concurrency: 8 };
+const CONCURRENT_ROUTES = { concurrency: 8 };
+/** An attempt of an activity begins no round after this time. */
+const ATTEMPT_MS = 15_000;
+const ROUTER_DELAY_MS = 1_000;
 
 const ROUTER_PORTS = { httpPort: 80, httpsPort: 443 };
 
@@ -53,11 +61,25 @@ function targetOf(
       ? `${SYNTHETIC_USER_AGENT}.invalid`
       : route.host.replace('*', SYNTHETIC_USER_AGENT);
   const path = route.match === 'prefix' ? route.path.replace(/(.)\/$/, '$1') : route.path;
-  const { allowedSources, tls = false, http2 } = backend.policy;
-  return {
-    url: new URL(`http://${host}${path.split('/').map(encodeURIComponent).join('/')}`),
-    pods: allowedSources && !http2 ? { addresses: endpointsOf(backend), usesTls: tls } : undefined,
-  };
+  const { allowedSources, tls = false, http2, rewrite } = backend.policy;
+  const pods = allowedSources && !http2 ? { addresses: endpointsOf(backend), usesTls: tls } : undefined;
+  const encoded = path.split('/').map(encodeURIComponent).join('/');
+  return { url: new URL(`http://${host}${pods && rewrite ? rewritten(encoded, rewrite) : encoded}`), pods };
+}
+
+/** The path that the router would send to the pods. */
+function rewritten(path: string, { to, segments }: NonNullable<IngressPolicy['rewrite']>): string {
+  const rest = segments === undefined ? [] : path.split('/').slice(1 + segments);
+  return rest.length === 0 ? to : [to.replace(/\/$/, ''), ...rest].join('/');
+}
+
+/** Runs `body` for as many routes as one attempt of an activity has time for. */
+export async function forSomeRoutes<Route>(
+  routes: readonly Route[],
+  body: (route: Route) => Promise<void>,
+): Promise<void> {
+  const end = performance.now() + ATTEMPT_MS;
+  await pMap(routes, (route) => (performance.now() < end ? body(route) : undefined), CONCURRENT_ROUTES);
 }
 
 export class SyntheticRequests {
@@ -75,13 +97,19 @@ export class SyntheticRequests {
    * Sends some requests, one after the other, so that the router hands them to different pods.
    *
    * @param usualMs how long the route took before the release
+   * @throws {NotYet} if this border's router is not running, which says nothing about the route
    */
-  async round(route: GuardedRoute, usualMs = 0): Promise<Answers> {
+  async round(route: GuardedRoute, size: keyof typeof ROUND_SIZES, usualMs = 0): Promise<Answers> {
     const [target, end] = [targetOf(route, this.#state), performance.now() + ROUND_MS];
     let answers: Answers = { requests: 0, failed: 0, slowestMs: 0 };
-    while (answers.requests < REQUESTS_PER_ROUND && performance.now() < end) {
+    const [least, most] = ROUND_SIZES[size];
+    const goesOn = ({ requests, failure }: Answers): boolean =>
+      requests < least
+        ? failure !== NO_RESPONSE
+        : requests < most && failure === undefined && performance.now() < end;
+    while (goesOn(answers)) {
       const [began, { requests, failed, slowestMs }] = [performance.now(), answers];
-      const outcome = await this.#outcomeOf(target, requests, Math.max(TIMEOUT_MS, 3 * usualMs));
+      const outcome = await this.#outcomeOf(target, Math.max(TIMEOUT_MS, 3 * usualMs));
       answers =
         typeof outcome === 'number'
           ? {
@@ -96,24 +124,27 @@ export class SyntheticRequests {
   }
 
   /** Returns the status, or what has failed. */
-  async #outcomeOf(target: Target | undefined, turn: number, timeoutMs: number): Promise<number | string> {
+  async #outcomeOf(target: Target | undefined, timeoutMs: number): Promise<number | string> {
     if (target === undefined) return 'no route';
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(timeoutMs)]);
     try {
-      const status = await this.#follow(target, turn, signal, MAX_REDIRECTS);
+      const status = await this.#follow(target, signal, MAX_REDIRECTS);
       return status >= 500 ? `HTTP ${status}` : status;
     } catch (error) {
       this.#signal.throwIfAborted();
-      return signal.aborted ? 'no response' : ((error as NodeJS.ErrnoException).code ?? 'no response');
+      const { code = NO_RESPONSE } = error as NodeJS.ErrnoException;
+      if (code === 'ECONNREFUSED' && !target.pods)
+        throw new NotYet('waiting for the HAProxy router of this border to listen', ROUTER_DELAY_MS);
+      return signal.aborted ? NO_RESPONSE : code;
     }
   }
 
   /** Follows only redirects within the host, and always connects to the router or the route's pods. */
-  async #follow(target: Target, turn: number, signal: AbortSignal, redirects: number): Promise<number> {
-    const { statusCode: status = 0, headers } = await this.#get(target, turn, signal);
+  async #follow(target: Target, signal: AbortSignal, redirects: number): Promise<number> {
+    const { statusCode: status = 0, headers } = await this.#get(target, signal);
     const url = headers.location === undefined ? null : URL.parse(headers.location, target.url.href);
     if (status < 300 || status >= 400 || redirects === 0 || url?.host !== target.url.host) return status;
-    const next = this.#follow({ ...target, url }, turn, signal, redirects - 1);
+    const next = this.#follow({ ...target, url }, signal, redirects - 1);
     // The HTTPS of a host can end at a CDN, in which case the router has no certificate for it.
     const mayLackHttps = url.protocol !== target.url.protocol && !target.pods;
     return next.catch((error: unknown) => {
@@ -122,9 +153,9 @@ export class SyntheticRequests {
     });
   }
 
-  async #get({ url, pods }: Target, turn: number, signal: AbortSignal): Promise<IncomingMessage> {
+  async #get({ url, pods }: Target, signal: AbortSignal): Promise<IncomingMessage> {
     const isHttps = url.protocol === 'https:';
-    const pod = pods?.addresses[turn % pods.addresses.length];
+    const pod = pods?.addresses[randomInt(Math.max(1, pods.addresses.length))];
     if (pods && pod === undefined) throw Object.assign(new Error('The route has no pod'), { code: 'no pod' });
     const { httpPort, httpsPort } = this.#ports;
     const request = ((pods?.usesTls ?? isHttps) ? getHttps : getHttp)({

@@ -24,7 +24,7 @@ const site = (name, tag, route, kind = 'Deployment') => [
 ];
 const routesOf = ({ checks }) => checks.find(({ check }) => check === 'routes');
 
-inOwnNetwork('the route guard', { file: import.meta.filename, count: 9 }, () => {
+inOwnNetwork('the route guard', { file: import.meta.filename, count: 16 }, () => {
   let lab, cluster;
   before(async () => {
     lab = await ServiceHarness.open(await makeZone());
@@ -40,10 +40,11 @@ inOwnNetwork('the route guard', { file: import.meta.filename, count: 9 }, () => 
   const answer = async (name) => (await cluster.send(`${name}.test`)).content.trim();
 
   /** Releases a Deployment beside a route to a server of the test, and returns what that server has received. */
-  async function requestsOfRelease(t, name, { route, more, location }) {
+  async function requestsOfRelease(t, name, { route, more, location, admits = () => true }) {
     const received = [];
     const server = createServer(({ method, url, headers }, response) => {
       received.push({ method, url, headers });
+      if (!admits()) return void response.writeHead(503).end();
       response
         .writeHead(location ? 302 : 200, { 'set-cookie': 'session=1', ...(location && { location }) })
         .end();
@@ -103,6 +104,74 @@ inOwnNetwork('the route guard', { file: import.meta.filename, count: 9 }, () => 
       const app = await installed('private', site('private', '1', route));
       await cluster.until('private.test', 403);
       await app.fails(site('private', 'errors', route), BROKEN, SOAK);
+    });
+
+    test('a rate limit that the synthetic requests exhaust does not stop a release', async (t) => {
+      // Like nginx's limit_req with rate=1r/s and burst=5.
+      let [excess, last] = [0, 0];
+      const admits = () => {
+        const next = Math.max(0, excess - (Date.now() - last) / 1_000 + 1);
+        if (next <= 5) [excess, last] = [next, Date.now()];
+        return next <= 5;
+      };
+      assert.ok((await requestsOfRelease(t, 'limited', { admits })).result.failed > 0);
+    });
+
+    test('requests that go straight to the pods have the rewritten path', async (t) => {
+      const route = nginx({ 'whitelist-source-range': '127.0.0.0/8', 'rewrite-target': '/start' });
+      const { received } = await requestsOfRelease(t, 'rewritten', { route });
+      assert.deepEqual([...new Set(received.map(({ url }) => url))], ['/start']);
+    });
+
+    for (const tag of ['2', 'errors'])
+      test(`an Ingress that replaces another is judged at its own Service: ${tag}`, async () => {
+        const name = `renamed-${tag}`;
+        const version = (to, image) => [
+          deployment(`${name}-${to}`, { tag: image, container: PROBED }),
+          service(`${name}-${to}`),
+          ingress(to, [[`${name}.test`, '/', 'Prefix', `${name}-${to}`]]),
+        ];
+        const kept = deployment(name);
+        const app = await installed(name, [kept, ...version('old', '1')]);
+        await cluster.until(`${name}.test`, 200);
+        const [next, settings] = [[kept, ...version('new', tag)], { prune: true, ...SOAK }];
+        await (tag === 'errors' ? app.fails(next, BROKEN, settings) : app.apply(next, settings));
+        await eventually(async () => assert.equal(await answer(name), tag === 'errors' ? 'web:1' : 'web:2'));
+      });
+
+    test("a worker's threshold and soak do not apply to the route of another service", async () => {
+      const more = { 'own-worker': { strategy: { error_threshold: 'off', soak_seconds: 3_600 } } };
+      const version = (tag) => [...site('own', tag), deployment('own-worker')];
+      const app = await installed('own', version('1'), { more });
+      await cluster.until('own.test', 200);
+      await app.fails(version('errors'), /failed/, { more, options: { soakSeconds: undefined } });
+      assert.ok(
+        routesOf(await app.apply(version('2'), { more, options: { soakSeconds: undefined } })).synthetic,
+      );
+    });
+
+    test('a broken StatefulSet stops a release before its canary asks', async () => {
+      const more = { paused: { strategy: { canary: { instances: 1 } } } };
+      const version = (tag, other) => [
+        ...site('paused-db', other, {}, 'StatefulSet'),
+        deployment('paused', { tag }),
+      ];
+      const app = await installed('paused', version('1', '1'), { more });
+      await cluster.until('paused-db.test', 200);
+      await app.fails(version('2', 'errors'), BROKEN, { more });
+    });
+
+    test('failing routes stop a release while it waits for pods', async (t) => {
+      const version = (tag, other) => [...site('waiting', tag), deployment('waiting-slow', { tag: other })];
+      const app = await installed('waiting', version('1', '1'));
+      await cluster.until('waiting.test', 200);
+      const url = `http://127.0.0.1:${lab.zone.router.httpPort}/`;
+      const load = startHttpLoadGenerator({ url, host: 'waiting.test', rate: 5, keepAlive: true });
+      t.after(() => load.stop());
+      await sleep(3_000);
+      const next = version('1', 'never-ready');
+      next[2].metadata.annotations = nginx({ 'backend-protocol': 'GRPC' }).annotations;
+      await app.fails(next, BROKEN);
     });
 
     test('a version without a start page is released, with a note', async () => {

@@ -78,7 +78,7 @@ export const GATE_FILES = {
     'test/clients/library/types.test.ts': 0.9,
     'test/faults/etcd-upkeep.test.ts': 2.1,
     'test/ingress/releases.test.ts': 2.2,
-    'test/ingress/route-guard.test.ts': 1.5,
+    'test/ingress/route-guard.test.ts': 3,
     'test/ingress/traefik.test.ts': 0.6,
     'test/project/json-page.test.ts': 1.1,
     'test/project/touch-count.test.ts': 2.6,

@@ -23,7 +23,7 @@ const MUTATING_WAITS = [
   'application.settle',
   'application.shift',
   'application.start',
-  'application.withdrawServices',
+  'application.withdraw',
   'backup.deliverKey',
   'backup.replicate',
   'cluster.released',

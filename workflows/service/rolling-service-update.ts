@@ -73,9 +73,13 @@ async function changeService(
 }
 
 /** The new pods and their requests are watched during every step. */
-function rollOut(workload: Workload & { readonly checks: RolloutChecks }): Promise<CheckResult[]> {
+async function rollOut(workload: Workload & { readonly checks: RolloutChecks }): Promise<CheckResult[]> {
   const { checks } = workload;
-  return workload.run(async () => {
+  const results = (): CheckResult[] => {
+    workload.recordResults();
+    return checks.requireResults();
+  };
+  await workload.run(async () => {
     await workload.startPods((canary) => checks.tryCanary(canary));
     await workload.shiftTraffic();
     await checks.soak();
@@ -85,9 +89,10 @@ function rollOut(workload: Workload & { readonly checks: RolloutChecks }): Promi
       await checks.waitIfPaused();
     });
     await workload.handOver?.();
-    workload.recordResults();
-    return checks.requireResults();
+    return results();
   });
+  // The routes may have been judged once more.
+  return results();
 }
 
 /** Replaces the instances of a service. Traffic moves only to registered instances, and no instance stops while a router can reach it. */

@@ -37,8 +37,7 @@ export class RouteGuard {
   }
 
   get watch(): RouteWatch {
-    const { routes, threshold } = this.#guarded;
-    return { countAs: this.#countAs, routes, threshold, baseline: this.#baseline };
+    return { countAs: this.#countAs, routes: this.#guarded.routes, baseline: this.#baseline };
   }
 
   /** Waits until the routes have worked for `seconds`. Throws instead of asking. */

@@ -243,11 +243,11 @@ function routeGuardOf(
   const wasPublished = (definition?.scheme ?? 'tcp') !== 'tcp';
   if (threshold === undefined || !wasPublished || !known.includes(GUARDS_ROUTES) || !guardsRoutes())
     return undefined;
-  const route = publishedRoute(plan.service);
+  const route = { ...publishedRoute(plan.service), threshold };
   const routes = [
     plan.spec.strategy?.synthetic_requests === false
       ? { ...route, getsNoSyntheticRequests: true as const }
       : route,
   ];
-  return new RouteGuard(operation, plan, { routes, threshold, outages: [] });
+  return new RouteGuard(operation, plan, { routes, outages: [] });
 }

@@ -8,13 +8,8 @@ import { formatMetricGateThreshold } from '../../services/spec/strategy.ts';
 import { formatServiceInstanceRange } from '../../services/state/instances.ts';
 import { printable } from '../../text/printable.ts';
 import type { ObjectRef } from '../../zone/kubernetes/initial-resources.ts';
-import {
-  deploymentChecksOf,
-  otherWorkloadChecks,
-  runsHooksAfterChecks,
-  routeChecksOf,
-  routeGuardOf,
-} from './checks.ts';
+import { deploymentChecksOf, otherWorkloadChecks, runsHooksAfterChecks, routeChecksOf } from './checks.ts';
+import { routeGuardOf } from './route-guard.ts';
 import type { ReleasedService, ReleasePlan } from './plan.ts';
 import {
   isIncomplete,
@@ -102,6 +97,7 @@ function routeGuardLines(plan: ReleasePlan, live: LivePlan): string[] {
     detail(
       `their requests are compared with the time before the release${hasRequests ? `, and the border sends GET requests of its own as ${SYNTHETIC_USER_AGENT}` : ''}`,
     ),
+    ...guard.unjudged.map((name) => line('skipped', `the requests of ${name}: error_threshold is off`)),
     ...guard.outages.map(({ label, reason, recoverySeconds }) =>
       line(
         'outage',

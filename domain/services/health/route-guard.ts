@@ -18,9 +18,16 @@ export interface GuardedRoute {
   readonly to: { readonly key: string } | { readonly service: string };
   /** The routers' backends before and after the release. The routes that have the same first backend are counted together. */
   readonly backends: readonly string[];
+  /** The application's service whose pods it leads to. */
+  readonly service?: string;
   /** Set if the release changes the route's Service, port or annotations. */
   readonly isRerouted?: true;
   readonly getsNoSyntheticRequests?: true;
+}
+
+export interface JudgedRoute extends GuardedRoute {
+  /** `strategy.error_threshold`. */
+  readonly threshold: number;
 }
 
 /** A workload whose change can interrupt the requests, although its new version is good. */
@@ -40,9 +47,7 @@ export interface AnnouncedOutage {
 }
 
 export interface GuardedRoutes {
-  readonly routes: readonly GuardedRoute[];
-  /** `strategy.error_threshold`. */
-  readonly threshold: number;
+  readonly routes: readonly JudgedRoute[];
   readonly outages: readonly AnnouncedOutage[];
 }
 
@@ -54,7 +59,7 @@ export interface PlannedGuard {
   readonly stopped?: string;
   /** Set if the release changes what a Service or a NetworkPolicy lets through. */
   readonly changesNetwork?: true;
-  /** The Services that the commit deletes, apart from those that an Ingress leads to until then. */
+  /** The Ingresses and Services that the commit deletes, and on which a route may depend until then. */
   readonly withdrawn?: readonly ObjectRef[];
 }
 
@@ -78,10 +83,14 @@ export interface Baseline {
 export const publishedRoute = (service: string): GuardedRoute => ({
   name: `${service}.zone.local/`,
   to: { service },
+  service,
   backends: [`service_${service}`],
 });
 
 export const groupOf = ({ backends }: GuardedRoute): string => backends[0] ?? '';
+
+export const thresholdOf = (routes: readonly JudgedRoute[], group: string): number =>
+  Math.max(...routes.filter((one) => groupOf(one) === group).map(({ threshold }) => threshold));
 
 export const NO_REQUESTS: RouteCount = { requests: 0, failed: 0, rejected: 0 };
 const NO_CLIENTS = { earlier: NO_REQUESTS, lately: NO_REQUESTS };
@@ -91,8 +100,11 @@ export const sumRouteCounts = (counts: readonly RouteCount[]): RouteCount => ({
   rejected: counts.reduce((sum, one) => sum + one.rejected, 0),
 });
 
+export const NO_RESPONSE = 'no response';
+
+/** False for a long poll too, which answers in time only by chance. */
 export const hasAnswered = (answers: Answers | undefined): answers is Answers =>
-  answers !== undefined && rateOf(answers) < 0.5;
+  answers !== undefined && answers.failed < answers.requests && answers.failure !== NO_RESPONSE;
 
 /** Fewer requests say nothing, even if they all go the same way. */
 const MIN_REQUESTS = 3;
@@ -149,6 +161,29 @@ export class ClientsComparison {
 export const isMisdirected = (before: Answers, { status = 0 }: Answers): boolean =>
   (before.status ?? 0) < 400 && MISDIRECTED.includes(status);
 
-/** @param usualRate the share of the clients' requests that failed before the release */
-export const syntheticRequestsFail = (before: Answers, now: RequestCount, usualRate: number): boolean =>
-  rateOf(now) > Math.max(rateOf(before), Math.min(0.5, usualRate)) + SYNTHETIC_MARGIN;
+/** After a failure, a route passes with this many successes in a row, and fails with as many failures. */
+const DECISIVE_ROUNDS = 5;
+/** How many rounds decide about a route that fails only some requests. */
+export const MAX_ROUNDS = 10;
+
+/**
+ * @param rounds the latest synthetic requests. After a round with a failure, each round is a single request.
+ * @param usualRate the share of the clients' requests that failed before the release
+ */
+export function judgeRounds(
+  before: Answers,
+  rounds: readonly Answers[],
+  usualRate: number,
+): 'passes' | 'fails' | 'fails as usual' | 'undecided' {
+  const latest = rounds.slice(-DECISIVE_ROUNDS);
+  if (latest.every(({ failed }) => failed === 0)) return 'passes';
+  // The guard's own requests can exhaust a rate limit, which nginx reports with 503. Such a route still answers now and then.
+  const mayBeLimited =
+    before.failed > 0 || rounds.every(({ failure = 'HTTP 503' }) => failure === 'HTTP 503');
+  const needed = mayBeLimited ? MAX_ROUNDS : DECISIVE_ROUNDS;
+  if (rounds.length >= needed && rounds.slice(-needed).every(({ failed }) => failed > 0)) return 'fails';
+  if (rounds.length < MAX_ROUNDS) return 'undecided';
+  const rate = rounds.filter(({ failed }) => failed > 0).length / rounds.length;
+  if (mayBeLimited || rate <= Math.min(0.5, usualRate) + SYNTHETIC_MARGIN) return 'fails as usual';
+  return rounds.at(-1)?.failed ? 'fails' : 'undecided';
+}

@@ -97,7 +97,7 @@ const CHANGES: readonly Change[] = [
   {
     release: '0.7.0',
     added: names(
-      `application.lookUp application.undone application.withdrawServices routes.baseline routes.judge
+      `application.lookUp application.undone application.withdraw routes.baseline routes.judge
       routes.watch`,
     ),
   },

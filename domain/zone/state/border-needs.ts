@@ -71,7 +71,7 @@ const APPLYING_MANIFESTS = [
   'application.undone',
   'application.watch',
   'application.watchWorkload',
-  'application.withdrawServices',
+  'application.withdraw',
 ];
 
 /**

@@ -37,7 +37,7 @@ export const applicationResponses = {
   'application.shareTraffic': nothing,
   'application.watch': ({ errors }) => (errors ? { requests: 42 } : {}),
   'application.watchWorkload': nothing,
-  'application.withdrawServices': nothing,
+  'application.withdraw': nothing,
   'routes.baseline': () => ({ clients: {}, answers: {} }),
   'routes.judge': () => ({ requests: 30, failed: 1, synthetic: 10, doubted: [], notes: [] }),
   'routes.watch': nothing,

@@ -111,6 +111,7 @@ export class DeploymentRollout implements Workload {
     await this.#checkRoutes(false);
     for (let step = 0; this.#canariesAt(step).length > 0; step++) await tryCanary(this.#canaryAt(step));
     const planned = sizesOf(this.#rolled, ({ change }) => change.trialSize);
+    this.#routes.beginStartingPods();
     if (!isEqualJson(first, planned)) await this.#watching(() => this.#growTrials(planned));
   }
 
@@ -241,7 +242,8 @@ export class DeploymentRollout implements Workload {
     const exposed = this.#rolled
       .filter(({ change }) => this.#isStrict || change.method === 'kubernetes')
       .flatMap((one) => (one.checks.errorThreshold === undefined ? [] : this.#watchOf(one, 0)));
-    await (exposed.length === 0 ? untilReady() : this.#watching(untilReady, () => exposed));
+    const watches = [...exposed, ...this.#routes.watches(true)];
+    await (watches.length === 0 ? untilReady() : this.#watching(untilReady, () => watches));
   }
 
   #runPostHooks(): Promise<void> {
@@ -310,8 +312,10 @@ export class DeploymentRollout implements Workload {
       situation: `The new version of ${name} is serving next to the old one`,
       prepare: async () => {
         const sizes = { ...this.#trials, ...sizesOf(some, (one) => stepOf(one).count) };
+        this.#routes.beginStartingPods();
         if (step > 0) await this.#watching(() => this.#growTrials(sizes, step));
         await this.#shift(some, (one) => stepOf(one).percent);
+        if (this.#routes.judgesBeforeCanary) await this.#watching(() => this.#routes.judgeBeforeCanary());
       },
     };
   }

@@ -3,13 +3,12 @@ import type { ReleaseWatch } from '../../../activities/service/soak.ts';
 import type { LivePlan, Release } from '../../../domain/applications/release.ts';
 import {
   routeChecksOf,
-  routeGuardOf,
   runsHooksAfterChecks,
   type RolledDeployment,
-  type RouteGuardPlan,
 } from '../../../domain/plans/application/checks.ts';
 import { objectLabel } from '../../../domain/plans/application/plan-text.ts';
 import type { ReleasePlan } from '../../../domain/plans/application/plan.ts';
+import { routeGuardOf, type RouteGuardPlan } from '../../../domain/plans/application/route-guard.ts';
 import type { ServiceChecks } from '../../../domain/plans/service/checks.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import type { Findings } from '../checks.ts';
@@ -18,7 +17,7 @@ import type { Watch } from '../workload.ts';
 import { deploymentNameOf } from './traffic.ts';
 import { releaseWaitOptions } from './waits.ts';
 
-/** The time that kube-proxy needs for a changed Service. */
+/** The time that kube-proxy needs for a changed Service, and a router for a changed Ingress. */
 const SERVICE_CHANGE_SECONDS = 3;
 
 type ErrorGuard = Pick<ReleaseWatch, 'errors'>;
@@ -32,7 +31,9 @@ export class ReleaseRoutes {
   readonly #checks: ServiceChecks | undefined;
   readonly #guard: (RouteGuardPlan & { readonly requests: RouteGuard }) | undefined;
   readonly #whyUnguarded: string | undefined;
-  #stage: 'starting' | 'judged' | 'handing over' = 'starting';
+  /** Whether the routes have passed since pods were last started. */
+  #hasPassed = false;
+  #isHandingOver = false;
   /** What is wrong with a route that did not work before either. */
   #unserved: string | undefined;
 
@@ -48,10 +49,12 @@ export class ReleaseRoutes {
     const requests = new RouteGuard(operation, { ...plan, service: plan.request.application }, guard);
     this.#guard = { ...guard, requests };
     if (guard.waitsForHandOver) return;
-    this.judgeBesideSoak = async () => {
-      await requests.judge(guard.soakSeconds);
-      this.#stage = 'judged';
-    };
+    this.judgeBesideSoak = () => this.#judge(guard.soakSeconds);
+  }
+
+  async #judge(seconds: number): Promise<void> {
+    await this.#guard?.requests.judge(seconds);
+    this.#hasPassed = true;
   }
 
   get hasIngresses(): boolean {
@@ -67,12 +70,17 @@ export class ReleaseRoutes {
   }
 
   beginAttempt(): void {
-    this.#stage = 'starting';
+    [this.#hasPassed, this.#isHandingOver] = [false, false];
     this.#guard?.requests.forgetVerdicts();
   }
 
+  beginStartingPods(): void {
+    this.#hasPassed = false;
+  }
+
   beginHandOver(): void {
-    this.#stage = 'handing over';
+    this.#isHandingOver = true;
+    if (this.#guard?.hasPartialTrial) this.beginStartingPods();
   }
 
   /** Waits until the routers have loaded the Ingresses, and can connect to their pods. */
@@ -88,13 +96,25 @@ export class ReleaseRoutes {
     );
   }
 
-  watches(): Watch[] {
+  /** @param areOldPodsAlone whether the new pods are still starting */
+  watches(areOldPodsAlone = false): Watch[] {
     const [guard, checks] = [this.#guard, this.#checks];
     if (!guard || !checks) return [];
-    const isExcused = this.#stage !== 'judged' && (guard.outages.length > 0 || guard.waitsForHandOver);
-    return isExcused
+    const mayFail =
+      guard.outages.length > 0 || (guard.mayBreakOldPods && (areOldPodsAlone || guard.waitsForHandOver));
+    return mayFail && !this.#hasPassed
       ? []
       : [{ activity: 'routes.watch', input: guard.requests.watch, checks, pods: 'the routes' }];
+  }
+
+  /** A canary can pause for hours, so an announced outage must have ended before. Hooks may break the old pods for longer. */
+  get judgesBeforeCanary(): boolean {
+    const { before, after } = this.#live.hooks;
+    return (this.#guard?.outages.length ?? 0) > 0 && before.stages + after.stages === 0;
+  }
+
+  judgeBeforeCanary(): Promise<void> {
+    return this.#judge(0);
   }
 
   /** Keeps the error guard of a Deployment from blaming its new pods for the outage of another workload. */
@@ -103,7 +123,7 @@ export class ReleaseRoutes {
     if (errors === undefined || !this.#guard?.outages.some(({ label }) => label !== own))
       return errors ? { errors } : {};
     // The old pods stop during the handover, so they cannot show what another workload does to the requests then.
-    return this.#stage === 'handing over' ? {} : { errors: { ...errors, needsOldTraffic: true } };
+    return this.#isHandingOver ? {} : { errors: { ...errors, needsOldTraffic: true } };
   }
 
   /** @param hasHandedOver whether a trial's Services have changed since the soak */
@@ -113,19 +133,20 @@ export class ReleaseRoutes {
     await requests?.judge(waitsForHandOver ? soakSeconds : Math.min(soakSeconds, forServices));
   }
 
-  /** The last check, if hooks have run since the handover or the commit deletes Services. */
+  /** The last checks, if hooks have run since the handover, or the commit deletes something that the routes may need. */
   async judgeBeforeCommit(release: Release): Promise<void> {
-    const services = this.#live.guard?.withdrawn;
-    if (services)
-      await this.#operation.waitOrThrow['application.withdrawServices'](
-        { release, services },
-        releaseWaitOptions(
-          this.#plan,
-          `the Services that ${release.application} deletes to lose their endpoints`,
-        ),
+    const { withdrawn = [] } = this.#live.guard ?? {};
+    if (withdrawn.length === 0 && runsHooksAfterChecks(this.#plan, this.#live)) await this.#judge(0);
+    // The pods behind an old Ingress may need the old Services.
+    for (const kind of ['Ingress', 'Service']) {
+      const objects = withdrawn.filter((one) => one.kind === kind);
+      if (objects.length === 0) continue;
+      await this.#operation.waitOrThrow['application.withdraw'](
+        { release, objects },
+        releaseWaitOptions(this.#plan, `the objects that ${release.application} deletes to go out of use`),
       );
-    if (services || runsHooksAfterChecks(this.#plan, this.#live))
-      await this.#guard?.requests.judge(services ? SERVICE_CHANGE_SECONDS : 0);
+      await this.#judge(SERVICE_CHANGE_SECONDS);
+    }
   }
 
   get findings(): Findings {
