@@ -70,12 +70,10 @@ async function undoRelease(
   ]);
   await snapshots.restore(saved.filter(({ movesTraffic }) => !movesTraffic));
   if (first.status === 'rejected') throw first.reason;
-  const blocked = snapshots.stays.filter(({ keepsVersion }) => keepsVersion);
-  await untilPodsAreBack(
-    cluster,
-    versions,
-    saved.filter(({ ref }) => !blocked.some(({ label }) => label === objectLabel(ref))),
-  );
+  const isBack = ({ ref }: Snapshot): boolean =>
+    !snapshots.stays.some(({ label, keepsVersion }) => keepsVersion && label === objectLabel(ref));
+  const stays = [...snapshots.stays, ...(await untilPodsAreBack(cluster, versions, saved.filter(isBack)))];
+  const blocked = stays.filter(({ keepsVersion }) => keepsVersion);
   // The snapshots stay for another attempt, and the version that runs keeps its objects.
   if (blocked.length > 0)
     throw new ZonewrightError(
@@ -85,25 +83,28 @@ async function undoRelease(
   const undeleted = await deleteCreatedObjects(cluster, saved);
   await cluster.addNotesOfUndo(
     operation,
-    [...snapshots.stays, ...undeleted].map((one) => `Not put back: ${stayText(one)}`),
+    [...stays, ...undeleted].map((one) => `Not put back: ${stayText(one)}`),
   );
   await snapshots.discard('own');
   const record = await cluster.record();
   await cluster.writeRecord({ ...record, operations: record.operations.filter((one) => one !== operation) });
 }
 
+/** Returns what cannot come back. */
 async function untilPodsAreBack(
   cluster: ApplicationCluster,
   versions: readonly Versioned[],
   saved: readonly Snapshot[],
-): Promise<void> {
-  const waiting: string[] = [];
+): Promise<Stay[]> {
+  const [waiting, stays] = [[] as string[], [] as Stay[]];
   for (const one of saved) {
-    const problem = await replacePodsOfRelease(cluster, one);
-    if (problem !== undefined) waiting.push(`${objectLabel(one.ref)} has its earlier pods back: ${problem}`);
+    const { awaited, stay } = await replacePodsOfRelease(cluster, one);
+    if (awaited !== undefined) waiting.push(`${objectLabel(one.ref)} has its earlier pods back: ${awaited}`);
+    if (stay) stays.push(stay);
   }
   for (const version of versions) await removeVersion(cluster, version, saved);
   if (waiting.length > 0) throw new NotYet(`waiting until ${waiting[0]}`, DELAY_MS);
+  return stays;
 }
 
 /** Returns the objects whose deletion the API server refuses. */

@@ -11,7 +11,9 @@ import { NotYet } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import { notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
 import { isInstaller, managersOf } from '../cloud/kubernetes/field-managers.ts';
-import { lostNodes } from '../service/dead-machines.ts';
+import { silentNodes } from '../service/dead-machines.ts';
+import type { Stay } from '../../domain/applications/way-back.ts';
+import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import type { Snapshot } from './snapshot.ts';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 
@@ -53,12 +55,14 @@ const hasRevisions = ({ apiVersion, kind }: Pick<ObjectRef, 'apiVersion' | 'kind
   apiVersion === 'apps/v1' && ['StatefulSet', 'DaemonSet'].includes(kind);
 const isDown = ({ isUp, isLeaving }: InstancePod): boolean => !isUp || isLeaving;
 
+/** Counts from 0, wherever the StatefulSet's names begin. */
+const ordinalOf = (set: KubernetesObject, { name }: InstancePod): number =>
+  Number(name.split('-').at(-1)) - Number(valueAt(set, 'spec.ordinals.start') ?? 0);
+
 /** True if Kubernetes gives the pod a new template by itself. */
-const isRolledByKubernetes = (workload: KubernetesObject, { name }: InstancePod): boolean =>
+const isRolledByKubernetes = (workload: KubernetesObject, pod: InstancePod): boolean =>
   !isUpdatedOnDelete(workload) &&
-  (partitionOf(workload) === 0 ||
-    Number(name.split('-').at(-1)) - Number(valueAt(workload, 'spec.ordinals.start') ?? 0) >=
-      partitionOf(workload));
+  (partitionOf(workload) === 0 || ordinalOf(workload, pod) >= partitionOf(workload));
 
 /** The revision of the template of a StatefulSet or DaemonSet, as its pods are labelled with it. */
 async function latestRevisionOf(cluster: ApplicationCluster, workload: LiveObject): Promise<unknown> {
@@ -151,54 +155,100 @@ export function withPartitionLifted(
   return { ...earlier, spec: { ...mapAt(earlier, 'spec'), updateStrategy } };
 }
 
+/** Empty once a workload has its earlier pods back. */
+export interface PodsAfterUndo {
+  /** What to wait for. */
+  readonly awaited?: string | undefined;
+  /** What waiting would not bring back. */
+  readonly stay?: Stay | undefined;
+}
+
 /**
  * After a StatefulSet or DaemonSet has been put back, replaces the pods of the release's template that Kubernetes would
- * leave: those that are stuck, and one at a time those that the update strategy does not cover. Returns why the workload is
- * not back yet.
+ * leave: those that are stuck, and one at a time those that the update strategy does not cover.
  *
  * @throws {NotYet} until its controller has seen the earlier template
  */
 export async function replacePodsOfRelease(
   cluster: ApplicationCluster,
   { ref, before, savedAt = '' }: Snapshot,
-): Promise<string | undefined> {
+): Promise<PodsAfterUndo> {
   // The StatefulSet of a service with numbered instances is only ever scaled.
   const set =
     before && hasRevisions(ref) && !before.metadata.labels?.[SERVICE_LABEL]
       ? await cluster.read(ref)
       : undefined;
-  if (before === undefined || set === undefined) return undefined;
+  if (before === undefined || set === undefined) return {};
   if (!isObserved(set))
     throw new NotYet(`waiting until Kubernetes has seen the earlier ${ref.kind} "${ref.name}"`, DELAY_MS);
-  const [latest, lost] = [await latestRevisionOf(cluster, set), await lostNodes(cluster.clients)];
-  const pods = (await listPodsOf(cluster, set)).filter(({ node }) => !lost.includes(node));
-  const earlier = [latest, valueAt(before, 'status.currentRevision')];
-  const bad = pods.filter(
-    ({ labels, createdAt }) =>
-      !earlier.includes(labels[REVISION_LABEL]) && new Date(createdAt) >= new Date(savedAt),
-  );
-  const wasReady = notReadyReason(ref, before) === undefined;
-  const stuck = pods.filter(
-    (pod) =>
-      !pod.isUp &&
-      !pod.isLeaving &&
-      (bad.includes(pod) || (isOutdated(set, pod) && isRolledByKubernetes(set, pod))),
-  );
-  // A workload that was unhealthy, or has pods on a dead node, may never finish a roll.
-  const mayHang = !wasReady || lost.length > 0;
-  const isSteady = mayHang
-    ? !pods.some(
-        (pod) =>
-          pod.isLeaving || (isDown(pod) && temporalNow() - new Date(pod.createdAt).getTime() < STARTING_MS),
-      )
-    : !pods.some(isDown) &&
-      pods.length >= Number(valueAt(set, 'spec.replicas') ?? valueAt(set, 'status.desiredNumberScheduled'));
-  const left = bad.filter((pod) => mayHang || !isRolledByKubernetes(set, pod));
-  await deletePods(cluster, stuck.length > 0 ? stuck : isSteady ? left.slice(-1) : []);
-  if (bad.length > 0) return `${bad.length} of its pods have the release's template`;
-  if (mayHang) return undefined;
+  const earlier = [await latestRevisionOf(cluster, set), valueAt(before, 'status.currentRevision')];
+  const [all, lost] = [await listPodsOf(cluster, set), await silentNodes(cluster.clients)];
+  const pods = new PodsInUndo(set, all, lost, notReadyReason(ref, before) === undefined);
+  const isBad = ({ labels, createdAt }: InstancePod): boolean =>
+    !earlier.includes(labels[REVISION_LABEL]) && createdAt >= Date.parse(savedAt);
+  await deletePods(cluster, pods.toDelete(isBad));
+  const [label, bad, stranded] = [
+    objectLabel(ref),
+    pods.replaceable.filter(isBad),
+    pods.stranded.filter(isBad),
+  ];
+  if (bad.length > 0) return { awaited: `${bad.length} of its pods have the release's template` };
+  if (stranded.length > 0) {
+    const reason = `it starts no pod after ${pods.obstacle?.name}, whose node does not respond. Replace that node, and then these pods`;
+    return { stay: { label, fields: stranded.map(({ name }) => name), reason, keepsVersion: true } };
+  }
   const isLifted = partitionOf(set) === 0 && partitionOf(before) > 0 && !hasOthersPartition(set);
-  return notReadyReason(ref, set) ?? (isLifted ? 'its partition is not back' : undefined);
+  if (!pods.mayHang && lost.length === 0)
+    return { awaited: notReadyReason(ref, set) ?? (isLifted ? 'its partition is not back' : undefined) };
+  const reason = `it must be 0 until all pods are ready. Then set it to ${partitionOf(before)} again`;
+  return isLifted ? { stay: { label, fields: ['spec.updateStrategy.rollingUpdate.partition'], reason } } : {};
+}
+
+class PodsInUndo {
+  /** The first pod on a dead node, if the workload creates no pod while an earlier pod is down. */
+  readonly obstacle: InstancePod | undefined;
+  /** The pods on live nodes that the workload would create again, in its order. */
+  readonly replaceable: readonly InstancePod[];
+  /** The other pods on live nodes. */
+  readonly stranded: readonly InstancePod[];
+  /** True if Kubernetes may never finish a roll. */
+  readonly mayHang: boolean;
+  readonly #set: LiveObject;
+  readonly #isOrdered: boolean;
+  readonly #wasReady: boolean;
+  readonly #isComplete: boolean;
+
+  constructor(set: LiveObject, pods: readonly InstancePod[], lost: readonly string[], wasReady: boolean) {
+    const all = pods.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+    const isLost = ({ node }: InstancePod): boolean => lost.includes(node);
+    this.#set = set;
+    this.#wasReady = wasReady;
+    this.#isOrdered = valueAt(set, 'spec.podManagementPolicy') === 'OrderedReady';
+    this.obstacle = this.#isOrdered ? all.find(isLost) : undefined;
+    const reached = this.obstacle ? all.slice(0, all.indexOf(this.obstacle)) : all;
+    this.replaceable = reached.filter((pod) => !isLost(pod));
+    this.stranded = all.slice(reached.length).filter((pod) => !isLost(pod));
+    this.mayHang = !wasReady || all.some(isLost);
+    const count = Number(valueAt(set, 'spec.replicas') ?? valueAt(set, 'status.desiredNumberScheduled'));
+    this.#isComplete = reached.length >= (this.obstacle ? ordinalOf(set, this.obstacle) : count);
+  }
+
+  /** The stuck pods, or else the next working pod once the pod before it has started. */
+  toDelete(isBad: (pod: InstancePod) => boolean): InstancePod[] {
+    const [set, pods] = [this.#set, this.replaceable];
+    const stuck = pods
+      .filter(({ isUp, isLeaving }) => !isUp && !isLeaving)
+      .filter((pod) => isBad(pod) || (isOutdated(set, pod) && isRolledByKubernetes(set, pod)));
+    const next = pods.findLast((pod) => isBad(pod) && (this.mayHang || !isRolledByKubernetes(set, pod)));
+    if (stuck.length > 0 || next === undefined) return stuck;
+    const isAwaited = (pod: InstancePod, at: number): boolean =>
+      isDown(pod) &&
+      (this.#wasReady ||
+        pod.isLeaving ||
+        temporalNow() - pod.createdAt < STARTING_MS ||
+        (this.#isOrdered && at < pods.indexOf(next)));
+    return this.#isComplete && !pods.some(isAwaited) ? [next] : [];
+  }
 }
 
 /** True if another writer has set the partition. */

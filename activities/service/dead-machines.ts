@@ -11,12 +11,15 @@ import type { KubernetesClients } from './stateful-sets.ts';
 const LATE_MS = 10_000;
 
 /** The nodes whose kubelets are silent. */
-export async function lostNodes({ core }: KubernetesClients): Promise<string[]> {
-  if (activityAgeMs() < LATE_MS) return [];
+export async function silentNodes({ core }: KubernetesClients): Promise<string[]> {
   return (await core.listNode()).items
     .filter(hasStoppedReporting)
     .flatMap(({ metadata }) => metadata?.name ?? []);
 }
+
+/** The silent nodes, once a wait has become long. */
+export const lostNodes = async (cluster: KubernetesClients): Promise<string[]> =>
+  activityAgeMs() < LATE_MS ? [] : silentNodes(cluster);
 
 /** Deletes the pods that wait for a silent kubelet to start or stop them. A StatefulSet would wait for ever. */
 export async function deleteStrandedPods(

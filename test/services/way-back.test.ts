@@ -442,3 +442,58 @@ suite('other writers', { concurrency: 4 }, () => {
     assert.deepEqual(await state(), [['extra', 'outside'], [8000]]);
   });
 });
+
+suite('a dead node', () => {
+  const setReady = (app, node, status) =>
+    app.kubectl(
+      'patch',
+      `node/${node}`,
+      '--subresource=status',
+      '-p',
+      JSON.stringify({ status: { conditions: [{ type: 'Ready', status }] } }),
+    );
+
+  /** Has the node of one of two pods die during the soak of a release that changes both. Returns the operation's error. */
+  async function undoneWithout(t, app, ordinal, updateStrategy) {
+    const name = app.namespace;
+    const apart = { topologyKey: 'kubernetes.io/hostname', labelSelector: { matchLabels: { app: name } } };
+    const pod = {
+      affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [apart] } },
+    };
+    const version = (tag, strategy) => [
+      workload('StatefulSet', name, { tag, pod, spec: { updateStrategy: strategy } }),
+    ];
+    await app.apply(version('1', updateStrategy));
+    const handle = await app.start(version('2', { type: 'RollingUpdate' }), {
+      options: { soakSeconds: 300 },
+    });
+    await untilSoaking(handle);
+    const { nodeName } = (await app.get('pod', `${name}-${ordinal}`)).spec;
+    await setReady(app, nodeName, 'Unknown');
+    t.after(() => setReady(app, nodeName, 'True'));
+    // An evicted pod stays until its kubelet confirms that it has stopped.
+    await app.kubectl(
+      'patch',
+      `pod/${name}-${ordinal}`,
+      '-p',
+      '{"metadata":{"finalizers":["made.up/dead"]}}',
+    );
+    await app.kubectl('delete', `pod/${name}-${ordinal}`, '--wait=false');
+    await control({ handle }, 'abort', {});
+    return handle.result().then(() => assert.fail('it was committed'), messageOf);
+  }
+
+  test('an undo stops no pod that its StatefulSet would not start again, and fails', async (t) => {
+    const app = new TestApplication(lab, 'lost-first');
+    const error = await undoneWithout(t, app, 0, { type: 'OnDelete' });
+    assert.deepEqual(await app.serving(), ['2']);
+    assert.match(error, /new version still runs.*\(lost-first-1\), because .*lost-first-0/);
+  });
+
+  test('an undo replaces the pods before the lost one, and names a partition that is not back', async (t) => {
+    const app = new TestApplication(lab, 'lost-last');
+    const error = await undoneWithout(t, app, 1, { rollingUpdate: { partition: 1 } });
+    await eventually(async () => assert.deepEqual(await app.serving(), ['1']));
+    assert.match(error, /Not put back: StatefulSet \S+ \(spec\.updateStrategy\.rollingUpdate\.partition\)/);
+  });
+});
