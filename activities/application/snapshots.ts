@@ -45,7 +45,7 @@ export class Snapshots {
     const labels = {
       ...MANAGED_BY_LABEL,
       [APPLICATION_LABEL]: this.#cluster.application,
-      [OPERATION_LABEL]: this.#operation,
+      [OPERATION_LABEL]: kind === 'PersistentVolumeClaim' ? this.#claimsLabel : this.#operation,
     };
     const metadata = { name: `zonewright-undo-${this.#operation}-${id}`, labels };
     const data = { snapshot: gzipSync(JSON.stringify(snapshot)).toString('base64') };
@@ -96,6 +96,11 @@ export class Snapshots {
   }
 
   get #selector(): string {
-    return `${APPLICATION_LABEL}=${this.#cluster.application},${OPERATION_LABEL}=${this.#operation}`;
+    return `${APPLICATION_LABEL}=${this.#cluster.application},${OPERATION_LABEL} in (${this.#operation},${this.#claimsLabel})`;
+  }
+
+  /** Hides the snapshots of claims from a border of 0.6.0, whose undo would stop at a claim that cannot shrink. */
+  get #claimsLabel(): string {
+    return `${this.#operation}-claims`;
   }
 }

@@ -1,6 +1,7 @@
 /** Undos and rollbacks that Kubernetes does not allow in full. A real API server refuses, and kubectl reads the results. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
+import { gunzipSync } from 'node:zlib';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { sample } from '../sampling.ts';
@@ -48,6 +49,16 @@ async function forbid(app, { resource, expression, operations = ['CREATE', 'UPDA
   await eventually(() => assert.rejects(app.kubectl(...probe, '--dry-run=server'), /denied request/));
 }
 
+/** A border of 0.6.0 restores every snapshot whose label is the operation's digest, and fails if one is refused. */
+async function assertClaimIsHidden(app, name) {
+  const selector = `--selector=zonewright.dev/application=${name},zonewright.dev/release`;
+  const { items } = JSON.parse(await app.kubectl('get', 'secrets', '-n=kube-system', selector, '-o=json'));
+  const kinds = items
+    .filter(({ metadata }) => /^[\da-f]{16}$/.test(metadata.labels['zonewright.dev/release']))
+    .map(({ data }) => JSON.parse(gunzipSync(Buffer.from(data.snapshot, 'base64'))).ref.kind);
+  assert.deepEqual([kinds.includes('ConfigMap'), kinds.includes('PersistentVolumeClaim')], [true, false]);
+}
+
 suite('what Kubernetes does not take back', { concurrency: 4 }, () => {
   for (const way of ['undo', 'rollback'])
     test(`a grown claim and a ConfigMap that has become immutable stay in the ${way}`, async () => {
@@ -83,7 +94,7 @@ suite('what Kubernetes does not take back', { concurrency: 4 }, () => {
       const status = { phase: 'Bound', capacity: { storage: '1Gi' } };
       await app.kubectl('patch', 'pvc/data', '--subresource=status', '-p', JSON.stringify({ status }));
       const texts = [];
-      if (way === 'undo') texts.push(await undone(app, version('2')));
+      if (way === 'undo') texts.push(await undone(app, version('2'), () => assertClaimIsHidden(app, name)));
       else {
         await app.apply(version('2'));
         const { text, result } = await rollBack(app, name, spec);
