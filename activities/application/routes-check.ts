@@ -102,9 +102,12 @@ async function revisionThatMatchesCluster(
   );
   const expected =
     access.ingress && buildIngressTable({ settings: access.ingress, objects, definitions, current: table });
+  // A backend's id stands for its policy, of which a border of 0.6.0 writes only the fields that it knows.
   const partOf = ({ ingresses, backends }: IngressTable): unknown =>
     names.map((name) =>
-      ingresses.get(name)?.routes.map((one) => [one, { ...backends.get(one.backend ?? ''), endpoints: [] }]),
+      ingresses
+        .get(name)
+        ?.routes.map((one) => [one, { ...backends.get(one.backend ?? ''), endpoints: [], policy: {} }]),
     );
   if (revision !== undefined && expected && isEqualJson(partOf(table), partOf(expected))) return revision;
   throw new NotYet(

@@ -89,7 +89,14 @@ export class BackendResolver {
       port: written?.port.name || written?.port.number || '',
       policy,
     };
-    const id = [namespace, named.service, named.port, sha256Hex(canonicalJson(named)).slice(0, 10)].join('_');
+    const idOf = (more: Partial<IngressPolicy>): string => {
+      const digest = sha256Hex(canonicalJson({ ...named, policy: { ...policy, ...more } }));
+      return [namespace, named.service, named.port, digest.slice(0, 10)].join('_');
+    };
+    // Borders of 0.6.0 do not know `fallsBackToHttp`, and must arrive at the same id. It counts only to tell two backends apart.
+    const usual = idOf({ fallsBackToHttp: undefined });
+    const { fallsBackToHttp } = this.backends.get(usual)?.policy ?? policy;
+    const id = fallsBackToHttp === policy.fallsBackToHttp ? usual : idOf({ fallsBackToHttp: true });
     if (!this.backends.has(id))
       this.backends.set(id, { ...named, versions: [], endpoints: [], ...this.#find(named) });
     return id;

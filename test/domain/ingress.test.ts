@@ -197,6 +197,19 @@ test('a backend with a rewrite, CORS or affinity lacks the field that a router o
   );
 });
 
+test('a backend that redirects to HTTPS has the id that a border of 0.6.0 expects', () => {
+  const usual = ingress('blue', ['a.test'], { tls: [{}], ...nginx({ 'ssl-redirect': 'true' }) });
+  const forced = ingress('blue', ['b.test'], { year: 2027, ...nginx({ 'force-ssl-redirect': 'true' }) });
+  forced.metadata.name = 'forced';
+  for (const one of [usual, forced])
+    assert.deepEqual([...tableOf([one]).backends.keys()], ['blue_web_443_58b13b67ab']);
+  const both = [...tableOf([usual, forced]).backends.values()];
+  assert.deepEqual(
+    both.map(({ policy }) => policy.fallsBackToHttp),
+    [true, undefined],
+  );
+});
+
 test("the alert and the manual's selector match the backend that gets an Ingress's requests", () => {
   const { backends } = tableOf([ingress('shop', ['a.test'], nginx({ affinity: 'cookie' }))]);
   for (const one of backends.values()) one.versions.push({ service: 'web', block: 0, port: 80 });
