@@ -110,7 +110,17 @@ export function readIngress(ingress: Ingress): {
 } {
   const { policy, problems } = readAnnotations(ingress.metadata.annotations);
   const routes = writtenRoutes(ingress, hostsOf(ingress), policy.paths ?? {});
-  return { policy, refusals: [...problems, ...new Set(routes.flatMap(({ problem }) => problem ?? []))] };
+  const ofPaths = new Set(routes.flatMap(({ problem }) => problem ?? []));
+  return { policy, refusals: [...problems, ...ofPaths, ...schemeProblemsOf(ingress)] };
+}
+
+/** An Ingress that was written for AWS's controller is private unless it says otherwise. */
+function schemeProblemsOf(ingress: Ingress): string[] {
+  const [keys, prefix] = [Object.keys(ingress.metadata.annotations), 'alb.ingress.kubernetes.io/'];
+  const isForAws = classOf(ingress) === 'alb' && keys.some((key) => key.startsWith(prefix));
+  return isForAws && !keys.includes(`${prefix}scheme`)
+    ? [`annotation ${prefix}scheme is missing and so means "internal", expected internet-facing`]
+    : [];
 }
 
 function entryOf(

@@ -210,6 +210,21 @@ test('a backend that redirects to HTTPS has the id that a border of 0.6.0 expect
   );
 });
 
+test("an Ingress for one of AWS's internal load balancers, which are the default, is not served", () => {
+  const backendsWith = (className, ...annotations) => {
+    const one = ingress('blue', ['a.test'], { annotations: Object.fromEntries(annotations) });
+    one.spec.ingressClassName = className;
+    return tableOf([one], { settings: { classes: ['alb'], sharedHosts: [], domains: [] } }).backends.size;
+  };
+  const target = ['alb.ingress.kubernetes.io/target-type', 'ip'];
+  const scheme = ['alb.ingress.kubernetes.io/scheme', 'internet-facing'];
+  assert.equal(backendsWith('alb', target), 0);
+  assert.deepEqual(
+    [backendsWith('alb', target, scheme), backendsWith('zonewright', target), backendsWith('alb')],
+    [1, 1, 1],
+  );
+});
+
 test("the alert and the manual's selector match the backend that gets an Ingress's requests", () => {
   const { backends } = tableOf([ingress('shop', ['a.test'], nginx({ affinity: 'cookie' }))]);
   for (const one of backends.values()) one.versions.push({ service: 'web', block: 0, port: 80 });
