@@ -38,9 +38,12 @@ const FORWARDING_HEADERS = [
   'proxy',
 ];
 
+/** The clients of a node's router are the zone's own pods, which pass on what a border has told them in the other headers. */
+const FORWARDING_HEADERS_ON_NODES = ['forwarded', 'x.forwarded.(for|proto|prefix)', 'proxy'];
+
 /** Replaces the forwarding headers that a client sent, so that services can trust them. */
-export const FORWARDING_HEADER_RULES = [
-  `http-request del-header ^(${FORWARDING_HEADERS.join('|')})$ -m reg`,
+export const forwardingHeaderRules = (isOnNode = false): string[] => [
+  `http-request del-header ^(${(isOnNode ? FORWARDING_HEADERS_ON_NODES : FORWARDING_HEADERS).join('|')})$ -m reg`,
   STRIP_IDENTITY_HEADERS,
   'http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]',
   'option forwardfor',
@@ -100,11 +103,13 @@ export function httpFrontendLines(
     port,
     https,
     ingress,
+    isOneOfMany,
   }: {
     readonly bind: string;
     readonly port: number;
     readonly https?: RouterHttps | undefined;
     readonly ingress?: RouterIngress | undefined;
+    readonly isOneOfMany?: boolean | undefined;
   },
 ): string[] {
   const http = services.filter(([, { scheme }]) => scheme !== 'tcp');
@@ -136,7 +141,7 @@ export function httpFrontendLines(
     `bind ${bind}:${port}`,
     ...(https === undefined ? [] : bindTls(bind, https)),
     'option httplog',
-    ...FORWARDING_HEADER_RULES,
+    ...forwardingHeaderRules(isOneOfMany),
     // `Shop.Example.com.:80` is `shop.example.com`.
     'http-request set-var(txn.host) req.hdr(host),field(1,:),lower,rtrim(.)',
     ...(ofIngresses?.byHost ?? []),

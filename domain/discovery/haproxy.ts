@@ -1,5 +1,5 @@
 import { sha256Hex } from '../hash.ts';
-import { FORWARDING_HEADER_RULES, httpFrontendLines, type RouterHttps } from './haproxy-http.ts';
+import { forwardingHeaderRules, httpFrontendLines, type RouterHttps } from './haproxy-http.ts';
 import {
   SERVER_CHECK_OPTIONS,
   UPGRADES_TABLE,
@@ -43,7 +43,7 @@ export interface RouterSettings {
  */
 export function renderHaproxy(services: ServiceRoutes, settings: RouterSettings): string {
   const named = [...services].toSorted(([a], [b]) => (a < b ? -1 : 1));
-  const { bind = '', httpPort = HTTP_PORT, https, ingress } = settings;
+  const { bind = '', httpPort = HTTP_PORT, https, ingress, isOneOfMany } = settings;
   const serversOf = ingressServerLister(services);
   const backends = [
     ...named.map(([name, view]) => backend(name, view, settings)),
@@ -57,7 +57,7 @@ export function renderHaproxy(services: ServiceRoutes, settings: RouterSettings)
     global(named, settings),
     section('defaults', DEFAULT_LINES),
     section('frontend http', [
-      ...httpFrontendLines(named, { bind, port: httpPort, https, ingress }),
+      ...httpFrontendLines(named, { bind, port: httpPort, https, ingress, isOneOfMany }),
       ...clientTimeout(named, ingress),
     ]),
     ...metricsFrontend(settings),
@@ -192,7 +192,7 @@ const metricsFrontend = ({ metrics }: RouterSettings): string[] =>
 function portFrontend(
   name: string,
   { scheme, hostPort, signIn }: ServiceRoute,
-  { bind = '' }: RouterSettings,
+  { bind = '', isOneOfMany }: RouterSettings,
 ): string[] {
   if (hostPort === undefined || signIn) return [];
   return [
@@ -200,7 +200,7 @@ function portFrontend(
       `mode ${scheme === 'tcp' ? 'tcp' : 'http'}`,
       `bind ${bind}:${hostPort}`,
       scheme === 'tcp' ? 'option tcplog' : 'option httplog',
-      ...(scheme === 'tcp' ? [] : FORWARDING_HEADER_RULES),
+      ...(scheme === 'tcp' ? [] : forwardingHeaderRules(isOneOfMany)),
       `default_backend service_${name}`,
     ]),
   ];

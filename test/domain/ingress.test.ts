@@ -225,6 +225,19 @@ test("an Ingress for one of AWS's internal load balancers, which are the default
   );
 });
 
+test("a node's router passes on the client's address and host as the calling pod gives them", () => {
+  const services = new Map([['web', { scheme: 'http', names: [], hosts: {}, hostPort: 8125 }]]);
+  const removedBy = (isOneOfMany) => {
+    const config = renderHaproxy(services, { statsSocket: 's', isOneOfMany });
+    const patterns = new Set(config.match(/(?<=del-header )\S+(?= -m reg)/g));
+    return ['x-real-ip', 'x-forwarded-host', 'x_forwarded_for', 'forwarded', 'x-forwarded-user'].filter(
+      (name) => [...patterns].some((one) => new RegExp(one).test(name)),
+    );
+  };
+  assert.equal(removedBy(false).length, 5);
+  assert.deepEqual(removedBy(true), ['x_forwarded_for', 'forwarded', 'x-forwarded-user']);
+});
+
 test("the alert and the manual's selector match the backend that gets an Ingress's requests", () => {
   const { backends } = tableOf([ingress('shop', ['a.test'], nginx({ affinity: 'cookie' }))]);
   for (const one of backends.values()) one.versions.push({ service: 'web', block: 0, port: 80 });
