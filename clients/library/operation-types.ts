@@ -994,7 +994,7 @@ export type ServicesFile<C extends Checking = 'compatible'> = Readonly<
             readonly default?: boolean | ('true' | 'false') | undefined;
             /** Speak HTTP/2 to the service instances. Default: only with scheme "grpc". */
             readonly http2?: boolean | ('true' | 'false') | undefined;
-            /** Let GET, HEAD and OPTIONS requests share connections to the instances. With false, every HTTP/1.1 request gets its own connection. Default: true. */
+            /** Let GET and OPTIONS requests share connections to the instances. With false, every HTTP/1.1 request gets its own connection. Default: true. */
             readonly reuse_connections?: boolean | ('true' | 'false') | undefined;
             /** Seconds to wait for a connection to an instance before trying another. Default: 1. */
             readonly connect_timeout_seconds?: number | `${number}` | undefined;

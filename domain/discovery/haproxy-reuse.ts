@@ -33,7 +33,8 @@ const IS_PYTHONS_SERVER = '{ res.fhdr(server) -m beg BaseHTTP/ SimpleHTTP/ }';
 
 const MAY_REUSE = [
   // A client repeats only these methods if a server that is stopping closes the connection.
-  '{ method GET HEAD OPTIONS }',
+  // HEAD is left out, because some servers answer it with a body, which would be read as the next client's response.
+  '{ method GET OPTIONS }',
   // A server that ignores a body would read it as the next client's request.
   '!{ req.fhdr(content-length) -m found } !{ req.fhdr(transfer-encoding) -m found }',
   '!{ req.fhdr(upgrade) -m found }',

@@ -44,12 +44,7 @@ import {
 import { TestBorder } from './router-fixture.ts';
 
 const POST: Call = { method: 'POST', body: 'order=1' };
-const SHARING: readonly Call[] = [
-  {},
-  { method: 'HEAD' },
-  { method: 'OPTIONS' },
-  { headers: { authorization: 'Bearer token' } },
-];
+const SHARING: readonly Call[] = [{}, { method: 'OPTIONS' }, { headers: { authorization: 'Bearer token' } }];
 const ALONE: readonly Call[] = [
   POST,
   { ...POST, headers: { connection: 'keep-alive' } },
@@ -57,6 +52,7 @@ const ALONE: readonly Call[] = [
   { method: 'PUT', body: 'a' },
   { method: 'PATCH', body: 'a' },
   { method: 'DELETE' },
+  { method: 'HEAD' },
   { headers: { 'content-length': 1 }, body: 'a' },
   { headers: { 'transfer-encoding': 'chunked' }, body: 'a' },
   {

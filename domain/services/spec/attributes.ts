@@ -178,7 +178,7 @@ export const routerSchema = z.strictObject({
   }),
   reuse_connections: z.boolean().optional().meta({
     description:
-      'Let GET, HEAD and OPTIONS requests share connections to the instances. With false, every HTTP/1.1 request gets its own connection. Default: true.',
+      'Let GET and OPTIONS requests share connections to the instances. With false, every HTTP/1.1 request gets its own connection. Default: true.',
   }),
   connect_timeout_seconds: seconds(
     'Seconds to wait for a connection to an instance before trying another. Default: 1.',
