@@ -2,9 +2,11 @@
 import {
   isFilledAtRunTime,
   isJob,
+  isNeverDeleted,
   type BundledObject,
   FIELD_MANAGER,
 } from '../../domain/applications/bundle.ts';
+import { holdsChart, staysWithVolume } from '../../domain/applications/charts.ts';
 import { isSensitive } from '../../domain/applications/concealed.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { valueAt } from '../../domain/applications/references.ts';
@@ -36,6 +38,11 @@ export function asInstalled(one: BundledObject): InstalledObject {
     : content;
   return { object, namespace, label: objectLabel(bundledRef(one)), isSecret: isSensitive(content) };
 }
+
+/** True if an undo leaves the object after the release has created it. */
+export const outlastsUndo = (one: BundledObject, bundle: readonly BundledObject[]): boolean =>
+  isNeverDeleted(one.content) ||
+  (holdsChart(bundle) && staysWithVolume(bundledRef(one), bundle.map(bundledRef)));
 
 /** Returns kubectl or Helm if an apply will take over that tool's fields. Objects that are filled at run time are exempt. */
 export const formerInstaller = (

@@ -1,6 +1,6 @@
 /** Compares an application with the cluster, through dry runs of the API server. It changes nothing. */
 import pMap from 'p-map';
-import { isBuiltIn, isJob, isNeverDeleted, type BundledObject } from '../../domain/applications/bundle.ts';
+import { isBuiltIn, isJob, type BundledObject } from '../../domain/applications/bundle.ts';
 import { objectDifferenceLines } from '../../domain/applications/difference.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { podSpecIn, valueAt } from '../../domain/applications/references.ts';
@@ -35,7 +35,7 @@ import { unservedField } from '../../domain/applications/unserved.ts';
 import { hooksOf } from './hooks.ts';
 import { noteOnOverwrittenKeys, overwrittenKeys } from './previous-secrets.ts';
 import { HELM_RECORD_NOTE, notesOnMissingObjects, notesOnObject, notesOnServing } from './notes.ts';
-import { formerInstaller, predictObject, type Prediction } from './objects.ts';
+import { formerInstaller, outlastsUndo, predictObject, type Prediction } from './objects.ts';
 import { indicesInScope } from './scope.ts';
 import { planDeletions } from './pruning.ts';
 import { watchDeployment, type DeploymentWatch } from './deployment-watch.ts';
@@ -368,8 +368,9 @@ class Comparison {
   }
 
   #outlastsUndo({ index, action }: ObjectChange): boolean {
-    const { content, role } = this.#bundle[index] as BundledObject;
-    return action === 'create' && role !== 'copy' && content.kind !== 'Namespace' && isNeverDeleted(content);
+    const one = this.#bundle[index] as BundledObject;
+    const isNamed = action === 'create' && one.role !== 'copy' && one.content.kind !== 'Namespace';
+    return isNamed && outlastsUndo(one, this.#bundle);
   }
 
   #linesOf({ content }: BundledObject, live: LiveObject, { object }: Prediction): string[] {
@@ -406,7 +407,11 @@ class Comparison {
       scope === 'application' && (bundle !== record.bundle || (isRollback && record.operations.length > 0));
     const phase = async (event: string): Promise<HookPhase> => {
       const { objects, stages } = hooksOf(isDue ? this.#bundle : [], event);
-      for (const one of objects) this.#check(one, await predictObject(this.#cluster, one, undefined));
+      for (const one of objects) {
+        this.#check(one, await predictObject(this.#cluster, one, undefined));
+        const live = one.content.kind === 'Secret' && (await this.#cluster.read(bundledRef(one)));
+        if (live) this.#noteOverwrittenKeys(one, live);
+      }
       return { event, labels: objects.map((one) => objectLabel(bundledRef(one))), stages: stages.length };
     };
     return { before: await phase(`pre-${action}`), after: await phase(`post-${action}`) };

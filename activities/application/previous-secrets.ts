@@ -1,6 +1,6 @@
 /** Saves a Secret before a chart's manifests overwrite it. The old value may be a generated key of which no file has a copy. */
 import type { BundledObject } from '../../domain/applications/bundle.ts';
-import { holdsChart, isReleaseSecret } from '../../domain/applications/charts.ts';
+import { holdsChart, installsChart, isReleaseSecret } from '../../domain/applications/charts.ts';
 import { mapAt } from '../../domain/applications/references.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
@@ -19,7 +19,7 @@ function hasChartLabels({ content }: BundledObject): boolean {
   );
 }
 
-/** The keys whose values must be saved. Other Secrets come from the user's files, or from a chart that could look them up. */
+/** The keys whose values must be saved. Other values come from the user's files, or are in the chart's previous revision. */
 export function overwrittenKeys(
   one: BundledObject,
   live: LiveObject | undefined,
@@ -33,9 +33,8 @@ export function overwrittenKeys(
     value !== '' && (key in wanted ? wanted[key] !== value : isTakenOver) ? key : [],
   );
   const isPiped = !holdsChart(bundle) && bundle.some(hasChartLabels);
-  return isPiped || (isTakenOver && (holdsChart(bundle) || formerInstaller(content, live) === 'Helm'))
-    ? keys
-    : [];
+  const replacesChart = isTakenOver && (holdsChart(bundle) || formerInstaller(content, live) === 'Helm');
+  return isPiped || replacesChart || installsChart(bundle) ? keys : [];
 }
 
 export async function savePreviousSecret(

@@ -1,6 +1,7 @@
 /** Finds and deletes the objects that an application no longer needs, by the rule in `domain/applications/deletion.ts`. */
 import pMap from 'p-map';
 import { applyRank, isNeverDeleted, type BundledObject } from '../../domain/applications/bundle.ts';
+import { namesReleaseSecret, staysWithVolume } from '../../domain/applications/charts.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { mapAt, referencesOf, selects } from '../../domain/applications/references.ts';
 import type { LivePlan, ReleaseRequest } from '../../domain/applications/release.ts';
@@ -139,9 +140,8 @@ export async function planDeletions(
   const { isComplete, isRollback, removed, formerObjects, deployments } = request;
   const roles =
     formerObjects.length === 0 ? [] : deployments.flatMap(({ namespace }) => borderRoleObjects(namespace));
-  const former = isComplete
-    ? [...formerObjects, ...(await cluster.record()).objects]
-    : removed.flatMap(({ objects }) => objects);
+  const { objects: recorded } = await cluster.record();
+  const former = isComplete ? [...formerObjects, ...recorded] : removed.flatMap(({ objects }) => objects);
   const ofRemoved: ListedObject[] = removed.map((one) => ({ ...deploymentRef(one), digest: '' }));
   const refs = distinctObjects([...roles, ...former, ...replaced, ...ofRemoved]).filter(
     ({ role }) => role !== 'copy',
@@ -154,14 +154,18 @@ export async function planDeletions(
     ...content,
     metadata: { ...content.metadata, namespace },
   }));
-  const judged = await withReasonsToStay(
-    cluster,
-    unlisted.filter(({ ref }) => !ref.keep),
-    { written, services: new Set([...services, ...removed.map(({ service }) => service)]) },
+  const kept = unlisted.flatMap(({ ref }) => (ref.keep ? ref : []));
+  const judged = withSecretsOfVolumes(
+    await withReasonsToStay(
+      cluster,
+      unlisted.filter(({ ref }) => !ref.keep),
+      { written, services: new Set([...services, ...removed.map(({ service }) => service)]) },
+    ),
+    recorded.some(namesReleaseSecret) ? kept : [],
   );
   return {
     deletions: judged.flatMap(({ ref, reason }) => (reason || ofRemoved.includes(ref) ? [] : ref)),
-    kept: unlisted.flatMap(({ ref }) => (ref.keep ? objectLabel(ref) : [])),
+    kept: kept.map(objectLabel),
     spared: judged.flatMap(({ ref, reason }) => (reason ? { label: objectLabel(ref), reason } : [])),
     refusals: isRollback
       ? []
@@ -171,6 +175,17 @@ export async function planDeletions(
         ),
   };
 }
+
+/** @param kept the objects of a chart that stay because they may hold data */
+const withSecretsOfVolumes = (
+  judged: readonly Candidate<ListedObject>[],
+  kept: readonly ListedObject[],
+): Candidate<ListedObject>[] =>
+  judged.map((one) =>
+    one.reason === undefined && staysWithVolume(one.ref, kept)
+      ? { ...one, reason: 'the data in a volume that stays may need it' }
+      : one,
+  );
 
 /**
  * A file that lacks what its own pods need is most likely one file of a folder. That may be meant if the cluster keeps the

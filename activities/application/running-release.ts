@@ -6,7 +6,6 @@ import {
   isAppliedBeforePods,
   isConfiguration,
   isJob,
-  isNeverDeleted,
   type BundledObject,
 } from '../../domain/applications/bundle.ts';
 import { selects } from '../../domain/applications/references.ts';
@@ -27,7 +26,7 @@ import {
   type ReplicaSet,
 } from './deployments.ts';
 import { markedDeployment, markerOf, markService } from './markers.ts';
-import { applyObject, asInstalled } from './objects.ts';
+import { applyObject, asInstalled, outlastsUndo } from './objects.ts';
 import { distinctObjects, listedObject } from './pruning.ts';
 import { savePreviousSecret } from './previous-secrets.ts';
 import { indicesInScope } from './scope.ts';
@@ -231,7 +230,9 @@ export class RunningRelease {
     }
     await savePreviousSecret(this.cluster, one, live, this.bundle);
     // An undo never reruns a Job or deletes data. `deleteUnusedCopies` removes the copies.
-    const isUndone = live ? change.action === 'update' : one.role !== 'copy' && !isNeverDeleted(one.content);
+    const isUndone = live
+      ? change.action === 'update'
+      : one.role !== 'copy' && !outlastsUndo(one, this.bundle);
     const movesTraffic =
       steersTraffic(one.content) || ref.apiVersion === 'apps/v1' || isConfiguration(one.content);
     if (isUndone && !isJob(ref)) await this.snapshots.save({ ref, before: live, movesTraffic });

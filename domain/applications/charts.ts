@@ -67,6 +67,28 @@ export const isReleaseSecret = ({ apiVersion, kind, type }: KubernetesObject): b
 export const holdsChart = (bundle: readonly { readonly content: KubernetesObject }[]): boolean =>
   bundle.some(({ content }) => isReleaseSecret(content));
 
+/** True if the chart was rendered as a new release. */
+export const installsChart = (bundle: readonly { readonly content: KubernetesObject }[]): boolean =>
+  bundle.some(({ content }) => isReleaseSecret(content) && mapAt(content, 'data')['revision'] === btoa('1'));
+
+type Named = Pick<ObjectRef, 'apiVersion' | 'kind' | 'name'>;
+
+const isSecret = ({ apiVersion, kind }: Named): boolean => apiVersion === 'v1' && kind === 'Secret';
+
+export const namesReleaseSecret = (ref: Named): boolean =>
+  isSecret(ref) && ref.name.startsWith(releaseSecretName(''));
+
+/**
+ * A volume can be useless without a password that the chart has generated, and the next rendering finds only what is in
+ * the cluster. So a chart's Secrets stay wherever its volumes do.
+ *
+ * @param left objects of the chart that an undo, a removal or a commit leaves in the cluster
+ */
+export const staysWithVolume = (ref: Named, left: readonly Named[]): boolean =>
+  isSecret(ref) &&
+  !namesReleaseSecret(ref) &&
+  left.some(({ kind }) => ['PersistentVolumeClaim', 'StatefulSet'].includes(kind));
+
 /** Marks the objects of `crds/`, which Helm creates but never updates. */
 export const CREATE_ONLY_ANNOTATION = 'zonewright.dev/create-only';
 

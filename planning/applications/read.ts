@@ -95,7 +95,7 @@ function isInstalled(one: ObjectWithOrigin): boolean {
 }
 
 /** Merges a Secret's `stringData` into `data`, because server-side apply would never remove such a key. */
-function withData(one: ObjectWithOrigin): KubernetesObject {
+export function withData(one: ObjectWithOrigin): KubernetesObject {
   const { stringData, ...object } = one.object;
   if (object.kind !== 'Secret' || !isRecord(stringData)) return one.object;
   const encoded = Object.entries(stringData).map(([key, value]): [string, string] => {

@@ -12,6 +12,7 @@ import {
   type DocumentWithOrigin,
   type ObjectWithOrigin,
 } from '../kubernetes-manifests/files.ts';
+import { withData } from '../applications/read.ts';
 import type { Chart, RenderSettings } from './chart.ts';
 import { nameGenerator } from '../kubernetes-manifests/helm.ts';
 
@@ -61,7 +62,7 @@ export async function renderRelease(chart: Chart, given: ClusterSettings): Promi
   const { objects, values } = await renderTemplates(chart, settings);
   const all = [...(await omittedSecrets(chart, settings, objects, read)), ...objects];
   const created = definitions.map((one) => withAnnotation(one, CREATE_ONLY_ANNOTATION, 'true'));
-  return { objects: [...created, ...(await withInstalledHookSecrets(all, settings))], values };
+  return { objects: [...created, ...(await withInstalledHookSecrets(chart, all, settings))], values };
 }
 
 async function renderTemplates(chart: Chart, settings: ClusterSettings): Promise<Rendering> {
@@ -111,19 +112,30 @@ async function omittedSecrets(
   return Promise.all(omitted.map((one) => withLiveData(one, settings)));
 }
 
-/** An upgrade leaves the Secret of an installation hook as it is. The pods' copies and a new zone must get those values too. */
-function withInstalledHookSecrets(
+/**
+ * An upgrade leaves the Secret of an installation hook as it is. The pods' copies and a new zone must get those values too.
+ * An installation after a failed or removed one keeps only the generated values, so that the user can correct the others.
+ */
+async function withInstalledHookSecrets(
+  chart: Chart,
   objects: readonly ObjectWithOrigin[],
   settings: ClusterSettings,
 ): Promise<ObjectWithOrigin[]> {
-  const stays = (one: ObjectWithOrigin): boolean => {
+  let again: Promise<Rendering> | undefined;
+  const withKeptValues = async (one: ObjectWithOrigin): Promise<ObjectWithOrigin> => {
     const events = hookOf(one.object)?.events.join() ?? '';
-    return (
-      settings.after > 0 &&
-      isSecretIn(settings.namespace, one) &&
-      /install/.test(events) &&
-      !/upgrade/.test(events)
+    if (!isSecretIn(settings.namespace, one) || !/install/.test(events) || /upgrade/.test(events)) return one;
+    const live = await withLiveData(one, settings);
+    if (live === one || settings.after > 0) return live;
+    const twin = (await (again ??= renderTemplates(chart, settings))).objects.find(
+      (other) =>
+        isSecretIn(settings.namespace, other) && other.object.metadata.name === one.object.metadata.name,
     );
+    const [first, second, former] = [dataOf(one), dataOf(twin ?? one), dataOf(live)];
+    const kept = Object.entries(former).filter(([key]) => first[key] !== second[key]);
+    return { ...live, object: { ...live.object, data: { ...first, ...Object.fromEntries(kept) } } };
   };
-  return Promise.all(objects.map(async (one) => (stays(one) ? withLiveData(one, settings) : one)));
+  return Promise.all(objects.map(withKeptValues));
 }
+
+const dataOf = (one: ObjectWithOrigin): Record<string, unknown> => mapAt(withData(one), 'data');

@@ -6,6 +6,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { listObjects, readObjectText } from '../../connections/zone-store.ts';
+import { untilValue } from '../waiting.ts';
 import { runTool } from './applications.ts';
 import { bucket, startTeam } from './pipeline-fixture.ts';
 
@@ -53,6 +54,16 @@ kind: Secret
 metadata: { name: key }
 stringData: { key: {{ $key | quote }} }
 ---
+`;
+
+const definition = (version) => `apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: { name: toys.example.com, labels: { version: "${version}" } }
+spec:
+  group: example.com
+  scope: Namespaced
+  names: { kind: Toy, plural: toys }
+  versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object } } }]
 `;
 
 const helm = (line: string) => runTool(team.zone, 'helm', line.split(' '));
@@ -134,15 +145,6 @@ test('a chart is refused if its Ingress would not be served, with every obstacle
 });
 
 test('a template sees what it sees in Helm: at the installation, an upgrade and a takeover', async () => {
-  const definition = (version) => `apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: { name: toys.example.com, labels: { version: "${version}" } }
-spec:
-  group: example.com
-  scope: Namespaced
-  names: { kind: Toy, plural: toys }
-  versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object } } }]
-`;
   const seen = `apiVersion: v1
 kind: ConfigMap
 metadata: { name: seen }
@@ -207,6 +209,47 @@ stringData: { key: {{ randAlphaNum 20 }} }
   await team.good('bob', 'service rm zone03 keeper --yes');
   await kubectl('delete secrets --all -n keeper');
   await team.good('bob', 'service rollback zone03 keeper --yes');
+  assert.deepEqual(await keys(), first);
+});
+
+test('generated Secrets stay with a volume, after a failed installation and after a removal', async () => {
+  const others = `apiVersion: v1
+kind: Secret
+metadata: { name: hook, annotations: { helm.sh/hook: pre-install } }
+stringData: { key: {{ randAlphaNum 20 }}, tag: "{{ .Values.tag }}" }
+---
+apiVersion: v1
+kind: Secret
+metadata: { name: blind }
+stringData: { key: {{ randAlphaNum 20 }} }
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: { name: data }
+spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }
+---
+`;
+  const chart = writeChart('stored', { 'templates/all.yaml': GENERATED + others + deployment() });
+  const keys = () => Promise.all(['key', 'hook'].map((name) => keyIn('stored', name)));
+  const line = `service apply ${chart} --namespace stored --soak 600s --yes --detach --json`;
+  const { operation } = JSON.parse(await team.good('bob', line));
+  await untilValue(() => kubectl('get deployments -n stored -o=name'), Boolean, 60);
+  const [first, blind] = [await keys(), await keyIn('stored', 'blind')];
+  await team.good('bob', `op abort ${operation} --yes`);
+  await untilValue(
+    () => team.temporal.client.workflow.getHandle(operation).describe(),
+    ({ closeTime }) => Boolean(closeTime),
+    60,
+  );
+
+  const said = await apply(chart, '--namespace stored --set tag=2');
+  assert.deepEqual(await keys(), first);
+  assert.equal((await dataOf('stored', 'secret/hook')).tag, btoa('2'));
+  const [, search] = /"kubectl (get secrets [^"]+)"/.exec(said);
+  assert.match(await kubectl(`${search} -o=jsonpath={..data.key}`), new RegExp(btoa(blind)));
+
+  await team.good('bob', 'service rm zone03 stored --yes');
+  await apply(chart, '--namespace stored');
   assert.deepEqual(await keys(), first);
 });
 
