@@ -83,11 +83,21 @@ async function describeCluster(cluster: ApplicationCluster, query: ChartQuery): 
     kubernetesVersion: gitVersion,
     apis,
     previous: previous && hidesValues ? { ...previous, values: undefined } : previous,
+    owner: await ownerOf(cluster, query),
     isRestricted,
   };
 }
 
 const SECRETS = { apiVersion: 'v1', kind: 'Secret' };
+
+async function ownerOf(
+  cluster: ApplicationCluster,
+  { application, release, namespace }: ChartQuestion,
+): Promise<string | undefined> {
+  const key = objectKey({ ...SECRETS, namespace, name: releaseSecretName(release) });
+  if ((await cluster.record()).objects.some((one) => objectKey(one) === key)) return application;
+  return (await cluster.objectsOfOtherApplications()).find((one) => objectKey(one) === key)?.application;
+}
 
 const textIn = (secret: KubernetesObject, key: string): string =>
   Buffer.from((mapAt(secret, 'data')[key] as string | undefined) ?? '', 'base64').toString();

@@ -26,6 +26,8 @@ export interface ChartCluster {
   readonly apis: readonly string[];
   /** Absent if neither zonewright nor Helm has installed the release. */
   readonly previous?: ChartRelease | undefined;
+  /** The application whose objects include the release's Secret. */
+  readonly owner?: string | undefined;
   /** True if the user may not read Secrets, and gets a placeholder for each value. */
   readonly isRestricted: boolean;
 }

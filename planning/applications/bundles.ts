@@ -3,7 +3,7 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readObjectText, writeHashedObject, writeTextIfUnchanged } from '../../connections/zone-store.ts';
 import { bundleKey, BUNDLES_FOLDER, objectKey } from '../../domain/services/spec/deployment.ts';
-import { isReleaseSecret } from '../../domain/applications/charts.ts';
+import { isCreateOnly, isReleaseSecret } from '../../domain/applications/charts.ts';
 import { sealText } from '../secrets/resource-secrets.ts';
 import { labelOf, type ManifestObject } from './read.ts';
 import { objectRefOf } from '../../domain/zone/kubernetes/initial-resources.ts';
@@ -44,10 +44,20 @@ export class PendingBundles {
 
   /** Names the file, the line and the object. @param key an `objectKey` */
   originOf(key: string): string | undefined {
-    const found = [...this.#objects]
+    const found = this.#find(key);
+    return found && labelOf(found);
+  }
+
+  /** False for the objects in a chart's `crds/`, which any number of charts can have. @param key an `objectKey` */
+  ownsObject(key: string): boolean {
+    const found = this.#find(key);
+    return found !== undefined && !isCreateOnly(found.object);
+  }
+
+  #find(key: string): ManifestObject | undefined {
+    return [...this.#objects]
       .flat()
       .find(({ object, namespace }) => objectKey({ ...objectRefOf(object, namespace), namespace }) === key);
-    return found && labelOf(found);
   }
 
   /** Uploads each bundle once, with its receipt for the zone. */

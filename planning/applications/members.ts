@@ -1,6 +1,7 @@
 /** Describes an application without a Deployment, and recognizes its manifests when they are applied again. */
 import { mapAt, podSpecIn } from '../../domain/applications/references.ts';
 import { isBuiltIn } from '../../domain/applications/bundle.ts';
+import { isCreateOnly } from '../../domain/applications/charts.ts';
 import { hasNoDeployment, PLACEHOLDER_TEMPLATE } from '../../domain/applications/without-deployment.ts';
 import { systemNamespaceProblem } from '../../domain/compat/stateful-set-manifests.ts';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -30,7 +31,7 @@ function mainObjects(objects: readonly ManifestObject[]): ManifestObject[] {
     );
   const groups = [
     lasting.filter(({ object }) => podSpecIn(object) ?? object.kind === 'Service'),
-    lasting.filter(({ object }) => object.kind !== 'Namespace'),
+    lasting.filter(({ object }) => object.kind !== 'Namespace' && !isCreateOnly(object)),
     lasting,
   ];
   return (groups.find(({ length }) => length > 0) ?? []).toSorted((a, b) => rank(a) - rank(b));

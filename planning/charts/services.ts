@@ -38,13 +38,19 @@ export interface ChartInZone extends ChartOptions {
 
 type Written = Record<string, Record<string, unknown>>;
 
+export interface RenderedChart {
+  readonly written: Written;
+  /** The application that holds the chart's previous release, whichever objects that had. */
+  readonly owner: string | undefined;
+}
+
 /** Renders a chart against a zone's cluster, for `servicesFromDocument`. @throws {InvalidInput} */
 export function servicesInChart(
   sources: RequestDependencies,
   source: string,
   options: ChartInZone,
   bundles: PendingBundles,
-): Promise<Written> {
+): Promise<RenderedChart> {
   const helm = (): Promise<string> => sources.tool('helm');
   return Chart.use(source, options, helm, async (chart) => {
     const { release, namespace } = await placeOf(chart, options);
@@ -54,6 +60,7 @@ export function servicesInChart(
     const lookups = new ZoneLookups(sources, { zone, application, release, namespace });
     const cluster = await lookups.describe();
     const { previous, isRestricted } = cluster;
+    const owner = recordedOwner(cluster, zoneState, { ...options, release });
     // Manifests that were applied before count as the first revision.
     const isApplied = servicesIn(zoneState, namespace).some((one) => one.application === application);
     const after = previous?.revision ?? Number(isApplied);
@@ -69,12 +76,13 @@ export function servicesInChart(
     const draft = String(valueAt(Object.values(written)[0], 'from.bundle'));
     const isDraft = isRestricted && hasPlaceholders(objects);
     const bundle = isDraft ? await bundles.upload(zone).then(() => lookups.complete(draft)) : draft;
-    return mapDeployments(written, (from) => ({
+    const complete = mapDeployments(written, (from) => ({
       ...withConcealedTemplate(from, objects, digests),
       ...(from.hasNoDeployment && { name: application }),
       application,
       bundle,
     }));
+    return { written: complete, owner };
   });
 }
 
@@ -142,6 +150,22 @@ function applicationFor(zoneState: ZoneState, release: string, namespace: string
   const isOwn = (name: string): boolean => own.some(({ application }) => application === name);
   if (isOwn(nameIf(isOwn))) return nameIf(isOwn);
   return labelled?.application ?? nameIf((name) => !all.includes(name));
+}
+
+/** @throws {ClientError} if the user names another application, which would share the release's objects */
+function recordedOwner(
+  { owner }: ChartCluster,
+  { recorded }: ZoneState,
+  { application, release }: ChartInZone,
+): string | undefined {
+  if (owner === undefined || !Object.values(recorded).some(({ spec }) => spec.from?.application === owner))
+    return undefined;
+  if ((application ?? owner) === owner) return owner;
+  throw new ClientError(
+    'usage',
+    `Cannot apply the chart as "${application}": release "${release}" belongs to application "${owner}"`,
+    { expectation: `--application ${owner}, or another --release` },
+  );
 }
 
 /** Like Helm, reuses the values of the previous release if the command has none. */

@@ -50,7 +50,7 @@ export async function readFileInZone(
   const { zone, namespace, application, service: required } = options;
   if (application !== undefined) parse(serviceName, application, '--application');
   const bundles = new PendingBundles(sources);
-  const { read, holdsManifests } = await openInput(sources, file, options, bundles);
+  const { read, holdsManifests, chart } = await openInput(sources, file, options, bundles);
   const written = await read({ bundles, namespace });
   if (application !== undefined && !holdsManifests)
     throw new ClientError('usage', `Cannot use --application "${application}" with a services file`, {
@@ -73,10 +73,10 @@ export async function readFileInZone(
       concerns: holdsManifests ? Object.keys(services) : undefined,
     };
   }
-  const hasObject = (key: string): boolean => bundles.originOf(key) !== undefined;
+  const hasObject = (key: string): boolean => bundles.ownsObject(key);
   const services = holdsManifests
     ? withRecordedSettings(
-        inApplication(written, zoneState, application, hasObject),
+        inApplication(written, zoneState, application ?? chart?.owner, hasObject),
         zoneState,
         documentName(file),
       )
@@ -93,12 +93,17 @@ export async function readFileInZone(
   };
 }
 
+interface OpenedInput extends OpenedServices {
+  /** Is filled in by `read`. */
+  readonly chart?: { owner?: string | undefined };
+}
+
 async function openInput(
   sources: RequestDependencies,
   file: UserDocument,
   options: ReadOptions,
   bundles: PendingBundles,
-): Promise<OpenedServices> {
+): Promise<OpenedInput> {
   if (typeof file !== 'string' || !(await isChart(file))) {
     refuseChartOptions(options, typeof file === 'string' ? inputName(file) : file.name);
     return openServices(file);
@@ -108,15 +113,18 @@ async function openInput(
       expectation: `"service apply" with the chart and --only ${options.service}`,
     });
   const { servicesInChart } = await import('../charts/services.ts');
+  const chart: OpenedInput['chart'] = {};
   const read: OpenedServices['read'] = async ({ asStatefulSets }) => {
     if (asStatefulSets)
       throw new ClientError(
         'refused',
         `Cannot release the chart "${file}": the machines of the zone have an older image`,
       );
-    return servicesFromDocument(await servicesInChart(sources, file, options, bundles), file);
+    const { written, owner } = await servicesInChart(sources, file, options, bundles);
+    chart.owner = owner;
+    return servicesFromDocument(written, file);
   };
-  return { holdsManifests: true, read };
+  return { holdsManifests: true, read, chart };
 }
 
 /** The release that each machine of a zone runs. */

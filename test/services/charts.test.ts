@@ -253,6 +253,26 @@ spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } 
   assert.deepEqual(await keys(), first);
 });
 
+test('a release is one application, whatever it renames and whichever definitions it shares', async () => {
+  const map = 'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: kinds }\ndata: { a: b }\n---\n';
+  const kinds = writeChart('kinds', { 'templates/all.yaml': map + definition(1) });
+  const renamed = deployment().replace('{{ .Release.Name }}', 'web-{{ .Values.tag }}');
+  const chart = writeChart('user', {
+    'crds/toy.yaml': definition(1),
+    'templates/all.yaml': GENERATED + renamed,
+  });
+  await apply(kinds, '--namespace shared');
+  await apply(chart, '--namespace shared');
+  await apply(chart, '--namespace shared --set tag=2 --prune');
+  assert.equal(await kubectl('get deployments -n shared -o=jsonpath={.items[*].metadata.name}'), 'web-2');
+  assert.deepEqual(await dataOf('shared', 'configmap/kinds'), { a: 'b' });
+  await refused(
+    'bob',
+    `service plan ${kinds} --namespace shared --release kinds --application other`,
+    /belongs to application "kinds"/,
+  );
+});
+
 test('a looked-up value is in no plan, error, history or record', async () => {
   const found = '{{- $value := (lookup "v1" "Secret" "vault" "key").data.key | b64dec }}\n';
   const copies = `apiVersion: v1
