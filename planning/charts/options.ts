@@ -69,6 +69,13 @@ export function refuseChartOptions(options: ChartOptions, input: string): void {
     });
 }
 
+export const hasValues = ({ values = [], set = [], setString = [], setFile = [] }: ChartOptions): boolean =>
+  [values, set, setString, setFile].flat().length > 0;
+
+/** Like Helm, a command without values reuses those of the previous release. */
+export const reusesValues = (options: ChartOptions): boolean =>
+  !options.resetValues && (options.reuseValues === true || !hasValues(options));
+
 export interface Assignment {
   readonly flag: '--set' | '--set-string' | '--set-file';
   /** As Helm reads it, with its escapes. */

@@ -26,7 +26,7 @@ import type { RequestDependencies } from '../sources.ts';
 import { readZoneState } from '../zones/zone-state.ts';
 import { Chart } from './chart.ts';
 import { renderConcealing, renderWithPlaceholders } from './looked-up-values.ts';
-import type { ChartOptions } from './options.ts';
+import { hasValues, reusesValues, type ChartOptions } from './options.ts';
 import { renderRelease, type Rendering } from './render.ts';
 import { ZoneLookups } from './zone-lookups.ts';
 
@@ -168,22 +168,19 @@ function recordedOwner(
   );
 }
 
-/** Like Helm, reuses the values of the previous release if the command has none. */
 function reusedValues(
   release: string,
   previous: ChartRelease | undefined,
   options: ChartOptions,
 ): object | undefined {
-  const { values = [], set = [], setString = [], setFile = [], reuseValues, resetValues } = options;
-  const hasValues = [values, set, setString, setFile].flat().length > 0;
-  if (previous === undefined || resetValues || (hasValues && !reuseValues)) return undefined;
+  if (previous === undefined || !reusesValues(options)) return undefined;
   if (previous.values === undefined)
     throw new ClientError(
       'usage',
       `Cannot reuse the values of release "${release}": they are kept only from and for users who may read Secrets`,
       { expectation: "all values with --values or --set, or --reset-values for the chart's defaults" },
     );
-  if (!hasValues && Object.keys(previous.values).length > 0)
+  if (!hasValues(options) && Object.keys(previous.values).length > 0)
     printWarning(
       `note: no values are given, so those of revision ${previous.revision} of "${release}" are used again`,
     );

@@ -106,7 +106,7 @@ async function prepareApplyServices(
     sources,
     zoneState,
     versioned,
-    { ...flags, ...defined({ only }) },
+    { ...flags, ...defined({ only, chart }) },
     naming,
     bundles,
   );
@@ -159,7 +159,7 @@ async function requestApply(
   sources: RequestDependencies,
   zoneState: ZoneState,
   services: ServicesSpec,
-  { prune = false, only, ...flags }: ApplyServicesOptions,
+  { prune = false, only, chart = {}, ...flags }: ApplyServicesOptions,
   naming: { readonly id: string; readonly question: string },
   bundles?: PendingBundles,
 ): Promise<OperationRequest<'ApplyServices'>> {
@@ -238,7 +238,7 @@ async function requestApply(
   if (!flags.queue || lives.length < releases.length) return request;
   const { queueApply, assertChartCanWait } = await import('../services/queued-apply.ts');
   const queued = await queueApply(sources, request, plan.unchanged);
-  if (queued !== request && bundles?.holdsChart) assertChartCanWait(lives);
+  if (queued !== request && bundles?.holdsChart) assertChartCanWait(lives, chart);
   return withOtherIds(queued);
 }
 

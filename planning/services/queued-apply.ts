@@ -4,6 +4,7 @@ import { releaseSecretName } from '../../domain/applications/charts.ts';
 import type { LivePlan } from '../../domain/applications/release.ts';
 import { lockScopeOf, scopesConflict } from '../../domain/lock/scope.ts';
 import { queuedApplyHash } from '../../domain/plans/service/queued-apply.ts';
+import { reusesValues, type ChartOptions } from '../charts/options.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { findOverlappingReleases } from './open-releases.ts';
@@ -52,8 +53,8 @@ export async function queueApply(
   };
 }
 
-/** A chart is rendered before it waits, so it would overwrite a password that the open release has yet to write. */
-export function assertChartCanWait(lives: readonly LivePlan[]): void {
+/** A chart is rendered before it waits, so it would overwrite a password or a value that the open release has yet to write. */
+export function assertChartCanWait(lives: readonly LivePlan[], options: ChartOptions): void {
   const secret = lives
     .flatMap(({ changes }) => changes)
     .find(({ label }) => label.startsWith('Secret ') && !label.includes(`/${releaseSecretName('')}`));
@@ -62,5 +63,11 @@ export function assertChartCanWait(lives: readonly LivePlan[]): void {
       'refused',
       `Cannot queue the chart: it writes ${secret.label}, in which the open release may yet generate other values`,
       { expectation: 'the same command, after that release has ended' },
+    );
+  if (reusesValues(options))
+    throw new ClientError(
+      'refused',
+      "Cannot queue the chart: it reuses the previous release's values, which the open release may yet change",
+      { expectation: "all values with --values or --set, or --reset-values for the chart's defaults" },
     );
 }

@@ -177,11 +177,13 @@ data:
     await compare('taken', 'left', flags);
 });
 
-/** The second rendering would overwrite the key of the first, which waits for its approval. */
+/** The second rendering would overwrite the key or the values of the first, which waits for its approval. */
 async function refusesToQueue(chart: string): Promise<void> {
   const line = `service apply ${chart} --release queued --namespace queued --detach`;
   const { operation } = JSON.parse(await team.good('bob', `${line} --ask --json`));
   await refused('bob', `${line} --queue --yes`, /Cannot queue the chart: it writes Secret/);
+  const plain = writeChart('plain', { 'templates/all.yaml': deployment() });
+  await refused('bob', `${line.replace(chart, plain)} --queue --yes`, /Cannot queue the chart: it reuses/);
   await team.good('bob', `op abort ${operation} --yes`);
 }
 
