@@ -19,6 +19,7 @@ import { concealedPathsOf } from '../../domain/applications/concealed.ts';
 import { mapAt } from '../../domain/applications/references.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { objectKey } from '../../domain/services/spec/deployment.ts';
+import { BUILT_IN_APIS } from '../../domain/zone/kubernetes/apis.ts';
 import { hookOf } from '../../domain/zone/kubernetes/helm-hooks.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { sendApiServerGetRequest } from '../cloud/kubernetes/client.ts';
@@ -58,25 +59,36 @@ function seal(answer: ChartCluster | LookupAnswer, publicKey: string): KmsEncryp
   return sealWithDataKey(key, wrapped, packed.toString('base64'), CHART_ANSWER);
 }
 
-async function describeCluster(cluster: ApplicationCluster, query: ChartQuery): Promise<ChartCluster> {
-  const get = async <T>(path: string, orElse?: T): Promise<T> => {
-    const signal = Context.current().cancellationSignal;
-    const { status, body } = await sendApiServerGetRequest(cluster.access.kubernetes, path, signal);
-    if (status === 200) return JSON.parse(body) as T;
-    if (orElse) return orElse;
-    throw new NotYet(`waiting for the API server: ${path} answers ${status}`, 500);
-  };
-  const { gitVersion } = await get<{ gitVersion: string }>('/version');
-  const { groups } = await get<{ groups: { versions: { groupVersion: string }[] }[] }>('/apis');
+type Get = (path: string) => Promise<{ readonly status: number; readonly body: string }>;
+
+function bodyOf<T>(path: string, { status, body }: Awaited<ReturnType<Get>>): T {
+  if (status === 200) return JSON.parse(body) as T;
+  throw new NotYet(`waiting for the API server: ${path} answers ${status}`, 500);
+}
+
+/** `lookup` finds no object of a kind that is missing here, and a chart then generates new passwords. */
+export async function servedApis(get: Get): Promise<string[]> {
+  const { groups } = bodyOf<{ groups: { versions: { groupVersion: string }[] }[] }>(
+    '/apis',
+    await get('/apis'),
+  );
   const apisOf = async (api: string): Promise<string[]> => {
+    const path = api === 'v1' ? '/api/v1' : `/apis/${api}`;
+    const answer = await get(path);
     // Like Helm, go on if an extension's API server is down.
-    const { resources } = await get(api === 'v1' ? '/api/v1' : `/apis/${api}`, {
-      resources: [] as { kind: string }[],
-    });
+    if ([404, 503].includes(answer.status) && !BUILT_IN_APIS.includes(api)) return [api];
+    const { resources } = bodyOf<{ resources: { kind: string }[] }>(path, answer);
     return [api, ...resources.map(({ kind }) => `${api}/${kind}`)];
   };
   const versions = groups.flatMap((group) => group.versions.map(({ groupVersion }) => groupVersion));
-  const apis = (await pMap(['v1', ...versions], apisOf, CONCURRENT_REQUESTS)).flat();
+  return (await pMap(['v1', ...versions], apisOf, CONCURRENT_REQUESTS)).flat();
+}
+
+async function describeCluster(cluster: ApplicationCluster, query: ChartQuery): Promise<ChartCluster> {
+  const get: Get = (path) =>
+    sendApiServerGetRequest(cluster.access.kubernetes, path, Context.current().cancellationSignal);
+  const { gitVersion } = bodyOf<{ gitVersion: string }>('/version', await get('/version'));
+  const apis = await servedApis(get);
   const [previous, isRestricted] = [await previousRelease(cluster, query), query.restriction !== undefined];
   const hidesValues = isRestricted && Object.keys(previous?.values ?? {}).length > 0;
   return {
@@ -165,7 +177,8 @@ async function restrictedLookUp(
   const isListed = (await cluster.record()).objects.some((one) => objectKey(one) === objectKey(lookup));
   // An annotation can repeat the data.
   const managedFields = found.metadata.managedFields?.map(({ manager }) => ({ manager }));
-  const metadata = { name, namespace, labels: found.metadata.labels ?? {}, annotations: {}, managedFields };
+  const { uid, labels = {} } = found.metadata;
+  const metadata = { name, namespace, uid, labels, annotations: {}, managedFields };
   if (apiVersion === 'v1' && kind === 'Secret' && (isListed || restriction?.hasNamespaceToItself)) {
     const isOwn = isListed || hookOf(found) !== undefined;
     const secret = { apiVersion, kind, metadata, type: found['type'], data: found['data'] };

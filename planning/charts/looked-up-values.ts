@@ -73,6 +73,19 @@ function twinOf({ object }: ObjectWithOrigin, other: Rendering | InvalidInput): 
   return other.objects.find((one) => placeOf(one.object) === placeOf(object))?.object;
 }
 
+/** Finds an object whose name is random, or looked up, by its position in its template. */
+function renamedTwinOf(
+  one: ObjectWithOrigin,
+  real: Rendering,
+  other: Rendering | InvalidInput,
+): KubernetesObject | undefined {
+  if (other instanceof InvalidInput) return undefined;
+  const siblingsIn = ({ objects }: Rendering): ObjectWithOrigin[] =>
+    objects.filter(({ origin, object }) => origin === one.origin && object.kind === one.object.kind);
+  const [siblings, twins] = [siblingsIn(real), siblingsIn(other)];
+  return siblings.length === twins.length ? twins[siblings.indexOf(one)]?.object : undefined;
+}
+
 /** Plans and records already hide a pod's checksums. */
 const isChecksum = (path: string): boolean => /\.annotations\..*checksum/i.test(path);
 
@@ -93,7 +106,7 @@ export async function renderConcealing(chart: Chart, settings: ClusterSettings):
   if (real instanceof InvalidInput)
     throw other instanceof InvalidInput ? withoutPlaceholders(other) : withheld(real);
   const known = [...values].filter(({ length }) => length >= MIN_DISTINCT_LENGTH);
-  return { ...real, objects: real.objects.map((one) => concealed(one, other, known)) };
+  return { ...real, objects: real.objects.map((one) => concealed(one, real, other, known)) };
 }
 
 /** Keeps only the template's name and line. */
@@ -109,17 +122,19 @@ const NEEDED = /^metadata\.name$|\.(initC|c)ontainers\.[^.]+\.(image|name)$|\.en
 /** @param values what the chart has read, for an object that the other rendering lacks */
 function concealed(
   one: ObjectWithOrigin,
+  real: Rendering,
   other: Rendering | InvalidInput,
   values: readonly string[],
 ): ObjectWithOrigin {
-  const twin = twinOf(one, other);
+  const twin = twinOf(one, other) ?? renamedTwinOf(one, real, other);
   const others = twin && leavesOf(twin);
-  const holdsValue = (leaf: unknown): boolean => values.some((value) => String(leaf).includes(value));
+  const holdsValue = (leaf: unknown, path: string): boolean =>
+    values.some((value) => String(leaf).includes(value) && !String(others?.get(path)).includes(value));
   const differing = [...leavesOf(one.object)].filter(
-    ([path, leaf]) => !isChecksum(path) && (others ? others.get(path) !== leaf : holdsValue(leaf)),
+    ([path, leaf]) => !isChecksum(path) && (others ? others.get(path) !== leaf : holdsValue(leaf, path)),
   );
   // Without a second rendering, a name may hold a value by chance, such as that of the database's user.
-  const [needed] = differing.find(([path, leaf]) => NEEDED.test(path) && holdsValue(leaf)) ?? [];
+  const [needed] = differing.find(([path, leaf]) => NEEDED.test(path) && holdsValue(leaf, path)) ?? [];
   if (needed !== undefined && !(other instanceof InvalidInput)) {
     const path = `${one.origin} (${one.object.kind}): ${needed.split('.').at(-1)}`;
     const expected =

@@ -2,6 +2,7 @@
 import { CREATE_ONLY_ANNOTATION, type Lookup } from '../../domain/applications/charts.ts';
 import { FIELD_MANAGER } from '../../domain/applications/bundle.ts';
 import { mapAt } from '../../domain/applications/references.ts';
+import { InvalidInput } from '../../domain/errors.ts';
 import { apisDefinedByCrd } from '../../domain/zone/kubernetes/apis.ts';
 import { hookOf } from '../../domain/zone/kubernetes/helm-hooks.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
@@ -44,25 +45,46 @@ const isFromRelease = ({ metadata }: KubernetesObject): boolean =>
   );
 
 export async function renderRelease(chart: Chart, given: ClusterSettings): Promise<Rendering> {
-  const { release } = given;
-  const definitions = (await chart.hasDefinitions())
-    ? objectsOf(await chart.definitions(given), release)
-    : [];
+  const definitions = await definitionsOf(chart, given);
   // Helm installs crds/ before it renders the templates.
   const apis = [...given.apis, ...definitions.flatMap(({ object }) => apisDefinedByCrd(object))];
-  const read = new Set<string>();
+  const [read, volumes] = [new Set<string>(), new Set<unknown>()];
   const find: ClusterSettings['find'] = async (lookup) => {
     if (!given.apis.includes(`${lookup.apiVersion}/${lookup.kind}`)) return undefined;
     const found = await given.find(lookup);
     if (found?.kind === 'Secret' && lookup.namespace === given.namespace && isFromRelease(found))
       read.add(lookup.name);
+    if (found?.kind === 'PersistentVolumeClaim') volumes.add(`pvc-${String(found.metadata['uid'])}`);
     return found;
   };
   const settings = { ...given, apis, find };
   const { objects, values } = await renderTemplates(chart, settings);
-  const all = [...(await omittedSecrets(chart, settings, objects, read)), ...objects];
+  const all = [
+    ...(await omittedSecrets(chart, settings, objects, read)),
+    ...objects.map((one) => withoutProvisionedVolume(one, volumes)),
+  ];
   const created = definitions.map((one) => withAnnotation(one, CREATE_ONLY_ANNOTATION, 'true'));
   return { objects: [...created, ...(await withInstalledHookSecrets(chart, all, settings))], values };
+}
+
+/** Helm skips a definition that exists, so the first of each name counts. */
+async function definitionsOf(chart: Chart, settings: ClusterSettings): Promise<ObjectWithOrigin[]> {
+  if (!(await chart.hasDefinitions())) return [];
+  const all = objectsOf(await chart.definitions(settings), settings.release);
+  const byName = Map.groupBy(all, ({ object: { kind, metadata } }) =>
+    [kind, metadata.namespace, metadata.name].join(),
+  );
+  return [...byName.values()].flatMap((same) => same.slice(0, 1));
+}
+
+/**
+ * Some charts copy the name of the volume that was provisioned for a claim. The claim keeps that field anyway, and in a
+ * new zone it would wait forever for that volume.
+ */
+function withoutProvisionedVolume(one: ObjectWithOrigin, volumes: ReadonlySet<unknown>): ObjectWithOrigin {
+  const { volumeName, ...spec } = mapAt(one.object, 'spec');
+  const isBound = one.object.kind === 'PersistentVolumeClaim' && volumes.has(volumeName);
+  return isBound ? { ...one, object: { ...one.object, spec } } : one;
 }
 
 async function renderTemplates(chart: Chart, settings: ClusterSettings): Promise<Rendering> {
@@ -105,7 +127,10 @@ async function omittedSecrets(
   const find: ClusterSettings['find'] = async (lookup) =>
     lookup.kind === 'Secret' && missing.includes(lookup.name) ? undefined : settings.find(lookup);
   // A chart that fails without a Secret expects another tool to create it.
-  const installed = await renderTemplates(chart, { ...settings, after: 0, find }).catch(() => undefined);
+  const installed = await renderTemplates(chart, { ...settings, after: 0, find }).catch((error: unknown) => {
+    if (error instanceof InvalidInput) return undefined;
+    throw error;
+  });
   const omitted = (installed?.objects ?? []).filter(
     (one) => isSecretIn(namespace, one) && missing.includes(one.object.metadata.name),
   );
