@@ -117,7 +117,8 @@ function withheld({ what, message }: InvalidInput): InvalidInput {
 }
 
 /** The fields that a plan or a record cannot do without. */
-const NEEDED = /^metadata\.name$|\.(initC|c)ontainers\.[^.]+\.(image|name)$|\.env\.[^.]+\.name$|\.host$/;
+const NEEDED =
+  /^metadata\.name$|\.(initC|c)ontainers\.[^.]+\.(image|name)$|\.env\.[^.]+\.name$|\.host$|\.http\.paths\.\d+\.path$/;
 
 /** @param values what the chart has read, for an object that the other rendering lacks */
 function concealed(

@@ -112,3 +112,15 @@ metadata: { name: toys.example.com, labels: { from: ${from} } }
     ['parent'],
   );
 });
+
+test("a looked-up value in an Ingress's path is refused, because plans name each route", async () => {
+  const ingress = `apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: { name: hook }
+spec: { rules: [{ http: { paths: [{ path: /{{ (lookup "v1" "Secret" "shop" "key").data.key | b64dec }} }] } }] }
+`;
+  await assert.rejects(
+    render({ 'templates/ingress.yaml': ingress }, async () => secret('hunter2')),
+    /plans and records show it/,
+  );
+});
