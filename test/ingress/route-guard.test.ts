@@ -4,6 +4,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
+import { COUNTED_ROUTES_PREFIX } from '../../domain/discovery/keys.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { published, TestApplication } from '../services/applications.ts';
 import { ServiceHarness } from '../services/harness.ts';
@@ -24,7 +26,7 @@ const site = (name, tag, route, kind = 'Deployment') => [
 ];
 const routesOf = ({ checks }) => checks.find(({ check }) => check === 'routes');
 
-inOwnNetwork('the route guard', { file: import.meta.filename, count: 16 }, () => {
+inOwnNetwork('the route guard', { file: import.meta.filename, count: 17 }, () => {
   let lab, cluster;
   before(async () => {
     lab = await ServiceHarness.open(await makeZone());
@@ -61,6 +63,26 @@ inOwnNetwork('the route guard', { file: import.meta.filename, count: 16 }, () =>
     received.length = 0;
     return { received, result: routesOf(await app.apply(version('2'), { more })) };
   }
+
+  test("clients' requests are judged even if the border's worker is down until the end of the soak", async (t) => {
+    const app = await installed('gap', site('gap', '1', {}, 'StatefulSet'));
+    await cluster.until('gap.test', 200);
+    const url = `http://127.0.0.1:${lab.zone.router.httpPort}/api`;
+    t.after(() => (lab.beforeActivity = async () => undefined));
+    let attempts = 0;
+    lab.beforeActivity = async (activity) => {
+      if (activity !== 'routes.judge' || ++attempts !== 2) return;
+      const load = startHttpLoadGenerator({ url, host: 'gap.test', rate: 2, keepAlive: true });
+      t.after(() => load.stop());
+      // The key's lease ends while no worker renews it.
+      await withDiscoveryEtcd(lab.zone.access.discovery, (etcd) =>
+        etcd.delete().prefix(COUNTED_ROUTES_PREFIX).exec(),
+      );
+      await sleep(9_000);
+    };
+    await app.fails(site('gap', 'api-errors', {}, 'StatefulSet'), BROKEN, { options: { soakSeconds: 8 } });
+    assert.ok(attempts >= 2);
+  });
 
   suite('releases', { concurrency: 5 }, () => {
     test('synthetic requests are recognisable GET requests, and follow no redirect to another host', async (t) => {
