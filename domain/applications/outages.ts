@@ -29,7 +29,8 @@ const listAt = (value: unknown, path: string): unknown[] => [valueAt(value, path
 export function outageOf(one: Replacement, isBehindIngress: boolean): AnnouncedOutage | undefined {
   const { label, namespace, content, count } = one;
   const [gap, unprobed] = [whyPodsStopFirst(one), unprobedPorts(one)];
-  if (count === 0 || (gap === undefined && unprobed === undefined)) return undefined;
+  const startsNoPod = count === 0 || valueAt(content, 'spec.updateStrategy.type') === 'OnDelete';
+  if (startsNoPod || (gap === undefined && unprobed === undefined)) return undefined;
   const { routed, dependents } = RECOVERY_SECONDS;
   const afterGap = gap === undefined ? 0 : isBehindIngress || one.isPublished ? routed : dependents;
   const labels = Object.entries(mapAt(content, 'spec.template.metadata.labels'));

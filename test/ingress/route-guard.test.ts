@@ -26,7 +26,7 @@ const site = (name, tag, route, kind = 'Deployment') => [
 ];
 const routesOf = ({ checks }) => checks.find(({ check }) => check === 'routes');
 
-inOwnNetwork('the route guard', { file: import.meta.filename, count: 17 }, () => {
+inOwnNetwork('the route guard', { file: import.meta.filename, count: 18 }, () => {
   let lab, cluster;
   before(async () => {
     lab = await ServiceHarness.open(await makeZone());
@@ -170,6 +170,22 @@ inOwnNetwork('the route guard', { file: import.meta.filename, count: 17 }, () =>
       assert.ok(
         routesOf(await app.apply(version('2'), { more, options: { soakSeconds: undefined } })).synthetic,
       );
+    });
+
+    test("a database's restart does not excuse the failures of a trial that follows it", async (t) => {
+      const version = (tag, other) => [
+        ...site('portal', tag).with(0, deployment('portal', { tag, container: PROBED, spec: { replicas: 1 } })),
+        workload('StatefulSet', 'portal-db', { tag: other, container: PROBED }),
+        service('portal-db'),
+      ];
+      const app = await installed('portal', version('1', '1'));
+      await cluster.until('portal.test', 200);
+      const url = `http://127.0.0.1:${lab.zone.router.httpPort}/`;
+      const load = startHttpLoadGenerator({ url, host: 'portal.test', rate: 5, keepAlive: true });
+      t.after(() => load.stop());
+      await app.fails(version('errors', '2'), /the new instances failed/, { options: { soakSeconds: 30 } });
+      // The outage of a workload that others call would have excused 300.
+      assert.ok((await load.stop()).failed < 100);
     });
 
     test('a broken StatefulSet stops a release before its canary asks', async () => {

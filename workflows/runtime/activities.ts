@@ -45,6 +45,7 @@ const MUTATING_WAITS = [
   'pod.answers',
   'routes.baseline',
   'routes.judge',
+  'routes.recovered',
   'routes.watch',
   'secrets.probe',
   'secrets.rewrite',

@@ -28,6 +28,9 @@ const QUICK_MS = 1_000;
 const SHARED_NOTE =
   'the new pods were too few for their share of the traffic, so all pods got an equal share';
 
+const NO_POD_NOTE =
+  'it had no new pod to judge; with OnDelete or a partition, its pods run the earlier version until you delete them';
+
 export type Findings = Omit<CheckResult, keyof PlannedCheck>;
 
 export class RolloutChecks {
@@ -108,7 +111,7 @@ export class RolloutChecks {
       const longest = Math.max(0, ...watches.map(secondsOf));
       const soaks = watches.map((one) => async () => {
         const result = await this.#watch(one, secondsOf(one));
-        if (result?.hadNoPod) this.pass(one.checks.service, 'soak', { note: 'it had no new pod to judge' });
+        if (result?.hadNoPod) this.pass(one.checks.service, 'soak', { note: NO_POD_NOTE });
         else if (secondsOf(one) >= one.checks.soakSeconds) this.#passWithShare(one.checks.service, 'soak');
       });
       // Version 0.5.0 soaked numbered instances outside any further cancellation scope. Each scope delays a cancellation, and

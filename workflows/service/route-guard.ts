@@ -2,13 +2,14 @@
 import type { RouteVerdict } from '../../activities/routes/route-judgement.ts';
 import type { RouteWatch } from '../../activities/routes/route-watch.ts';
 import type { CheckResult } from '../../domain/services/health/check-results.ts';
-import type { Baseline, GuardedRoutes } from '../../domain/services/health/route-guard.ts';
+import type { AnnouncedOutage, Baseline, JudgedRoute } from '../../domain/services/health/route-guard.ts';
 import { isPatched } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { serviceWaitOptions, type ServiceWaitParams } from './waits.ts';
 
 /** The border decides within this time after the soak, so a shorter `--give-up` does not cut a recovery short. */
 const DECIDES_WITHIN_MS = 360_000;
+const RECOVERY_CHECK_MS = 60_000;
 const MAX_NOTES = 3;
 
 export const guardsRoutes = (): boolean => isPatched('guards-routes');
@@ -16,39 +17,46 @@ export const guardsRoutes = (): boolean => isPatched('guards-routes');
 export class RouteGuard {
   readonly #operation: Operation;
   readonly #target: ServiceWaitParams;
-  readonly #guarded: GuardedRoutes;
+  readonly #routes: readonly JudgedRoute[];
   readonly #countAs: string;
   #baseline: Baseline = { clients: {}, answers: {} };
   #verdicts: RouteVerdict[] = [];
 
-  constructor(operation: Operation, target: ServiceWaitParams, guarded: GuardedRoutes) {
+  constructor(operation: Operation, target: ServiceWaitParams, routes: readonly JudgedRoute[]) {
     this.#operation = operation;
     this.#target = target;
-    this.#guarded = guarded;
+    this.#routes = routes;
     this.#countAs = `${operation.id} ${target.service} ${Date.now()}`;
   }
 
   /** Must run before the first change. */
   async measure(): Promise<void> {
     this.#baseline = await this.#operation.waitFor['routes.baseline'](
-      { countAs: this.#countAs, routes: this.#guarded.routes },
+      { countAs: this.#countAs, routes: this.#routes },
       serviceWaitOptions(this.#target, `the routes of ${this.#target.service} to be measured`),
     );
   }
 
   get watch(): RouteWatch {
-    return { countAs: this.#countAs, routes: this.#guarded.routes, baseline: this.#baseline };
+    return { countAs: this.#countAs, routes: this.#routes, baseline: this.#baseline };
+  }
+
+  haveRecovered(): Promise<boolean> {
+    return this.#operation.waitOrThrow['routes.recovered'](
+      this.watch,
+      serviceWaitOptions(this.#target, `the routes of ${this.#target.service} to be checked`, RECOVERY_CHECK_MS),
+    );
   }
 
   /** Waits until the routes have worked for `seconds`. Throws instead of asking. */
-  async judge(seconds: number): Promise<void> {
+  async judge(seconds: number, outages: readonly AnnouncedOutage[] = []): Promise<void> {
     const [what, doubted] = [
       `the routes of ${this.#target.service} to answer`,
       this.#verdicts.at(-1)?.doubted ?? [],
     ];
     const { giveUpMs = 0, ...options } = serviceWaitOptions(this.#target, what, seconds * 1_000);
     const verdict = await this.#operation.waitOrThrow['routes.judge'](
-      { ...this.watch, seconds, doubted, outages: this.#guarded.outages },
+      { ...this.watch, seconds, doubted, outages },
       {
         ...options,
         giveUpMs: Math.max(giveUpMs, 2 * seconds * 1_000 + DECIDES_WITHIN_MS),

@@ -249,5 +249,5 @@ function routeGuardOf(
       ? { ...route, getsNoSyntheticRequests: true as const }
       : route,
   ];
-  return new RouteGuard(operation, plan, { routes, outages: [] });
+  return new RouteGuard(operation, plan, routes);
 }

@@ -1,12 +1,14 @@
 /** Decides which routes of an application are judged, how strictly, and when. */
 import { changesCluster, type LivePlan } from '../../applications/release.ts';
 import { DEFAULT_ERROR_THRESHOLD } from '../../services/health/error-rates.ts';
-import type { GuardedRoute, GuardedRoutes } from '../../services/health/route-guard.ts';
+import type { AnnouncedOutage, GuardedRoute, JudgedRoute } from '../../services/health/route-guard.ts';
 import { soakSecondsOf } from '../service/rollout-settings.ts';
 import { longestSoakOf, otherWorkloadChecks, rolledDeployments, type RolledDeployment } from './checks.ts';
 import { recordedServicesOf, type ReleasePlan } from './plan.ts';
 
-export interface RouteGuardPlan extends GuardedRoutes {
+export interface RouteGuardPlan {
+  readonly routes: readonly JudgedRoute[];
+  readonly outages: readonly AnnouncedOutage[];
   readonly soakSeconds: number;
   /** The names of the routes whose `error_threshold` is off. */
   readonly unjudged: readonly string[];

@@ -46,11 +46,6 @@ export interface AnnouncedOutage {
   };
 }
 
-export interface GuardedRoutes {
-  readonly routes: readonly JudgedRoute[];
-  readonly outages: readonly AnnouncedOutage[];
-}
-
 /** What a border finds when it plans a release. */
 export interface PlannedGuard {
   readonly routes: readonly GuardedRoute[];

@@ -98,6 +98,7 @@ const CHANGES: readonly Change[] = [
     release: '0.7.0',
     added: names(
       `application.lookUp application.undone application.withdraw routes.baseline routes.judge
+      routes.recovered
       routes.watch`,
     ),
   },

@@ -46,6 +46,7 @@ const SHIFTING = [
   ...activityNamesForResourceKinds('service-traffic'),
   'routes.baseline',
   'routes.judge',
+  'routes.recovered',
   'routes.watch',
   'service.retire',
   'service.shift',

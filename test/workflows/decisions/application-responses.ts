@@ -40,6 +40,7 @@ export const applicationResponses = {
   'application.withdraw': nothing,
   'routes.baseline': () => ({ clients: {}, answers: {} }),
   'routes.judge': () => ({ requests: 30, failed: 1, synthetic: 10, doubted: [], notes: [] }),
+  'routes.recovered': () => true,
   'routes.watch': nothing,
   'application.goBack': nothing,
   'application.handOver': nothing,

@@ -109,6 +109,8 @@ export class DeploymentRollout implements Workload {
     const first = sizesOf(this.#rolled, (one) => this.#stepsOf(one)[0]?.count ?? one.change.trialSize);
     await this.#operation.asStep(`start ${this.name}`, () => this.#start(first));
     await this.#checkRoutes(false);
+    if (this.#routes.isGuarded)
+      await this.#routes.endOutagesBefore(this.#rolled.filter(({ service }) => service in this.#trials));
     for (let step = 0; this.#canariesAt(step).length > 0; step++) await tryCanary(this.#canaryAt(step));
     const planned = sizesOf(this.#rolled, ({ change }) => change.trialSize);
     this.#routes.beginStartingPods();

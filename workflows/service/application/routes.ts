@@ -10,6 +10,7 @@ import { objectLabel } from '../../../domain/plans/application/plan-text.ts';
 import type { ReleasePlan } from '../../../domain/plans/application/plan.ts';
 import { routeGuardOf, type RouteGuardPlan } from '../../../domain/plans/application/route-guard.ts';
 import type { ServiceChecks } from '../../../domain/plans/service/checks.ts';
+import type { AnnouncedOutage } from '../../../domain/services/health/route-guard.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import type { Findings } from '../checks.ts';
 import { guardsRoutes, RouteGuard } from '../route-guard.ts';
@@ -22,6 +23,9 @@ const SERVICE_CHANGE_SECONDS = 3;
 
 type ErrorGuard = Pick<ReleaseWatch, 'errors'>;
 
+const labelOf = (one: RolledDeployment): string =>
+  objectLabel({ ...deploymentNameOf(one), apiVersion: 'apps/v1', kind: 'Deployment' });
+
 export class ReleaseRoutes {
   readonly judgeBesideSoak: (() => Promise<void>) | undefined;
   readonly #operation: Operation;
@@ -31,6 +35,8 @@ export class ReleaseRoutes {
   readonly #checks: ServiceChecks | undefined;
   readonly #guard: (RouteGuardPlan & { readonly requests: RouteGuard }) | undefined;
   readonly #whyUnguarded: string | undefined;
+  /** The announced outages that may not have ended yet. */
+  #outages: readonly AnnouncedOutage[] = [];
   /** Whether the routes have passed since pods were last started. */
   #hasPassed = false;
   #isHandingOver = false;
@@ -46,14 +52,14 @@ export class ReleaseRoutes {
     this.#whyUnguarded =
       typeof guard === 'string' ? `their requests were not judged, because ${guard}` : undefined;
     if (typeof guard !== 'object') return;
-    const requests = new RouteGuard(operation, { ...plan, service: plan.request.application }, guard);
+    const requests = new RouteGuard(operation, { ...plan, service: plan.request.application }, guard.routes);
     this.#guard = { ...guard, requests };
     if (guard.waitsForHandOver) return;
     this.judgeBesideSoak = () => this.#judge(guard.soakSeconds);
   }
 
   async #judge(seconds: number): Promise<void> {
-    await this.#guard?.requests.judge(seconds);
+    await this.#guard?.requests.judge(seconds, this.#outages);
     this.#hasPassed = true;
   }
 
@@ -71,7 +77,18 @@ export class ReleaseRoutes {
 
   beginAttempt(): void {
     [this.#hasPassed, this.#isHandingOver] = [false, false];
+    this.#outages = this.#guard?.outages ?? [];
     this.#guard?.requests.forgetVerdicts();
+  }
+
+  /**
+   * Workloads without a trial have been replaced before the trials get the traffic. If the routes work by then, the outages
+   * of those workloads no longer excuse a trial's failures.
+   */
+  async endOutagesBefore(trials: readonly RolledDeployment[]): Promise<void> {
+    const ofTrials = this.#outages.filter(({ label }) => trials.some((one) => labelOf(one) === label));
+    if (trials.length > 0 && ofTrials.length < this.#outages.length && (await this.#guard?.requests.haveRecovered()))
+      this.#outages = ofTrials;
   }
 
   beginStartingPods(): void {
@@ -101,7 +118,7 @@ export class ReleaseRoutes {
     const [guard, checks] = [this.#guard, this.#checks];
     if (!guard || !checks) return [];
     const mayFail =
-      guard.outages.length > 0 || (guard.mayBreakOldPods && (areOldPodsAlone || guard.waitsForHandOver));
+      this.#outages.length > 0 || (guard.mayBreakOldPods && (areOldPodsAlone || guard.waitsForHandOver));
     return mayFail && !this.#hasPassed
       ? []
       : [{ activity: 'routes.watch', input: guard.requests.watch, checks, pods: 'the routes' }];
@@ -110,7 +127,7 @@ export class ReleaseRoutes {
   /** A canary can pause for hours, so an announced outage must have ended before. Hooks may break the old pods for longer. */
   get judgesBeforeCanary(): boolean {
     const { before, after } = this.#live.hooks;
-    return (this.#guard?.outages.length ?? 0) > 0 && before.stages + after.stages === 0;
+    return this.#outages.length > 0 && before.stages + after.stages === 0;
   }
 
   judgeBeforeCanary(): Promise<void> {
@@ -119,8 +136,7 @@ export class ReleaseRoutes {
 
   /** Keeps the error guard of a Deployment from blaming its new pods for the outage of another workload. */
   allowingForOutages(one: RolledDeployment, { errors }: ErrorGuard): ErrorGuard {
-    const own = objectLabel({ ...deploymentNameOf(one), apiVersion: 'apps/v1', kind: 'Deployment' });
-    if (errors === undefined || !this.#guard?.outages.some(({ label }) => label !== own))
+    if (errors === undefined || this.#outages.every(({ label }) => label === labelOf(one)))
       return errors ? { errors } : {};
     // The old pods stop during the handover, so they cannot show what another workload does to the requests then.
     return this.#isHandingOver ? {} : { errors: { ...errors, needsOldTraffic: true } };
@@ -128,9 +144,9 @@ export class ReleaseRoutes {
 
   /** @param hasHandedOver whether a trial's Services have changed since the soak */
   async judgeAfterHandOver(hasHandedOver: boolean): Promise<void> {
-    const { requests, waitsForHandOver, soakSeconds = 0 } = this.#guard ?? {};
+    const { waitsForHandOver, soakSeconds = 0 } = this.#guard ?? {};
     const forServices = hasHandedOver && this.#live.guard?.changesNetwork ? SERVICE_CHANGE_SECONDS : 0;
-    await requests?.judge(waitsForHandOver ? soakSeconds : Math.min(soakSeconds, forServices));
+    await this.#judge(waitsForHandOver ? soakSeconds : Math.min(soakSeconds, forServices));
   }
 
   /** The last checks, if hooks have run since the handover, or the commit deletes something that the routes may need. */
