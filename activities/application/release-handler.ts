@@ -66,7 +66,7 @@ async function undoRelease(
   const saved = await snapshots.all();
   // What blocks one half may be among the objects of the other.
   const [first] = await Promise.allSettled([
-    goBack(cluster, snapshots, { operation, versions, sequence: Number.MAX_SAFE_INTEGER }),
+    goBack(cluster, snapshots, saved, { operation, versions, sequence: Number.MAX_SAFE_INTEGER }),
   ]);
   await snapshots.restore(saved.filter(({ movesTraffic }) => !movesTraffic));
   if (first.status === 'rejected') throw first.reason;

@@ -28,6 +28,7 @@ import {
   type Versioned,
 } from './traffic.ts';
 import { isTrial } from '../../domain/applications/deployment.ts';
+import { withoutWhatWaits } from './before-the-answer.ts';
 import { stopFailedTrial } from './failed-trial.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
 import { withdrawObjects } from './withdrawn-objects.ts';
@@ -51,6 +52,8 @@ interface TrafficRollback {
   readonly sequence: number;
   readonly versions: readonly Versioned[];
   readonly stopsTrials?: boolean;
+  /** The operation's setting. Workflows send it since 0.7.0. */
+  readonly onFailure?: string | undefined;
 }
 
 export function applicationMutations(access: ApplicationAccess) {
@@ -115,14 +118,15 @@ export function applicationMutations(access: ApplicationAccess) {
 
     'application.goBack': asActivity(
       'return traffic to the old pods',
-      ({ application, stopsTrials, ...way }: TrafficRollback) => {
+      ({ application, stopsTrials, onFailure = 'keep', ...way }: TrafficRollback) => {
         const cluster = new ApplicationCluster(access, application);
         return retryCheckOnRoutingChanges(access, async () => {
           const snapshots = new Snapshots(cluster, way.operation);
-          await goBack(cluster, snapshots, way);
+          const wanted = withoutWhatWaits(await snapshots.all(), onFailure);
+          await goBack(cluster, snapshots, wanted, way);
           if (stopsTrials)
             await pMap(way.versions, (one) => stopFailedTrial(cluster, one), CONCURRENT_REQUESTS);
-          for (const one of await snapshots.all()) await replacePodsOfRelease(cluster, one);
+          for (const one of wanted) await replacePodsOfRelease(cluster, one);
         });
       },
     ),

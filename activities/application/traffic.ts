@@ -19,6 +19,7 @@ import { outdatedRouters, registeredAddressMatchesPodIp } from '../service/routi
 import { advanceSplit, changeTrafficSplit, requireApplied } from '../service/traffic.ts';
 import { CONCURRENT_REQUESTS, type ApplicationCluster } from './cluster.ts';
 import { deploymentRef, replicaSetRef, type ReplicaSet } from './deployments.ts';
+import type { Snapshot } from './snapshot.ts';
 import type { Snapshots } from './snapshots.ts';
 import { isTrial, podsNeededFor, type Deployment } from '../../domain/applications/deployment.ts';
 import { steersTraffic } from '../../domain/applications/service-changes.ts';
@@ -222,18 +223,20 @@ export async function withholdOldPods(
  * Returns all requests to the old versions. A Deployment that already has the new pod template gets its previous template
  * back.
  *
+ * @param wanted the snapshots that may be restored
  * @param sequence higher than that of every split that the release has written
  */
 export async function goBack(
   cluster: ApplicationCluster,
   snapshots: Snapshots,
+  wanted: readonly Snapshot[],
   {
     operation,
     sequence,
     versions,
   }: { readonly operation: string; readonly sequence: number; readonly versions: readonly Versioned[] },
 ): Promise<void> {
-  const saved = (await snapshots.all()).filter(({ movesTraffic, before }) => movesTraffic && before);
+  const saved = wanted.filter(({ movesTraffic, before }) => movesTraffic && before);
   const isRolledBack = async (version: Versioned): Promise<boolean> => {
     const set = await cluster.read(replicaSetRef(version, version.hash));
     const existed = saved.some(

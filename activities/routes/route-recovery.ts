@@ -1,7 +1,12 @@
 /** Finds out whether an announced outage has ended, while the old pods of the trials still serve. */
 import { Context } from '@temporalio/activity';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClientsComparison, groupOf, hasAnswered, thresholdOf } from '../../domain/services/health/route-guard.ts';
+import {
+  ClientsComparison,
+  groupOf,
+  hasAnswered,
+  thresholdOf,
+} from '../../domain/services/health/route-guard.ts';
 import { withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import { readIngressState } from '../ingress/state.ts';
 import type { ServicesAccess } from '../service/access.ts';
@@ -16,14 +21,19 @@ const PERIODS = 3;
 /** False unless every route shows that it works. */
 export async function haveRoutesRecovered(access: ServicesAccess, input: RouteWatch): Promise<boolean> {
   const { routes, baseline } = input;
-  const [clients, signal] = [new ClientCounts(access.discovery, input.countAs, routes), Context.current().cancellationSignal];
+  const [clients, signal] = [
+    new ClientCounts(access.discovery, input.countAs, routes),
+    Context.current().cancellationSignal,
+  ];
   await clients.ask();
   for (let period = 0; period < PERIODS; period++) {
     const first = await clients.read();
     await sleep(PERIOD_MS, undefined, { signal });
     const last = await clients.read();
     const looksWorse = (group: string): boolean =>
-      new ClientsComparison(baseline, group, thresholdOf(routes, group)).looksWorse(countBetween(first, last, group));
+      new ClientsComparison(baseline, group, thresholdOf(routes, group)).looksWorse(
+        countBetween(first, last, group),
+      );
     if (routes.map(groupOf).some(looksWorse)) continue;
     const unproven = routes.filter((route) => countBetween(first, last, groupOf(route)).requests === 0);
     if (await allAnswer(access, { ...input, routes: unproven })) return true;
@@ -37,7 +47,8 @@ async function allAnswer(access: ServicesAccess, { routes, baseline }: RouteWatc
   let answered = 0;
   await forSomeRoutes(routes, async (route) => {
     const before = baseline.answers[route.name];
-    if (hasAnswered(before) && (await requests.round(route, 'first', before.slowestMs)).failed === 0) answered += 1;
+    if (hasAnswered(before) && (await requests.round(route, 'first', before.slowestMs)).failed === 0)
+      answered += 1;
   });
   return answered === routes.length;
 }

@@ -174,7 +174,10 @@ inOwnNetwork('the route guard', { file: import.meta.filename, count: 18 }, () =>
 
     test("a database's restart does not excuse the failures of a trial that follows it", async (t) => {
       const version = (tag, other) => [
-        ...site('portal', tag).with(0, deployment('portal', { tag, container: PROBED, spec: { replicas: 1 } })),
+        ...site('portal', tag).with(
+          0,
+          deployment('portal', { tag, container: PROBED, spec: { replicas: 1 } }),
+        ),
         workload('StatefulSet', 'portal-db', { tag: other, container: PROBED }),
         service('portal-db'),
       ];

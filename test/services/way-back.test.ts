@@ -6,7 +6,7 @@ import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { sample } from '../sampling.ts';
 import { eventually, until, untilValue } from '../waiting.ts';
-import { control } from '../workflows/toy-runtime.ts';
+import { control, waitForQuestion } from '../workflows/toy-runtime.ts';
 import { TestApplication } from './applications.ts';
 import { ServiceHarness } from './harness.ts';
 import { untilSoaking } from './hollow-service.ts';
@@ -340,6 +340,32 @@ suite("a failed release's pods", { concurrency: 4 }, () => {
     await assert.rejects(handle.result());
     assert.deepEqual(await app.serving(), ['1', '1']);
   });
+
+  const claims = {
+    volumeClaimTemplates: [{ metadata: { name: 'data' }, spec: claim('data', 'ReadWriteOnce').spec }],
+  };
+  for (const [onFailure, options] of [
+    ['ask', { spec: claims }],
+    ['keep', {}],
+  ])
+    test(`keep the new version with --on-failure ${onFailure}${options.spec ? ', if they hold data' : ''}`, async () => {
+      const app = new TestApplication(lab, `waits-${onFailure}`);
+      const version = (tag) => [
+        workload('StatefulSet', 'db', { tag, spec: { ...options.spec, replicas: 0 } }),
+        object('ConfigMap', 'read', { data: { tag } }),
+        deployment(app.namespace, { tag: tag === '1' ? tag : 'crash-loop' }),
+      ];
+      await app.apply(version('1'));
+      const handle = await app.start(version('2'), { onFailure });
+      if (onFailure === 'ask')
+        await control({ handle }, 'decide', {
+          question: (await waitForQuestion({ handle })).id,
+          choice: 'keep',
+        });
+      await assert.rejects(handle.result());
+      assert.equal((await app.get('statefulset', 'db')).spec.template.spec.containers[0].image, 'web:2');
+      assert.equal((await app.get('configmap', 'read')).data.tag, '2');
+    });
 
   test('are named if a rollback leaves them to their owner', async () => {
     const app = new TestApplication(lab, 'manual');

@@ -44,7 +44,11 @@ export class RouteGuard {
   haveRecovered(): Promise<boolean> {
     return this.#operation.waitOrThrow['routes.recovered'](
       this.watch,
-      serviceWaitOptions(this.#target, `the routes of ${this.#target.service} to be checked`, RECOVERY_CHECK_MS),
+      serviceWaitOptions(
+        this.#target,
+        `the routes of ${this.#target.service} to be checked`,
+        RECOVERY_CHECK_MS,
+      ),
     );
   }
 

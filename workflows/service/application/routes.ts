@@ -87,7 +87,11 @@ export class ReleaseRoutes {
    */
   async endOutagesBefore(trials: readonly RolledDeployment[]): Promise<void> {
     const ofTrials = this.#outages.filter(({ label }) => trials.some((one) => labelOf(one) === label));
-    if (trials.length > 0 && ofTrials.length < this.#outages.length && (await this.#guard?.requests.haveRecovered()))
+    if (
+      trials.length > 0 &&
+      ofTrials.length < this.#outages.length &&
+      (await this.#guard?.requests.haveRecovered())
+    )
       this.#outages = ofTrials;
   }
 

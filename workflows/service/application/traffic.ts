@@ -125,7 +125,14 @@ export class ReleaseTraffic {
       .filter(({ change }) => startsNewPods(change))
       .map((one) => ({ ...deploymentNameOf(one), hash: one.change.hash }));
     const step = `return traffic to the old pods of ${application}`;
-    const input = { application, operation: operation.id, sequence: this.#sequence, versions, stopsTrials };
+    const input = {
+      application,
+      operation: operation.id,
+      sequence: this.#sequence,
+      versions,
+      stopsTrials,
+      onFailure: operation.onFailure,
+    };
     return returnTraffic(operation, this.#plan, step, (limits) =>
       operation.mutateNonCancellable['application.goBack'](input, step, limits),
     );
