@@ -15,6 +15,7 @@ import { etcdUpkeepQueries } from './etcd/upkeep-queries.ts';
 import { secretMutations } from './etcd/secret-mutations.ts';
 import { clusterKeyMutations, clusterKeyQueries } from './pki/cluster-mutations.ts';
 import { routerMutations } from './service/router-mutations.ts';
+import { routeMutations } from './routes/route-mutations.ts';
 import { serviceMutations } from './service/service-mutations.ts';
 import { etcdAccessLookup } from './cloud/etcd/client.ts';
 import type { ZoneLockCheckFactory } from './cloud/fences.ts';
@@ -148,9 +149,10 @@ export const createZoneMutations = ({
   ...probePodMutations(kubernetes),
   ...restartMutations(kubernetes),
   ...restoreMutations(etcd),
+  ...routeMutations({ kubernetes, discovery, router }),
   ...routerMutations(discovery),
   ...secretMutations(kubernetes, etcd),
-  ...serviceMutations({ kubernetes, discovery, router }),
+  ...serviceMutations({ kubernetes, discovery }),
   ...serviceObjectsMutations({ kubernetes, readDelivered }),
   ...taintMutations(kubernetes),
   ...storedResourceMutations(kubernetes, backups.s3, resourceSecrets),
@@ -165,6 +167,7 @@ export function createZoneQueries({
   readDelivered,
   ingress,
   resolveName,
+  router,
 }: Omit<ZoneConnectionSettings, 'backups'> & MetricGateAccess) {
   const healthChecks = {
     ...discoveryQueries(discovery, ingress !== undefined),
@@ -174,7 +177,7 @@ export function createZoneQueries({
   };
   return {
     ...healthChecks,
-    ...applicationQueries({ kubernetes, discovery, readDelivered, ingress, resolveName }),
+    ...applicationQueries({ kubernetes, discovery, readDelivered, ingress, resolveName, router }),
     ...clusterKeyQueries(kubernetes),
     ...clusterResourceQueries(kubernetes),
     ...demandQueries(kubernetes),

@@ -8,7 +8,6 @@ import { openPortOnWorkerNodes } from '../cloud/kubernetes/worker-ports.ts';
 import { finalizeDisruptionBudget, deleteDisruptionBudget } from './disruption-budget-handler.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { lastHeartbeatDetails } from '../runtime/heartbeat.ts';
-import { routeMutations } from '../routes/route-mutations.ts';
 import type { ServicesAccess } from './access.ts';
 import { requireHealthyServiceInstances, type ServiceInstanceRange } from './instances.ts';
 import { deleteServiceEtcdUserAndKeys, writeOrDeleteServiceDefinition } from './definitions.ts';
@@ -44,7 +43,6 @@ export const serviceMutations = (access: ServicesAccess) => {
   const cluster = () => connectKubernetesClients(access.kubernetes, Context.current().cancellationSignal);
   return {
     ...trafficMutations(access),
-    ...routeMutations(access),
 
     /** Scales a generation up, never down, so retries are safe. Waits until the new instances are healthy. */
     'service.grow': asActivity(

@@ -6,6 +6,7 @@ import { createZoneLockCheckCache } from '../../activities/cloud/fences.ts';
 import { causeWatchActivities } from '../../workers/cause-watch.ts';
 import { guardMutationsWithZoneLock, asReadOnlyActivities } from '../../activities/runtime/wrappers.ts';
 import { createActivitiesForResourceKinds } from '../../activities/runtime/handler-activities.ts';
+import { routeMutations } from '../../activities/routes/route-mutations.ts';
 import { serviceMutations } from '../../activities/service/service-mutations.ts';
 import { serviceQueries } from '../../activities/service/service-queries.ts';
 import { createServiceHandlers } from '../../activities/zone.ts';
@@ -278,7 +279,12 @@ const zoneActivities = (access: ServicesAccess) => {
   return {
     ...createActivitiesForResourceKinds(createServiceHandlers(access, settings), settings),
     ...guardMutationsWithZoneLock(
-      { ...serviceMutations(access), ...serviceObjectsMutations(access), ...applicationMutations(access) },
+      {
+        ...serviceMutations(access),
+        ...routeMutations(access),
+        ...serviceObjectsMutations(access),
+        ...applicationMutations(access),
+      },
       settings.permits,
     ),
     ...asReadOnlyActivities({

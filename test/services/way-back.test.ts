@@ -346,8 +346,8 @@ suite("a failed release's pods", { concurrency: 4 }, () => {
   };
   for (const [onFailure, options] of [
     ['ask', { spec: claims }],
-    ['keep', {}],
-  ])
+    ['keep', { spec: undefined }],
+  ] as const)
     test(`keep the new version with --on-failure ${onFailure}${options.spec ? ', if they hold data' : ''}`, async () => {
       const app = new TestApplication(lab, `waits-${onFailure}`);
       const version = (tag) => [

@@ -38,6 +38,7 @@ import type { RolloutChecks } from './checks.ts';
 import type { Workload } from './workload.ts';
 
 type Input = InputOf<'RollingServiceUpdate'>;
+type CheckedWorkload = Workload & { readonly checks: RolloutChecks };
 
 export const rollingServiceUpdate = (raw: unknown): Promise<RollResult> =>
   runOperation(operations.RollingServiceUpdate, raw, {
@@ -73,12 +74,8 @@ async function changeService(
 }
 
 /** The new pods and their requests are watched during every step. */
-async function rollOut(workload: Workload & { readonly checks: RolloutChecks }): Promise<CheckResult[]> {
+async function rollOut(workload: CheckedWorkload): Promise<CheckResult[]> {
   const { checks } = workload;
-  const results = (): CheckResult[] => {
-    workload.recordResults();
-    return checks.requireResults();
-  };
   await workload.run(async () => {
     await workload.startPods((canary) => checks.tryCanary(canary));
     await workload.shiftTraffic();
@@ -89,10 +86,15 @@ async function rollOut(workload: Workload & { readonly checks: RolloutChecks }):
       await checks.waitIfPaused();
     });
     await workload.handOver?.();
-    return results();
+    return resultsOf(workload);
   });
   // The routes may have been judged once more.
-  return results();
+  return resultsOf(workload);
+}
+
+function resultsOf(workload: CheckedWorkload): CheckResult[] {
+  workload.recordResults();
+  return workload.checks.requireResults();
 }
 
 /** Replaces the instances of a service. Traffic moves only to registered instances, and no instance stops while a router can reach it. */
