@@ -56,7 +56,7 @@ export async function runHookStep(
   if (!waits) {
     for (const one of positions.flatMap((position) => objects[position] ?? []))
       if (one.content.kind === 'Secret')
-        await savePreviousSecret(cluster, one, await cluster.read(bundledRef(one)), bundle);
+        await savePreviousSecret(cluster, one, await cluster.read(bundledRef(one)), { ...release, bundle });
     await installObjects(cluster.api, action, at(positions));
     return at(awaited).map(({ label }) => label);
   }

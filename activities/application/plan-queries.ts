@@ -346,10 +346,11 @@ class Comparison {
   }
 
   #noteOverwrittenKeys(one: BundledObject, live: LiveObject): void {
-    const keys = overwrittenKeys(one, live, this.#bundle);
+    const manifests = { bundle: this.#bundle, isRollback: this.#request.isRollback };
+    const keys = overwrittenKeys(one, live, manifests);
     if (keys.length === 0) return;
     this.#overwritesSecrets = true;
-    this.#notes.push(noteOnOverwrittenKeys(this.#cluster, one, keys, this.#bundle));
+    this.#notes.push(noteOnOverwrittenKeys(this.#cluster, one, keys, manifests));
   }
 
   async #noteOtherOwners(ref: Parameters<typeof objectKey>[0], { metadata }: LiveObject): Promise<void> {

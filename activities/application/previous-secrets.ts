@@ -19,11 +19,19 @@ function hasChartLabels({ content }: BundledObject): boolean {
   );
 }
 
-/** The keys whose values must be saved. Other values come from the user's files, or are in the chart's previous revision. */
+export interface Manifests {
+  readonly bundle: readonly BundledObject[];
+  readonly isRollback: boolean;
+}
+
+/**
+ * The keys whose values must be saved. Other values come from the user's files, or are in the chart's previous revision.
+ * A rollback can lead to an earlier installation, whose generated values do not fit today's data.
+ */
 export function overwrittenKeys(
   one: BundledObject,
   live: LiveObject | undefined,
-  bundle: readonly BundledObject[],
+  { bundle, isRollback }: Manifests,
 ): string[] {
   const { content } = one;
   if (!live || !isKubernetesSecret(content) || isReleaseSecret(content)) return [];
@@ -34,16 +42,17 @@ export function overwrittenKeys(
   );
   const isPiped = !holdsChart(bundle) && bundle.some(hasChartLabels);
   const replacesChart = isTakenOver && (holdsChart(bundle) || formerInstaller(content, live) === 'Helm');
-  return isPiped || replacesChart || installsChart(bundle) ? keys : [];
+  const rollsChartBack = isRollback && holdsChart(bundle);
+  return isPiped || replacesChart || rollsChartBack || installsChart(bundle) ? keys : [];
 }
 
 export async function savePreviousSecret(
   cluster: ApplicationCluster,
   one: BundledObject,
   live: LiveObject | undefined,
-  bundle: readonly BundledObject[],
+  manifests: Manifests,
 ): Promise<void> {
-  if (!live || overwrittenKeys(one, live, bundle).length === 0) return;
+  if (!live || overwrittenKeys(one, live, manifests).length === 0) return;
   const { name, uid, resourceVersion } = live.metadata;
   const metadata = {
     name: `previous-${name.slice(0, 200)}-${sha256Hex(`${uid} ${resourceVersion}`).slice(0, 10)}`,
@@ -59,12 +68,18 @@ export function noteOnOverwrittenKeys(
   { application }: ApplicationCluster,
   one: BundledObject,
   keys: readonly string[],
-  bundle: readonly BundledObject[],
+  { bundle, isRollback }: Manifests,
 ): string {
+  const what = `${keys.join(', ')} in ${objectLabel(bundledRef(one))}`;
+  const copies = `"kubectl get secrets --namespace ${RECORDS_NAMESPACE} --selector ${PREVIOUS_LABEL}=${application}"`;
+  if (isRollback)
+    return printable(
+      `the rollback puts back earlier values for ${what}. Pods will be locked out of data that needs the present ones, which stay in ${copies}`,
+    );
   const remedy = holdsChart(bundle)
     ? 'give the chart the old values'
     : 'give "service apply" the chart itself, which can then look up the old values';
   return printable(
-    `the chart has new values for ${keys.join(', ')} in ${objectLabel(bundledRef(one))}. If it generates them, pods will be locked out of data that needs the old ones: ${remedy}. The old values stay in "kubectl get secrets --namespace ${RECORDS_NAMESPACE} --selector ${PREVIOUS_LABEL}=${application}"`,
+    `the chart has new values for ${what}. If it generates them, pods will be locked out of data that needs the old ones: ${remedy}. The old values stay in ${copies}`,
   );
 }

@@ -1,4 +1,5 @@
 /** Waits until the routers serve an application's Ingresses as the cluster has them, and checks that they lead to pods. */
+import { Context } from '@temporalio/activity';
 import pMap from 'p-map';
 import type { PlannedRoute } from '../../domain/applications/release.ts';
 import { type ApplicationAccess, CONCURRENT_REQUESTS, ApplicationCluster } from './cluster.ts';
@@ -15,6 +16,7 @@ import type { IngressTable } from '../../domain/discovery/ingress-table.ts';
 import type { AnnouncedOutage } from '../../domain/services/health/route-guard.ts';
 import { brokenRoute } from '../routes/route-watch.ts';
 import { arePodsStarting } from '../routes/starting-pods.ts';
+import { forSomeRoutes, SyntheticRequests } from '../routes/synthetic-requests.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 
 const DELAY_MS = 250;
@@ -30,6 +32,8 @@ export interface RoutesCheck {
   readonly changesPolicies: boolean;
   /** Workflows send it since 0.7.0. */
   readonly outages?: readonly AnnouncedOutage[] | undefined;
+  /** Whether a route that did not work before gets a synthetic request, since the route guard does not judge it. */
+  readonly triesNewRoutes?: boolean;
 }
 
 /** Passed from one attempt to the next in the heartbeat details. */
@@ -46,7 +50,7 @@ interface Progress {
  */
 export function checkRoutes(
   access: ApplicationAccess,
-  { routes, isLast, changesPolicies, outages = [] }: RoutesCheck,
+  { routes, isLast, changesPolicies, outages = [], triesNewRoutes }: RoutesCheck,
 ): Promise<string | undefined> {
   const progress = (lastHeartbeatDetails() as Progress | undefined) ?? {};
   return pollCheck(access, async () => {
@@ -61,7 +65,10 @@ export function checkRoutes(
     const failures = (
       await pMap(checked, (one) => failureOf(state, one, isLast), CONCURRENT_REQUESTS)
     ).flat();
-    const worst = failures.find(({ mustWork }) => mustWork) ?? failures[0];
+    const worst =
+      failures.find(({ mustWork }) => mustWork) ??
+      failures[0] ??
+      (triesNewRoutes ? await failingNewRoute(access, state, routes) : undefined);
     if (worst === undefined) return undefined;
     if (worst.mustWork && (await arePodsStarting(access, outages))) progress.failingSince = temporalNow();
     progress.failingSince ??= temporalNow();
@@ -72,11 +79,35 @@ export function checkRoutes(
   });
 }
 
+interface Failure {
+  readonly mustWork: boolean;
+  readonly text: string;
+}
+
+/** A new application can answer 503 until a user has set it up, so such a route does not fail the release. */
+async function failingNewRoute(
+  access: ApplicationAccess,
+  state: IngressState,
+  routes: readonly PlannedRoute[],
+): Promise<Failure | undefined> {
+  const requests = new SyntheticRequests(access, state, Context.current().cancellationSignal);
+  const stored = routesByKey(state.table);
+  let found: Failure | undefined;
+  await forSomeRoutes(routes, async ({ ingress, key, mustWork, getsNoSyntheticRequests }) => {
+    const route = stored.get(key);
+    if (found || mustWork || getsNoSyntheticRequests || route === undefined) return;
+    const { failure } = await requests.round({ to: { key } }, 'single');
+    if (failure)
+      found = { mustWork, text: `${routeText(route)} of Ingress ${ingress} does not answer: ${failure}` };
+  });
+  return found;
+}
+
 async function failureOf(
   state: IngressState,
   { ingress, key, mustWork }: PlannedRoute,
   isLast: boolean,
-): Promise<{ readonly mustWork: boolean; readonly text: string }[]> {
+): Promise<Failure[]> {
   const entry = state.table.ingresses.get(ingress);
   // An Ingress that the release deletes keeps its routes until the commit.
   const route = routesByKey(state.table).get(key);

@@ -272,7 +272,8 @@ export class RoutesPlan {
       );
       const isScaledToZero = counts.length > 0 && counts.every((count) => count === 0);
       const isAffected = this.#isOwnBackend(route) || before?.backend !== route.backend;
-      return isAffected && !isScaledToZero ? { planned: { ingress, key, mustWork } } : {};
+      const off = this.#withoutRequests.has(ingress) && { getsNoSyntheticRequests: true };
+      return isAffected && !isScaledToZero ? { planned: { ingress, key, mustWork, ...off } } : {};
     });
   }
 

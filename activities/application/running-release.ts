@@ -228,7 +228,7 @@ export class RunningRelease {
       await installObjects(this.cluster.api, 'delete', [asInstalled(one)]);
       return applyObject(this.cluster, one, undefined);
     }
-    await savePreviousSecret(this.cluster, one, live, this.bundle);
+    await savePreviousSecret(this.cluster, one, live, { ...this.release, bundle: this.bundle });
     // An undo never reruns a Job or deletes data. `deleteUnusedCopies` removes the copies.
     const isUndone = live
       ? change.action === 'update'

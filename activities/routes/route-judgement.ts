@@ -189,7 +189,7 @@ class Judge {
       const state = await withDiscoveryEtcd(this.#access.discovery, readIngressState);
       const requests = new SyntheticRequests(this.#access, state, Context.current().cancellationSignal);
       const judgeRound = async (route: GuardedRoute): Promise<void> => {
-        const size = progress.rounds[route.name] ? 'afterFailure' : 'first';
+        const size = progress.rounds[route.name] ? 'single' : 'first';
         const round = await requests.round(route, size, baseline.answers[route.name]?.slowestMs);
         await this.#judgeRound(route, round, clients[groupOf(route)] ?? NO_REQUESTS);
       };

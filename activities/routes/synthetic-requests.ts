@@ -19,7 +19,7 @@ import type { IngressState } from '../ingress/state.ts';
 import type { ServicesAccess } from '../service/access.ts';
 
 /** The least and the most requests of a round. It ends early at a failure. */
-export const ROUND_SIZES = { baseline: [3, 10], first: [1, 10], afterFailure: [1, 1] } as const;
+export const ROUND_SIZES = { baseline: [3, 10], first: [1, 10], single: [1, 1] } as const;
 /** A round of a slow route has fewer requests. */
 const ROUND_MS = 1_000;
 const TIMEOUT_MS = 5_000;
@@ -41,7 +41,7 @@ interface Target {
 }
 
 function targetOf(
-  { to }: GuardedRoute,
+  { to }: Pick<GuardedRoute, 'to'>,
   { table, definitions, endpointsOf, instancesOf }: IngressState,
 ): Target | undefined {
   if ('service' in to) {
@@ -99,7 +99,11 @@ export class SyntheticRequests {
    * @param usualMs how long the route took before the release
    * @throws {NotYet} if this border's router is not running, which says nothing about the route
    */
-  async round(route: GuardedRoute, size: keyof typeof ROUND_SIZES, usualMs = 0): Promise<Answers> {
+  async round(
+    route: Pick<GuardedRoute, 'to'>,
+    size: keyof typeof ROUND_SIZES,
+    usualMs = 0,
+  ): Promise<Answers> {
     const [target, end] = [targetOf(route, this.#state), performance.now() + ROUND_MS];
     let answers: Answers = { requests: 0, failed: 0, slowestMs: 0 };
     const [least, most] = ROUND_SIZES[size];

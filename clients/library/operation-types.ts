@@ -177,6 +177,8 @@ export interface OperationInputs {
     readonly prune?: boolean | undefined;
     /** Stop and remove this service, instead of applying a services file. */
     readonly remove?: string | undefined;
+    /** With `remove`: also remove the other services of its application. */
+    readonly all?: boolean | undefined;
     /** The service instances to start at a time, e.g. `5` or `"25%"`. */
     readonly batch?: number | string | undefined;
     /** How long new instances must stay healthy before the old ones are deleted. */

@@ -118,6 +118,7 @@ export interface PlannedRoute {
   readonly key: string;
   /** True if the route works now, or takes the place of a route that does. */
   readonly mustWork: boolean;
+  readonly getsNoSyntheticRequests?: boolean;
 }
 
 export interface HookPhase {

@@ -39,6 +39,7 @@ export const servicesOperations = {
       only: z.array(z.string().min(1)).min(1).optional().describe('Change only these services.'),
       prune: short.flag('Also remove services that are not in the services file.'),
       remove: short.text('Stop and remove this service, instead of applying a services file.').optional(),
+      all: short.flag('With `remove`: also remove the other services of its application.'),
       ...short.rolloutSettings,
       queue: short.flag('If another operation is changing these services, start after it ends.'),
     }),

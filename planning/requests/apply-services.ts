@@ -61,6 +61,7 @@ export async function prepare(
   const { zone, only, prune, remove, namespace, application } = input;
   const flags = { ...rollFlagsOf(input, what), ...defined({ queue: input.queue }) };
   if (remove === undefined) {
+    if (input.all) throw invalidKey(what, 'all', input.all, 'no value without "remove"');
     const file = requireDocument(input, 'services', what);
     return prepareApplyServices(sources, file, {
       ...flags,
@@ -72,7 +73,7 @@ export async function prepare(
     refuseTogether(input, ['remove', other], what);
   refuseChartOptions(input, '"remove"');
   if (zone === undefined) throw invalidKey(what, 'zone', zone, 'the zone to remove the service from');
-  return prepareServiceRemoval(sources, zone, remove, flags);
+  return prepareServiceRemoval(sources, zone, remove, { ...flags, all: input.all });
 }
 
 /**
@@ -145,14 +146,22 @@ async function prepareServiceRemoval(
   sources: RequestDependencies,
   name: string,
   service: string,
-  flags: RollFlags,
+  { all, ...flags }: RollFlags & { readonly all?: boolean | undefined },
 ): Promise<OperationRequest<'ApplyServices'>> {
   const zoneState = await readZoneState(sources.context, name, 'ApplyServices');
-  const only = servicesNamed(zoneState, service);
-  requireService(zoneState.recorded, only[0], zoneState.zone);
-  const { zone, domain } = zoneState;
-  const naming = { id: `remove-${zone}-${service}`, question: `Remove ${service} from ${domain}?` };
-  return requestApply(sources, zoneState, {}, { ...flags, prune: true, only: [...only] }, naming);
+  const { zone, domain, recorded } = zoneState;
+  const named = servicesNamed(zoneState, service);
+  requireService(recorded, named[0], zone);
+  const application = applicationOf(recorded[named[0]]?.spec);
+  const others = Object.keys(recorded).filter(
+    (one) => application && applicationOf(recorded[one]?.spec) === application && !named.includes(one),
+  );
+  const only = all ? [...named, ...others] : [...named];
+  const naming = { id: `remove-${zone}-${service}`, question: `Remove ${only.join(', ')} from ${domain}?` };
+  const request = await requestApply(sources, zoneState, {}, { ...flags, prune: true, only }, naming);
+  if (all || others.length === 0) return request;
+  const note = `application "${application}" keeps ${others.join(', ')}; add --all to remove the whole application`;
+  return { ...request, plan: `${request.plan}\n${note}` };
 }
 
 async function requestApply(

@@ -78,4 +78,7 @@ test('a plan and a result say if no request is checked', () => {
       'checks of web7: error guard passed on 7 requests',
     ],
   );
+  assert.deepEqual(checkResultLines([{ service: 'web', check: 'routes', requests: 25, failed: 25 }]), [
+    'checks of web: routes found no decline, but 25 of 25 requests failed',
+  ]);
 });

@@ -229,8 +229,10 @@ inOwnNetwork('the route guard', { file: import.meta.filename, count: 18 }, () =>
       await app.fails(version('errors'), /failed/, { more, ...SOAK });
     });
 
-    test('a release can repair a route that is broken', async () => {
-      const app = await installed('repaired', site('repaired', 'errors'));
+    test('an installation names a route that fails, and a release can repair it', async () => {
+      const app = new TestApplication(lab, 'repaired');
+      const { note } = routesOf(await app.apply(site('repaired', 'errors')));
+      assert.match(note, /repaired.test\/ of Ingress .* does not answer: HTTP 500/);
       await cluster.until('repaired.test', 500);
       await app.apply(site('repaired', '2'), SOAK);
       await eventually(async () => assert.equal(await answer('repaired'), 'web:2'));

@@ -255,6 +255,31 @@ spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } 
   assert.deepEqual(await keys(), first);
 });
 
+test('a rollback to a removed installation names and saves the values that it overwrites', async () => {
+  const chart = writeChart('twice', { 'templates/all.yaml': GENERATED + deployment() });
+  await apply(chart, '--namespace twice');
+  await apply(chart, '--namespace twice --set tag=2');
+  await team.good('bob', 'service rm zone03 twice --yes');
+  await apply(chart, '--namespace twice --set tag=3');
+  const key = await keyIn('twice');
+  const { stdout, stderr } = await team.run('bob', 'service rollback zone03 twice --yes');
+  assert.notEqual(await keyIn('twice'), key);
+  const [, search] = /puts back earlier values for key in .*"kubectl (get secrets [^"]+)"/.exec(
+    stderr + stdout,
+  );
+  assert.equal(await kubectl(`${search} -o=jsonpath={..data.key}`), btoa(key));
+});
+
+test('service rm --all removes a chart with several Deployments', async () => {
+  const second = deployment().replace('{{ .Release.Name }}', 'cache').replaceAll('app: web', 'app: cache');
+  const chart = writeChart('forge', { 'templates/all.yaml': `${GENERATED}${deployment()}---\n${second}` });
+  await apply(chart, '-n forge');
+  const { stdout, stderr } = await team.run('bob', 'service rm zone03 forge');
+  assert.match(stderr + stdout, /application "forge" keeps cache; add --all/);
+  await team.good('bob', 'service rm zone03 forge --all --yes');
+  assert.equal(await kubectl('get deployments -n forge -o=name'), '');
+});
+
 test('a release is one application, whatever it renames and whichever definitions it shares', async () => {
   const map = 'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: kinds }\ndata: { a: b }\n---\n';
   const kinds = writeChart('kinds', { 'templates/all.yaml': map + definition(1) });

@@ -135,7 +135,7 @@ suite('an unchanged chart behind an Ingress', { timeout: 2_400_000 }, () => {
     losingNoRequest(t, async () => {
       assert.match(
         (await release('2')).stdout,
-        /error guard passed on \d+ requests; soak passed; routes passed\n/,
+        /error guard passed on \d+ requests, 0 failed; soak passed; routes passed on \d+ requests, \d+ synthetic, 0 failed\n/,
       );
       await until(
         'the old pods to go',

@@ -30,7 +30,7 @@ const withRollOptions = (command: CliCommand): CliCommand =>
     );
 
 const NAMESPACE_OPTION = [
-  '--namespace <name>',
+  '-n, --namespace <name>',
   'namespace for Kubernetes objects that specify no namespace (default: default)',
 ] as const;
 
@@ -166,6 +166,7 @@ export function addServiceCommands(program: CliCommand): void {
   setStartOperationAction(
     'ApplyServices',
     serviceCommand('rm')
+      .option('--all', 'also remove the other services of its application')
       .option(...QUEUE_OPTION)
       .description('stop and remove a service; "service rollback" restores it')
       .example('service rm zone03 web'),

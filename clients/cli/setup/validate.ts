@@ -15,6 +15,7 @@ export function addValidateCommand(program: CliCommand): void {
       '<files...>',
       'zone, services, recipe, context, PKI catalog or Kubernetes manifest files, their folders, Helm charts, or -',
     )
+    .option('-n, --namespace <name>', "namespace of a chart's release (default: default)")
     .addOption(new Option('--kind <kind>', 'kind of all the files (default: detected)').choices(FILE_KINDS))
     .option('--prices <file>', 'price list for the cost of a zone (default: the built-in one)')
     .description('check files offline, and show the machines and cost of a zone')

@@ -32,6 +32,8 @@ function resultText({ check, skipped, requests, failed, synthetic, note }: Check
   if (skipped) return `${check} skipped (${skipped})`;
   const remark = note ? ` (${note})` : '';
   if (requests === 0) return `${check} had no requests to judge${remark}`;
+  if (requests && failed && 2 * failed >= requests)
+    return `${check} found no decline, but ${failed} of ${requests} requests failed${remark}`;
   const judged = requests === undefined ? '' : ` on ${requests} request${requests === 1 ? '' : 's'}`;
   const parts = [
     ...(synthetic ? [`${synthetic} synthetic`] : []),

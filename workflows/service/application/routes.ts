@@ -108,8 +108,9 @@ export class ReleaseRoutes {
   async untilServed(isLast: boolean): Promise<void> {
     const { routes = [], changes, guard } = this.#live;
     const changesPolicies = !isLast && changes.some(({ label }) => label.startsWith('NetworkPolicy '));
+    const triesNewRoutes = isLast && !this.#plan.hasNoSyntheticRequests && !this.#plan.options.rollback;
     this.#unserved = await this.#operation.waitOrThrow['application.routes'](
-      { routes, isLast, changesPolicies, outages: guard?.outages },
+      { routes, isLast, changesPolicies, triesNewRoutes, outages: guard?.outages },
       releaseWaitOptions(
         this.#plan,
         `the routers to serve the Ingresses of ${this.#plan.request.application}`,
