@@ -1,9 +1,15 @@
 /** Finds what the route guard needs to know about a release: its published services, and the outages that it can cause. */
 import pMap from 'p-map';
 import type { BundledObject } from '../../domain/applications/bundle.ts';
+import { whyObjectIsClaimed } from '../../domain/applications/deletion.ts';
 import { outageOf, type Replacement } from '../../domain/applications/outages.ts';
 import { mapAt, selects, valueAt } from '../../domain/applications/references.ts';
-import { startsNewPods, type LivePlan, type ReleaseRequest } from '../../domain/applications/release.ts';
+import {
+  startsNewPods,
+  type DeploymentName,
+  type LivePlan,
+  type ReleaseRequest,
+} from '../../domain/applications/release.ts';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import {
@@ -14,6 +20,7 @@ import {
 import { withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import { readIngressState } from '../ingress/state.ts';
 import { bundledRef, CONCURRENT_REQUESTS, type ApplicationCluster, type LiveObject } from './cluster.ts';
+import { deploymentRef } from './deployments.ts';
 import type { RoutesPlan } from './routes-plan.ts';
 
 type Changes = Pick<LivePlan, 'changes' | 'deletions' | 'deployments' | 'workloads'> & {
@@ -55,13 +62,30 @@ export async function planGuard(
       ? routesPlan?.passesRouteOn(one)
       : one.apiVersion === 'v1' && one.kind === 'Service' && !routesPlan?.usesService(one),
   );
+  const withdrawnServices = await removedButSelected(cluster, request, bundle);
   return {
     routes,
     ...(withdrawn.length > 0 && { withdrawn }),
+    ...(withdrawnServices.length > 0 && { withdrawnServices }),
     outages: replacements.flatMap((one) => outageOf(one, routesPlan?.leadsTo(one.content) === true) ?? []),
     ...(stopped && { stopped: stopped.label }),
     ...(changesNetwork && { changesNetwork }),
   };
+}
+
+async function removedButSelected(
+  cluster: ApplicationCluster,
+  { removed }: ReleaseRequest,
+  bundle: readonly BundledObject[],
+): Promise<string[]> {
+  const ifSelected = async (name: DeploymentName): Promise<string[]> => {
+    const beside = bundle.flatMap(({ namespace, content }) => (namespace === name.namespace ? content : []));
+    const stays = beside.some(({ kind, metadata }) => kind === 'Deployment' && metadata.name === name.name);
+    const live = stays ? undefined : await cluster.read(deploymentRef(name));
+    if (live === undefined || whyObjectIsClaimed(live)) return [];
+    return beside.some((one) => one.kind === 'Service' && selects(one, live)) ? [name.service] : [];
+  };
+  return (await pMap(removed, ifSelected, CONCURRENT_REQUESTS)).flat();
 }
 
 const readWorkloads = (cluster: ApplicationCluster, bundle: readonly BundledObject[]): Promise<Workload[]> =>

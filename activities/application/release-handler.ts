@@ -10,7 +10,7 @@ import { requireOutOfServices } from '../service/kubernetes-services.ts';
 import { ApplicationCluster, type ApplicationAccess, type ApplicationRecord } from './cluster.ts';
 import { replicaSetRef, type ReplicaSet } from './deployments.ts';
 import { deleteUnlessNeeded, deleteUnusedCopies } from './pruning.ts';
-import type { Snapshot } from './snapshot.ts';
+import { isRestoredFirst, type Snapshot } from './snapshot.ts';
 import { Snapshots } from './snapshots.ts';
 import { goBack, type Versioned, listNewPods } from './traffic.ts';
 import { lostNodes } from '../service/dead-machines.ts';
@@ -68,7 +68,7 @@ async function undoRelease(
   const [first] = await Promise.allSettled([
     goBack(cluster, snapshots, saved, { operation, versions, sequence: Number.MAX_SAFE_INTEGER }),
   ]);
-  await snapshots.restore(saved.filter(({ movesTraffic }) => !movesTraffic));
+  await snapshots.restore(saved.filter((one) => !isRestoredFirst(one)));
   if (first.status === 'rejected') throw first.reason;
   const isBack = ({ ref }: Snapshot): boolean =>
     !snapshots.stays.some(({ label, keepsVersion }) => keepsVersion && label === objectLabel(ref));

@@ -31,7 +31,7 @@ import { isTrial } from '../../domain/applications/deployment.ts';
 import { withoutWhatWaits } from './before-the-answer.ts';
 import { stopFailedTrial } from './failed-trial.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
-import { withdrawObjects } from './withdrawn-objects.ts';
+import { withdrawObjects, withdrawPods } from './withdrawn-objects.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { predictHandOver } from './trial.ts';
 import { replacePodsOfRelease } from './workloads.ts';
@@ -44,6 +44,12 @@ interface SizedRelease {
   readonly sizes: TrialSizes;
   /** The services whose trial must reach its size beside all old pods. */
   readonly canaries?: readonly string[];
+}
+
+interface Withdrawal {
+  readonly release: Release;
+  readonly objects?: readonly ObjectRef[];
+  readonly services?: readonly string[];
 }
 
 interface TrafficRollback {
@@ -144,8 +150,11 @@ export function applicationMutations(access: ApplicationAccess) {
 
     'application.withdraw': asActivity(
       'stop the use of what the release deletes',
-      ({ release, objects }: { readonly release: Release; readonly objects: readonly ObjectRef[] }) =>
-        inRelease(release, ({ cluster, snapshots }) => withdrawObjects(cluster, snapshots, objects)),
+      ({ release, objects = [], services = [] }: Withdrawal) =>
+        inRelease(release, async ({ cluster, snapshots }): Promise<void> => {
+          await withdrawObjects(cluster, snapshots, objects);
+          await pMap(services, (one) => withdrawPods(cluster, one, release.operation), CONCURRENT_REQUESTS);
+        }),
     ),
 
     /** After the commit: deletes what the application no longer needs, and the undo snapshots. */

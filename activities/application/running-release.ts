@@ -8,7 +8,8 @@ import {
   isJob,
   type BundledObject,
 } from '../../domain/applications/bundle.ts';
-import { selects } from '../../domain/applications/references.ts';
+import { holdsChart, staysWithVolume } from '../../domain/applications/charts.ts';
+import { mapAt, selects } from '../../domain/applications/references.ts';
 import {
   startsNewPods,
   type DeploymentChange,
@@ -17,7 +18,13 @@ import {
   type Release,
 } from '../../domain/applications/release.ts';
 import { installObjects } from '../cloud/kubernetes/installer.ts';
-import { ApplicationCluster, bundledRef, CONCURRENT_REQUESTS, type ApplicationAccess } from './cluster.ts';
+import {
+  ApplicationCluster,
+  bundledRef,
+  CONCURRENT_REQUESTS,
+  type ApplicationAccess,
+  type LiveObject,
+} from './cluster.ts';
 import {
   listReplicaSets,
   templateHashOf,
@@ -233,14 +240,25 @@ export class RunningRelease {
     const isUndone = live
       ? change.action === 'update'
       : one.role !== 'copy' && !outlastsUndo(one, this.bundle);
-    const movesTraffic =
-      steersTraffic(one.content) || ref.apiVersion === 'apps/v1' || isConfiguration(one.content);
-    if (isUndone && !isJob(ref)) await this.snapshots.save({ ref, before: live, movesTraffic });
+    if (isUndone && !isJob(ref))
+      await this.snapshots.save({
+        ref,
+        before: live && this.#withKeysThatStay(one, live),
+        movesTraffic: steersTraffic(one.content) || ref.kind === 'Deployment',
+        affectsPods: ref.apiVersion === 'apps/v1' || isConfiguration(one.content),
+      });
     await applyObject(
       this.cluster,
       { ...one, content: withLiveFields(one.content, live, change.keeps) },
       live,
     );
+  }
+
+  /** An undo leaves the keys that a chart adds to a Secret, if it leaves a volume that may have been written with them. */
+  #withKeysThatStay(one: BundledObject, live: LiveObject): LiveObject {
+    if (!holdsChart(this.bundle) || !staysWithVolume(bundledRef(one), this.bundle.map(bundledRef)))
+      return live;
+    return { ...live, data: { ...mapAt(one.content, 'data'), ...mapAt(live, 'data') } };
   }
 
   async #startDeployment(deployment: ReleasedDeployment, trialSize: number): Promise<void> {

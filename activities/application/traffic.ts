@@ -19,7 +19,7 @@ import { outdatedRouters, registeredAddressMatchesPodIp } from '../service/routi
 import { advanceSplit, changeTrafficSplit, requireApplied } from '../service/traffic.ts';
 import { CONCURRENT_REQUESTS, type ApplicationCluster } from './cluster.ts';
 import { deploymentRef, replicaSetRef, type ReplicaSet } from './deployments.ts';
-import type { Snapshot } from './snapshot.ts';
+import { isRestoredFirst, type Snapshot } from './snapshot.ts';
 import type { Snapshots } from './snapshots.ts';
 import { isTrial, podsNeededFor, type Deployment } from '../../domain/applications/deployment.ts';
 import { steersTraffic } from '../../domain/applications/service-changes.ts';
@@ -236,7 +236,7 @@ export async function goBack(
     versions,
   }: { readonly operation: string; readonly sequence: number; readonly versions: readonly Versioned[] },
 ): Promise<void> {
-  const saved = wanted.filter(({ movesTraffic, before }) => movesTraffic && before);
+  const saved = wanted.filter((one) => isRestoredFirst(one) && one.before);
   const isRolledBack = async (version: Versioned): Promise<boolean> => {
     const set = await cluster.read(replicaSetRef(version, version.hash));
     const existed = saved.some(

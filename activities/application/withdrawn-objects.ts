@@ -1,9 +1,11 @@
 /**
  * A release deletes objects only at its commit, which no check follows. Before the last check, it therefore takes away a
- * Service's endpoints and an Ingress's paths. That shows whether the routes work without them, and an undo takes it back.
+ * Service's endpoints, an Ingress's paths and the requests of a Deployment's pods. That shows whether the routes work without them, and an undo takes it back.
  */
 import { mapAt, valueAt } from '../../domain/applications/references.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
+import { listInstancePods, setPodsDeregistered } from '../service/instance-pods.ts';
+import { requireOutOfServices } from '../service/kubernetes-services.ts';
 import type { ApplicationCluster, LiveObject } from './cluster.ts';
 import type { Snapshots } from './snapshots.ts';
 
@@ -22,6 +24,18 @@ export async function withdrawObjects(
     await snapshots.save({ ref, before: live, movesTraffic: true });
     await cluster.api.patch(ref, { spec });
   }
+}
+
+/** @throws {NotYet} until the pods are out of their Services */
+export async function withdrawPods(
+  { clients }: ApplicationCluster,
+  service: string,
+  operation: string,
+): Promise<void> {
+  const pods = (await listInstancePods(clients, service)).filter(({ isLeaving }) => !isLeaving);
+  const registered = pods.filter(({ isWithdrawn }) => !isWithdrawn);
+  await setPodsDeregistered(clients, registered, operation);
+  requireOutOfServices(pods);
 }
 
 function withdrawnSpecOf(live: LiveObject): object | undefined {

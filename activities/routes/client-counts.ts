@@ -72,6 +72,14 @@ export const silentRouters = (counts: RouterCounts): string[] =>
 export const hasLostCounts = (first: RouterCounts, last: RouterCounts): boolean =>
   Object.entries(first).some(([border, one]) => one !== undefined && one.began !== last[border]?.began);
 
+export const onlyGroup = (counts: RouterCounts, group: string): RouterCounts =>
+  Object.fromEntries(
+    Object.entries(counts).map(([border, one]) => [
+      border,
+      one && { ...one, groups: one.groups[group] ? { [group]: one.groups[group] } : {} },
+    ]),
+  );
+
 export const countBefore = (counts: RouterCounts, group: string, period: 'earlier' | 'lately'): RouteCount =>
   sumRouteCounts(Object.values(counts).flatMap((one) => one?.groups[group]?.[period] ?? []));
 

@@ -11,7 +11,7 @@ import type { ServicesAccess } from '../service/access.ts';
 import { pollCheck } from '../service/watch-changes.ts';
 import { ClientCounts, countBefore, ROUTER_REPLY_MS, silentRouters } from './client-counts.ts';
 import { judgeRoutes, type RouteJudgement } from './route-judgement.ts';
-import { haveRoutesRecovered } from './route-recovery.ts';
+import { haveRoutesRecovered, type RouteRecovery } from './route-recovery.ts';
 import { watchRoutes, type RouteWatch } from './route-watch.ts';
 import { forSomeRoutes, SyntheticRequests } from './synthetic-requests.ts';
 
@@ -25,7 +25,7 @@ export const routeMutations = (access: ServicesAccess) => ({
   'routes.judge': asActivity('judge the requests of the routes', (input: RouteJudgement) =>
     judgeRoutes(access, input),
   ),
-  'routes.recovered': asActivity('check whether the routes answer again', (input: RouteWatch) =>
+  'routes.recovered': asActivity('check whether the routes answer again', (input: RouteRecovery) =>
     haveRoutesRecovered(access, input),
   ),
   'routes.watch': asActivity('watch the requests of the routes', (input: RouteWatch) =>

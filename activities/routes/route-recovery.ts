@@ -6,35 +6,50 @@ import {
   groupOf,
   hasAnswered,
   thresholdOf,
+  type AnnouncedOutage,
 } from '../../domain/services/health/route-guard.ts';
 import { withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import { readIngressState } from '../ingress/state.ts';
 import type { ServicesAccess } from '../service/access.ts';
 import { ClientCounts, countBetween } from './client-counts.ts';
 import type { RouteWatch } from './route-watch.ts';
+import { arePodsStarting } from './starting-pods.ts';
 import { forSomeRoutes, SyntheticRequests } from './synthetic-requests.ts';
 
 const PERIOD_MS = 2_000;
 /** Pods that depend on a restarted workload get this many periods. They may never recover, if the release has made them outdated. */
 const PERIODS = 3;
+/** A route that had clients needs this many of their requests, because a start page may not need the workload. */
+const MIN_REQUESTS = 5;
+
+export interface RouteRecovery extends RouteWatch {
+  readonly outages: readonly AnnouncedOutage[];
+}
 
 /** False unless every route shows that it works. */
-export async function haveRoutesRecovered(access: ServicesAccess, input: RouteWatch): Promise<boolean> {
-  const { routes, baseline } = input;
+export async function haveRoutesRecovered(access: ServicesAccess, input: RouteRecovery): Promise<boolean> {
+  const { routes, baseline, outages } = input;
   const [clients, signal] = [
     new ClientCounts(access.discovery, input.countAs, routes),
     Context.current().cancellationSignal,
   ];
   await clients.ask();
+  let first = await clients.read();
   for (let period = 0; period < PERIODS; period++) {
-    const first = await clients.read();
     await sleep(PERIOD_MS, undefined, { signal });
     const last = await clients.read();
     const looksWorse = (group: string): boolean =>
       new ClientsComparison(baseline, group, thresholdOf(routes, group)).looksWorse(
         countBetween(first, last, group),
       );
-    if (routes.map(groupOf).some(looksWorse)) continue;
+    if (routes.map(groupOf).some(looksWorse) || (await arePodsStarting(access, outages))) {
+      first = last;
+      continue;
+    }
+    const hasTooFew = (group: string): boolean =>
+      Boolean(baseline.clients[group]?.earlier.requests || baseline.clients[group]?.lately.requests) &&
+      countBetween(first, last, group).requests < MIN_REQUESTS;
+    if (routes.map(groupOf).some(hasTooFew)) continue;
     const unproven = routes.filter((route) => countBetween(first, last, groupOf(route)).requests === 0);
     if (await allAnswer(access, { ...input, routes: unproven })) return true;
   }

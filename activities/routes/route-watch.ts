@@ -13,7 +13,7 @@ import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import type { ServicesAccess } from '../service/access.ts';
 import { retryAtOnce } from '../service/soak.ts';
 import { pollCheck } from '../service/watch-changes.ts';
-import { ClientCounts, countBetween, type RouterCounts } from './client-counts.ts';
+import { ClientCounts, countBetween, onlyGroup, type RouterCounts } from './client-counts.ts';
 
 const DELAY_MS = 500;
 /** A pod that stops without a `preStop` hook fails requests for a moment. Over this time, that stays below the next limit. */
@@ -29,10 +29,16 @@ export interface RouteWatch {
   readonly baseline: Baseline;
 }
 
-/** Passed from one attempt to the next in the heartbeat details. */
 interface Period {
   readonly since: number;
   readonly start: RouterCounts;
+}
+
+/** Passed from one attempt to the next in the heartbeat details. */
+interface Progress {
+  readonly latest: Period;
+  /** By group, a period that has had failures and is not decided yet. */
+  readonly open: Readonly<Record<string, Period>>;
 }
 
 /** For example `shop.example.com/ and shop.example.com/api`. */
@@ -54,18 +60,20 @@ export async function watchRoutes(
   const clients = new ClientCounts(access.discovery, countAs, routes);
   await clients.ask();
   return pollCheck(access, async () => {
-    const [counts, period] = [await clients.read(), lastHeartbeatDetails() as Period | undefined];
-    const isOver = period !== undefined && temporalNow() - period.since >= PERIOD_MS;
-    let isOpen = false;
+    const [counts, progress] = [await clients.read(), lastHeartbeatDetails() as Progress | undefined];
+    const [latest, open] = [{ since: temporalNow(), start: counts }, {} as Record<string, Period>];
     for (const group of new Set(routes.map(groupOf))) {
+      const { since, start } = progress?.open[group] ?? progress?.latest ?? latest;
+      const isOver = temporalNow() - since >= PERIOD_MS;
       const threshold = Math.max(thresholdOf(routes, group), MIN_THRESHOLD);
       const comparison = new ClientsComparison(baseline, group, threshold);
-      const count = countBetween(period?.start ?? counts, counts, group);
+      const count = countBetween(start, counts, group);
       if (isOver && comparison.isClearlyWorse(count, false))
         throw brokenRoute(`${routesText(routes, group)} ${comparison.text(count)}`);
-      isOpen ||= count.failed > 0 && (!isOver || count.requests < MIN_REQUESTS);
+      if (count.failed > 0 && (!isOver || count.requests < MIN_REQUESTS))
+        open[group] = { since, start: onlyGroup(start, group) };
     }
-    if (!isOpen) sendHeartbeat({ since: temporalNow(), start: counts } satisfies Period);
+    sendHeartbeat({ latest, open } satisfies Progress);
     throw new NotYet('watching the requests of the routes', DELAY_MS);
   }).catch(retryAtOnce);
 }

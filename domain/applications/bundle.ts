@@ -61,7 +61,7 @@ export const hasFixedData = (object: KubernetesObject): boolean =>
 export const isFilledAtRunTime = (object: KubernetesObject): boolean =>
   isConfiguration(object) && !hasFixedData(object);
 
-export const isBuiltIn = ({ apiVersion }: KubernetesObject): boolean =>
+export const isBuiltIn = ({ apiVersion }: Pick<KubernetesObject, 'apiVersion'>): boolean =>
   /^(v1$|(apps|autoscaling|batch|policy|(admissionregistration|apiregistration|(gateway\.)?networking|rbac\.authorization|scheduling)\.k8s\.io)\/)/.test(
     apiVersion,
   );

@@ -2,6 +2,7 @@
 import { sha256Hex } from '../hash.ts';
 import type { KubernetesObject, ObjectRef } from '../zone/kubernetes/initial-resources.ts';
 import { decodeValue } from '../zone/kubernetes/kept-values.ts';
+import { isBuiltIn } from './bundle.ts';
 import { mapAt } from './references.ts';
 
 /** The arguments of Helm's `lookup`. An empty name asks for a list, and an empty namespace for all namespaces. */
@@ -82,14 +83,14 @@ export const namesReleaseSecret = (ref: Named): boolean =>
 
 /**
  * A volume can be useless without a password that the chart has generated, and the next rendering finds only what is in
- * the cluster. So a chart's Secrets stay wherever its volumes do.
+ * the cluster. So a chart's Secrets stay wherever its volumes do. An operator may keep volumes for a custom resource.
  *
  * @param left objects of the chart that an undo, a removal or a commit leaves in the cluster
  */
 export const staysWithVolume = (ref: Named, left: readonly Named[]): boolean =>
   isSecret(ref) &&
   !namesReleaseSecret(ref) &&
-  left.some(({ kind }) => ['PersistentVolumeClaim', 'StatefulSet'].includes(kind));
+  left.some((one) => !isBuiltIn(one) || ['PersistentVolumeClaim', 'StatefulSet'].includes(one.kind));
 
 /** Marks the objects of `crds/`, which Helm creates but never updates. */
 export const CREATE_ONLY_ANNOTATION = 'zonewright.dev/create-only';

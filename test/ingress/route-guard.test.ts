@@ -26,7 +26,7 @@ const site = (name, tag, route, kind = 'Deployment') => [
 ];
 const routesOf = ({ checks }) => checks.find(({ check }) => check === 'routes');
 
-inOwnNetwork('the route guard', { file: import.meta.filename, count: 18 }, () => {
+inOwnNetwork('the route guard', { file: import.meta.filename, count: 20 }, () => {
   let lab, cluster;
   before(async () => {
     lab = await ServiceHarness.open(await makeZone());
@@ -159,6 +159,24 @@ inOwnNetwork('the route guard', { file: import.meta.filename, count: 18 }, () =>
         const [next, settings] = [[kept, ...version('new', tag)], { prune: true, ...SOAK }];
         await (tag === 'errors' ? app.fails(next, BROKEN, settings) : app.apply(next, settings));
         await eventually(async () => assert.equal(await answer(name), tag === 'errors' ? 'web:1' : 'web:2'));
+      });
+
+    for (const selected of ['new', 'old'])
+      test(`a pruned Deployment does not answer the last check: the Service selects the ${selected} one`, async () => {
+        const name = `pruned-${selected}`;
+        const version = (which, tag, behind) => [
+          deployment(name),
+          deployment(`${name}-${which}`, { tag, container: PROBED }),
+          { ...service(`${name}-${behind}`), metadata: { name } },
+          ingress(name, [[`${name}.test`, '/', 'Prefix', name]]),
+        ];
+        const app = await installed(name, version('old', '1', 'old'));
+        await cluster.until(`${name}.test`, 200);
+        const [next, settings] = [version('new', '2', selected), { prune: true, ...SOAK }];
+        await (selected === 'old' ? app.fails(next, BROKEN, settings) : app.apply(next, settings));
+        await eventually(async () =>
+          assert.equal(await answer(name), selected === 'old' ? 'web:1' : 'web:2'),
+        );
       });
 
     test("a worker's threshold and soak do not apply to the route of another service", async () => {

@@ -56,6 +56,13 @@ stringData: { key: {{ $key | quote }} }
 ---
 `;
 
+const CLAIM = `apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: { name: data }
+spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }
+---
+`;
+
 const definition = (version) => `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: { name: toys.example.com, labels: { version: "${version}" } }
@@ -84,6 +91,15 @@ async function refused(user: string, line: string, expected: RegExp): Promise<st
   assert.match(stderr, expected);
   assert.notEqual(code, 0);
   return stderr + stdout;
+}
+
+async function abort(operation: string): Promise<void> {
+  await team.good('bob', `op abort ${operation} --yes`);
+  await untilValue(
+    () => team.temporal.client.workflow.getHandle(operation).describe(),
+    ({ closeTime }) => Boolean(closeTime),
+    60,
+  );
 }
 
 /** Runs a shell command on a pseudo-terminal, and answers its question. */
@@ -225,24 +241,14 @@ kind: Secret
 metadata: { name: blind }
 stringData: { key: {{ randAlphaNum 20 }} }
 ---
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata: { name: data }
-spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }
----
-`;
+${CLAIM}`;
   const chart = writeChart('stored', { 'templates/all.yaml': GENERATED + others + deployment() });
   const keys = () => Promise.all(['key', 'hook'].map((name) => keyIn('stored', name)));
   const line = `service apply ${chart} --namespace stored --soak 600s --yes --detach --json`;
   const { operation } = JSON.parse(await team.good('bob', line));
   await untilValue(() => kubectl('get deployments -n stored -o=name'), Boolean, 60);
   const [first, blind] = [await keys(), await keyIn('stored', 'blind')];
-  await team.good('bob', `op abort ${operation} --yes`);
-  await untilValue(
-    () => team.temporal.client.workflow.getHandle(operation).describe(),
-    ({ closeTime }) => Boolean(closeTime),
-    60,
-  );
+  await abort(operation);
 
   const said = await apply(chart, '--namespace stored --set tag=2');
   assert.deepEqual(await keys(), first);
@@ -253,6 +259,26 @@ spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } 
   await team.good('bob', 'service rm zone03 stored --yes');
   await apply(chart, '--namespace stored');
   assert.deepEqual(await keys(), first);
+});
+
+test('an undo leaves the key that a release has added to a Secret for a new volume', async () => {
+  const chart = writeChart('grown', { 'templates/all.yaml': GENERATED + deployment() });
+  await apply(chart, '--namespace grown');
+  const withPassword = GENERATED.replace(
+    'quote }} }',
+    'quote }}, db: {{ dig "data" "db" (randAlphaNum 20 | b64enc) $live | b64dec | quote }} }',
+  );
+  writeChart('grown', { 'templates/all.yaml': withPassword + CLAIM + deployment() });
+  const line = `service apply ${chart} --namespace grown --soak 600s --yes --detach --json`;
+  const { operation } = JSON.parse(await team.good('bob', line));
+  const { db } = await untilValue(
+    () => dataOf('grown', 'secret/key'),
+    (data) => 'db' in data,
+    60,
+  );
+  await abort(operation);
+  await apply(chart, '--namespace grown');
+  assert.equal((await dataOf('grown', 'secret/key')).db, db);
 });
 
 test('a rollback to a removed installation names and saves the values that it overwrites', async () => {

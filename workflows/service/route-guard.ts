@@ -41,9 +41,9 @@ export class RouteGuard {
     return { countAs: this.#countAs, routes: this.#routes, baseline: this.#baseline };
   }
 
-  haveRecovered(): Promise<boolean> {
+  haveRecovered(outages: readonly AnnouncedOutage[]): Promise<boolean> {
     return this.#operation.waitOrThrow['routes.recovered'](
-      this.watch,
+      { ...this.watch, outages },
       serviceWaitOptions(
         this.#target,
         `the routes of ${this.#target.service} to be checked`,

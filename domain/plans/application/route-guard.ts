@@ -1,5 +1,5 @@
 /** Decides which routes of an application are judged, how strictly, and when. */
-import { changesCluster, type LivePlan } from '../../applications/release.ts';
+import { changesCluster, type DeploymentName, type LivePlan } from '../../applications/release.ts';
 import { DEFAULT_ERROR_THRESHOLD } from '../../services/health/error-rates.ts';
 import type { AnnouncedOutage, GuardedRoute, JudgedRoute } from '../../services/health/route-guard.ts';
 import { soakSecondsOf } from '../service/rollout-settings.ts';
@@ -12,7 +12,7 @@ export interface RouteGuardPlan {
   readonly soakSeconds: number;
   /** The names of the routes whose `error_threshold` is off. */
   readonly unjudged: readonly string[];
-  /** Set if a hook, another workload's restart or a changed Service can break the old pods, although the new ones work. */
+  /** Set if a hook, another workload's restart or a changed Service or route can break the old pods, although the new ones work. */
   readonly mayBreakOldPods: boolean;
   /** Set if old pods still serve beside a trial, and are replaced only in the handover. */
   readonly hasPartialTrial: boolean;
@@ -34,6 +34,7 @@ export function routeGuardOf(plan: ReleasePlan, live: LivePlan): RouteGuardPlan 
   const mayBreakOldPods =
     hooks.before.stages + hooks.after.stages > 0 ||
     guard.changesNetwork === true ||
+    routes.some(({ isRerouted, service }) => isRerouted && rolled.some((one) => one.service === service)) ||
     guard.outages.some(({ stopsFirst }) => stopsFirst);
   const trials = rolled.filter(({ change }) => change.method === 'trial');
   const hasPartialTrial = trials.some(({ change }) => change.trialSize < change.count);
@@ -58,6 +59,15 @@ export function routeGuardOf(plan: ReleasePlan, live: LivePlan): RouteGuardPlan 
     waitsForHandOver,
   };
 }
+
+/** The removed Deployments whose pods are withdrawn before the commit. A way back treats each as a version without new pods. */
+export const withdrawnVersionsOf = (
+  { request }: ReleasePlan,
+  { guard }: LivePlan,
+): (DeploymentName & { readonly hash: string })[] =>
+  request.removed
+    .filter(({ service }) => guard?.withdrawnServices?.includes(service))
+    .map(({ service, name, namespace }) => ({ service, name, namespace, hash: 'none' }));
 
 /** Leaves out the routes of the services that the release removes, or no longer publishes. */
 function stayingRoutes(plan: ReleasePlan, routes: readonly GuardedRoute[]): GuardedRoute[] {

@@ -56,6 +56,8 @@ export interface PlannedGuard {
   readonly changesNetwork?: true;
   /** The Ingresses and Services that the commit deletes, and on which a route may depend until then. */
   readonly withdrawn?: readonly ObjectRef[];
+  /** The services whose Deployments the commit deletes, although a remaining Service selects their pods. */
+  readonly withdrawnServices?: readonly string[];
 }
 
 /** What the synthetic requests of a route got. */

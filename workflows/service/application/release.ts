@@ -41,6 +41,7 @@ import { requestForBorder } from '../../../domain/plans/application/batches.ts';
 import type { CheckResult } from '../../../domain/services/health/check-results.ts';
 import { runningText } from '../../../domain/applications/without-deployment.ts';
 import { stayText } from '../../../domain/applications/way-back.ts';
+import { withdrawnVersionsOf } from '../../../domain/plans/application/route-guard.ts';
 import { warn } from './hooks.ts';
 
 export interface ServiceResult {
@@ -212,10 +213,8 @@ async function possibleNewNodes(
   return { pools, waitMs: (options.giveUpSeconds * 1_000) / 2 };
 }
 
-function releaseStep(
-  { zone, request: { application, deployments, namespace } }: ReleasePlan,
-  live: LivePlan,
-): PlannedStep {
+function releaseStep(plan: ReleasePlan, live: LivePlan): PlannedStep {
+  const [{ zone }, { application, deployments, namespace }] = [plan, plan.request];
   // The step creates the namespace of each entry, and undoes only the entries with a hash.
   const names =
     namespace === undefined ? deployments : [{ service: application, name: application, namespace }];
@@ -229,12 +228,15 @@ function releaseStep(
     summary: `opening the release of ${application}`,
     plan: {
       application,
-      deployments: names.map((one) => ({
-        service: one.service,
-        name: one.name,
-        namespace: one.namespace,
-        ...hashes.get(one.service),
-      })),
+      deployments: [
+        ...names.map((one) => ({
+          service: one.service,
+          name: one.name,
+          namespace: one.namespace,
+          ...hashes.get(one.service),
+        })),
+        ...withdrawnVersionsOf(plan, live),
+      ],
     },
   };
 }

@@ -13,6 +13,7 @@ import {
   routeChecksOf,
 } from '../../../domain/plans/application/checks.ts';
 import type { ReleasedService, ReleasePlan } from '../../../domain/plans/application/plan.ts';
+import { withdrawnVersionsOf } from '../../../domain/plans/application/route-guard.ts';
 import type { ServiceChecks } from '../../../domain/plans/service/checks.ts';
 import type { CanaryStep } from '../../../domain/plans/service/rollout-settings.ts';
 import { servicePodSettingsOf } from '../../../domain/services/kubernetes/shape.ts';
@@ -90,7 +91,10 @@ export class DeploymentRollout implements Workload {
         // Move the traffic back even if the watch already has: a mutation that was being cancelled may have moved it forward
         // again. An undo that follows at once deletes the trials.
         if (error instanceof TemporalFailure)
-          await this.traffic.goBack(operation.onFailure !== 'roll-back' && !isCancellation(error));
+          await this.traffic.goBack(
+            operation.onFailure !== 'roll-back' && !isCancellation(error),
+            withdrawnVersionsOf(this.#plan, this.#live),
+          );
         throw error;
       }
     };

@@ -90,7 +90,7 @@ export class ReleaseRoutes {
     if (
       trials.length > 0 &&
       ofTrials.length < this.#outages.length &&
-      (await this.#guard?.requests.haveRecovered())
+      (await this.#guard?.requests.haveRecovered(this.#outages.filter((one) => !ofTrials.includes(one))))
     )
       this.#outages = ofTrials;
   }
@@ -156,16 +156,19 @@ export class ReleaseRoutes {
 
   /** The last checks, if hooks have run since the handover, or the commit deletes something that the routes may need. */
   async judgeBeforeCommit(release: Release): Promise<void> {
-    const { withdrawn = [] } = this.#live.guard ?? {};
-    if (withdrawn.length === 0 && runsHooksAfterChecks(this.#plan, this.#live)) await this.#judge(0);
-    // The pods behind an old Ingress may need the old Services.
-    for (const kind of ['Ingress', 'Service']) {
-      const objects = withdrawn.filter((one) => one.kind === kind);
-      if (objects.length === 0) continue;
+    const { withdrawn = [], withdrawnServices: services = [] } = this.#live.guard ?? {};
+    const ofKind = (kind: string) => ({ objects: withdrawn.filter((one) => one.kind === kind) });
+    // The pods behind an old Ingress may need the old Services, and so may the pods that go.
+    const stages = [ofKind('Ingress'), { services }, ofKind('Service')].filter(
+      (stage) => Object.values(stage).flat().length > 0,
+    );
+    if (stages.length === 0 && runsHooksAfterChecks(this.#plan, this.#live)) await this.#judge(0);
+    for (const stage of stages) {
       await this.#operation.waitOrThrow['application.withdraw'](
-        { release, objects },
+        { release, ...stage },
         releaseWaitOptions(this.#plan, `the objects that ${release.application} deletes to go out of use`),
       );
+      if (this.hasIngresses) await this.untilServed(true);
       await this.#judge(SERVICE_CHANGE_SECONDS);
     }
   }

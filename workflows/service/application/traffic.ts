@@ -1,7 +1,7 @@
 /** Moves the traffic of a release's Deployments to their new pods, and back. */
 import { CancellationScope, isCancellation } from '@temporalio/workflow';
 import type { TrialSizes } from '../../../activities/application/running-release.ts';
-import type { Shift } from '../../../activities/application/traffic.ts';
+import type { Shift, Versioned } from '../../../activities/application/traffic.ts';
 import { startsNewPods, type DeploymentName, type Release } from '../../../domain/applications/release.ts';
 import { blockOfTemplate } from '../../../domain/discovery/deployment-pods.ts';
 import type { PlannedStep } from '../../../domain/plan.ts';
@@ -118,7 +118,8 @@ export class ReleaseTraffic {
   }
 
   /** Runs despite a pause or an abort. @param stopsTrials also saves the logs of the trials, and stops their pods */
-  goBack(stopsTrials: boolean): Promise<void> {
+  /** @param withdrawn further Deployments whose pods get requests again */
+  goBack(stopsTrials: boolean, withdrawn: readonly Versioned[] = []): Promise<void> {
     const [operation, { application }] = [this.#operation, this.#release];
     this.#sequence += 1;
     const versions = this.#rolled
@@ -129,7 +130,7 @@ export class ReleaseTraffic {
       application,
       operation: operation.id,
       sequence: this.#sequence,
-      versions,
+      versions: [...versions, ...withdrawn],
       stopsTrials,
       onFailure: operation.onFailure,
     };
