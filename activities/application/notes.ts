@@ -22,6 +22,13 @@ export function notesOnObject(one: BundledObject, live: LiveObject): string[] {
   ];
 }
 
+export const noteOnUnreplacedPods = (one: BundledObject): string[] =>
+  valueAt(one.content, 'spec.updateStrategy.type') === 'OnDelete'
+    ? [
+        `${objectLabel(bundledRef(one))} has the strategy OnDelete: its pods keep their version until you delete them, and no check judges the new one`,
+      ]
+    : [];
+
 /** Kubernetes creates these in every namespace. */
 const BUILT_IN = ['ServiceAccount default', 'ConfigMap kube-root-ca.crt'];
 

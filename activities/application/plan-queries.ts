@@ -34,7 +34,13 @@ import { IngressReview } from './ingress-review.ts';
 import { unservedField } from '../../domain/applications/unserved.ts';
 import { hooksOf } from './hooks.ts';
 import { noteOnOverwrittenKeys, overwrittenKeys } from './previous-secrets.ts';
-import { HELM_RECORD_NOTE, notesOnMissingObjects, notesOnObject, notesOnServing } from './notes.ts';
+import {
+  HELM_RECORD_NOTE,
+  noteOnUnreplacedPods,
+  notesOnMissingObjects,
+  notesOnObject,
+  notesOnServing,
+} from './notes.ts';
 import { formerInstaller, outlastsUndo, predictObject, type Prediction } from './objects.ts';
 import { indicesInScope } from './scope.ts';
 import { planDeletions } from './pruning.ts';
@@ -310,6 +316,8 @@ class Comparison {
     if (live === undefined) return [{ ...change, action: 'create' }];
     const lines = this.#linesOf(one, live, prediction);
     this.#notes.push(...notesOnObject(one, live));
+    if (this.#startingPods.has(index) && !this.#request.isRollback)
+      this.#notes.push(...noteOnUnreplacedPods(one));
     this.#noteOverwrittenKeys(one, live);
     if (lines.length === 0) return [];
     await this.#noteOtherOwners(ref, live);

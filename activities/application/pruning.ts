@@ -3,7 +3,7 @@ import pMap from 'p-map';
 import { applyRank, isNeverDeleted, type BundledObject } from '../../domain/applications/bundle.ts';
 import { namesReleaseSecret, staysWithVolume } from '../../domain/applications/charts.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
-import { mapAt, referencesOf, selects } from '../../domain/applications/references.ts';
+import { isolates, mapAt, referencesOf, selects } from '../../domain/applications/references.ts';
 import type { LivePlan, ReleaseRequest } from '../../domain/applications/release.ts';
 import type { ListedObject } from '../../domain/resources/service-objects.ts';
 import { objectKey } from '../../domain/services/spec/deployment.ts';
@@ -155,7 +155,7 @@ export async function planDeletions(
     metadata: { ...content.metadata, namespace },
   }));
   const kept = unlisted.flatMap(({ ref }) => (ref.keep ? ref : []));
-  const judged = withSecretsOfVolumes(
+  const byNeeds = withSecretsOfVolumes(
     await withReasonsToStay(
       cluster,
       unlisted.filter(({ ref }) => !ref.keep),
@@ -163,6 +163,8 @@ export async function planDeletions(
     ),
     recorded.some(namesReleaseSecret) ? kept : [],
   );
+  const left = unlisted.flatMap(({ ref, live }) => (ref.keep ? live : []));
+  const judged = withPoliciesOf(byNeeds, left, written);
   return {
     deletions: judged.flatMap(({ ref, reason }) => (reason || ofRemoved.includes(ref) ? [] : ref)),
     kept: kept.map(objectLabel),
@@ -174,6 +176,24 @@ export async function planDeletions(
           written.filter((one) => !hookOf(one)),
         ),
   };
+}
+
+/**
+ * A database that stays must not lose its protection. A policy that also applies to the manifests' pods was dropped on purpose.
+ *
+ * @param left the objects that stay, although the manifests no longer have them
+ */
+function withPoliciesOf(
+  judged: readonly Candidate<ListedObject>[],
+  left: readonly KubernetesObject[],
+  written: readonly KubernetesObject[],
+): Candidate<ListedObject>[] {
+  return judged.map((one) => {
+    const workload = left.find((other) => isolates(one.live, other));
+    return workload === undefined || written.some((other) => isolates(one.live, other))
+      ? one
+      : { ...one, reason: `it protects ${workload.kind} "${workload.metadata.name}", which stays` };
+  });
 }
 
 /** @param kept the objects of a chart that stay because they may hold data */

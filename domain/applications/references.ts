@@ -1,4 +1,5 @@
 /** How the objects in Kubernetes manifests refer to each other. */
+import { selectorMatches } from '../zone/kubernetes/disruption-budgets.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
 
 export const isRecord = (value: unknown): value is Record<string, unknown> =>
@@ -113,6 +114,13 @@ export function selects(object: KubernetesObject, workload: KubernetesObject): b
   const [wanted, labels] = [selectorOf(object), podLabelsOf(workload)];
   return wanted.length > 0 && wanted.every(([key, value]) => labels[key] === value);
 }
+
+/** Whether a NetworkPolicy applies to the pods of a workload. */
+export const isolates = (policy: KubernetesObject, workload: KubernetesObject): boolean =>
+  policy.kind === 'NetworkPolicy' &&
+  policy.metadata.namespace === workload.metadata.namespace &&
+  podSpecIn(workload) !== undefined &&
+  selectorMatches(mapAt(policy, 'spec.podSelector'), podLabelsOf(workload) as Record<string, string>);
 
 const scaleTargetsOf = (object: KubernetesObject): Record<string, unknown>[] =>
   ['spec.scaleTargetRef', 'spec.targetRef'].map((path) => mapAt(object, path));

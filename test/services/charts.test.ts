@@ -306,6 +306,29 @@ test('service rm --all removes a chart with several Deployments', async () => {
   assert.equal(await kubectl('get deployments -n forge -o=name'), '');
 });
 
+test('a plan names a StatefulSet with OnDelete, and service rm leaves it its NetworkPolicy', async () => {
+  const policy = (app) => `apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: { name: ${app} }
+spec: { podSelector: { matchLabels: { app: ${app} } } }
+---
+`;
+  const set = deployment()
+    .replace('Deployment', 'StatefulSet')
+    .replace('spec:', 'spec:\n  updateStrategy: { type: OnDelete }')
+    .replaceAll('app: web', 'app: db');
+  const chart = writeChart('safe', {
+    'templates/all.yaml': `${GENERATED}${policy('db')}${policy('web')}${set}---\n${deployment()}`,
+  });
+  await apply(chart, '-n safe');
+  assert.match(
+    await team.good('bob', `service plan ${chart} -n safe --set tag=2`),
+    /StatefulSet safe\/safe has the strategy OnDelete/,
+  );
+  await team.good('bob', 'service rm zone03 safe --yes');
+  assert.equal(await kubectl('get networkpolicies -n safe -o=jsonpath={.items[*].metadata.name}'), 'db');
+});
+
 test('a release is one application, whatever it renames and whichever definitions it shares', async () => {
   const map = 'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: kinds }\ndata: { a: b }\n---\n';
   const kinds = writeChart('kinds', { 'templates/all.yaml': map + definition(1) });
