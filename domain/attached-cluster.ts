@@ -39,6 +39,8 @@ export const attachedClusterSchema = z.object({
   kubernetesVersion: z.string().optional(),
   /** Whether zonewright encrypts the snapshots with a key file. */
   snapshotsEncrypted: z.boolean(),
+  /** When `etcd attach` turned the encryption on. Absent if a release before 0.7.0 did. */
+  encryptedSince: z.iso.datetime().optional(),
   /** The id of the key that encrypted the snapshots when the cluster was last attached. Absent before 0.6.0. */
   keyId: z.string().optional(),
   /** Whether etcd had Secrets when the cluster was attached, and the API server had encrypted all of them. */

@@ -49,7 +49,7 @@ export async function withBackupApiServer<T>(
   const refuse = (why: string, cause?: unknown): ZonewrightError =>
     new ZonewrightError('GateFailed', `Cannot read the backup "${snapshot.key}": ${why}`, { cause });
   return withDownloadedSnapshot(access, bucket, snapshot, signal, async ({ workDir, file, object }) => {
-    if (object === undefined) throw refuse(`version ${snapshot.versionId} does not exist`);
+    if (object === undefined) throw refuse('its snapshot is not in the bucket');
     if (object.sha256 !== snapshot.sha256)
       throw refuse(`its SHA-256 is ${object.sha256}, expected ${snapshot.sha256}`);
     reportProgress('restoring the snapshot into a temporary etcd');

@@ -25,6 +25,7 @@ import { describeDifferences, toLeftoverResource } from '../cloud/aws/tags.ts';
 import { abortUploads } from '../cloud/store/upload.ts';
 import type { ResourceHandler } from '../runtime/handler-types.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
+import { withSnapshotObject } from '../../connections/backups/snapshot-object.ts';
 
 /**
  * Handler for a backup's folder in the zone store. It writes the first object, the claim, which names the operation
@@ -137,8 +138,13 @@ export const snapshotCopyHandler = (
     const to = { bucket, key: keyOf(plan) };
     if (bytes > partBytes) await abortUploads(s3, bucket, to.key, signal);
     const metadata = { ...tagsToMetadata(tags), [REVISION_BUMP_METADATA_KEY]: String(bumpRevision) };
-    const source = { ...from, bucket, bytes };
-    const { versionId, ...copy } = await copyS3ObjectVersion(s3, source, to, { metadata, signal, partBytes });
+    const { versionId, ...copy } = await withSnapshotObject(bucket, from, ({ VersionId = 'null' }) =>
+      copyS3ObjectVersion(s3, { bucket, key: from.key, versionId: VersionId, bytes }, to, {
+        metadata,
+        signal,
+        partBytes,
+      }),
+    );
     const copied = hex(copy.sha256);
     if (copy.sha256 === undefined || copied === sha256) return { id: to.key, versionId };
     await deleteS3ObjectVersion(s3, to, versionId, signal);

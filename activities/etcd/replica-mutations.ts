@@ -5,6 +5,7 @@ import { EncryptCommand } from '@aws-sdk/client-kms';
 import {
   GetBucketVersioningCommand,
   GetObjectCommand,
+  HeadObjectCommand,
   GetObjectLockConfigurationCommand,
   type S3Client,
 } from '@aws-sdk/client-s3';
@@ -33,6 +34,7 @@ import { uploadStream } from '../cloud/store/upload.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
 import { formatMegabytes, throttledProgress } from './progress.ts';
+import { withSnapshotObject } from '../../connections/backups/snapshot-object.ts';
 
 /** The replica's settings, and clients for its region and account. */
 export interface Replica extends ReplicaSettings, Pick<WorkerAwsClients, 's3' | 'kms' | 'sts'> {}
@@ -187,7 +189,11 @@ async function copySnapshot(
     (done) => `${formatMegabytes(done)} of ${formatMegabytes(snapshot.bytes)} copied`,
   );
   // The upload checks S3's checksum against what it sent, and is completed only if that matched the proven snapshot.
-  const source = readVerified(store, snapshot, snapshot.sha256, signal);
+  const found = await withSnapshotObject(store.bucket, snapshot, async (object) => {
+    await store.s3.send(new HeadObjectCommand(object), { abortSignal: signal });
+    return object.VersionId ?? 'null';
+  });
+  const source = readVerified(store, { ...snapshot, versionId: found }, snapshot.sha256, signal);
   const { versionId } = await uploadStream(replica.s3, { bucket: replica.bucket, key }, source, {
     signal,
     onBytes,
@@ -205,7 +211,11 @@ async function openVersion(
   { key, versionId }: ObjectVersion,
   abortSignal: AbortSignal,
 ) {
-  const command = new GetObjectCommand({ Bucket: bucket, Key: key, VersionId: versionId });
+  const command = new GetObjectCommand({
+    Bucket: bucket,
+    Key: key,
+    ...(versionId !== 'null' && { VersionId: versionId }),
+  });
   const { Body } = await s3.send(command, { abortSignal });
   if (Body === undefined)
     throw new ZonewrightError('GateFailed', `Cannot read "${bucket}/${key}": it is empty`);

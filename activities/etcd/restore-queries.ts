@@ -9,12 +9,16 @@ import { requireProvenSnapshot } from '../../domain/plans/etcd/restore.ts';
 import { assertKubernetesCompatible, restoreRefusal } from '../../domain/plans/etcd/restore-checks.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { isNotFound } from '../cloud/aws/errors.ts';
 import { describeBackup, s3BackupStore, type BackupName } from '../cloud/store/backups.ts';
 import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { readAssessment } from '../../connections/backups/assessment.ts';
+import {
+  undefinedIfMissing,
+  withSnapshotObject,
+  type SnapshotObject,
+} from '../../connections/backups/snapshot-object.ts';
 
 export const restoreQueries = ({ s3, ec2 }: Pick<WorkerAwsClients, 's3' | 'ec2'>) => ({
   /** Fails with `InvalidInput` if a new director could not be launched, or could not start from this backup. */
@@ -23,7 +27,10 @@ export const restoreQueries = ({ s3, ec2 }: Pick<WorkerAwsClients, 's3' | 'ec2'>
     const { bucket, zone } = name;
     const { manifest } = await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal);
     const backup = await describeBackup(s3, name, signal);
-    const damage = await snapshotDamage(s3, bucket, requireProvenSnapshot(manifest, backup), signal);
+    const snapshot = requireProvenSnapshot(manifest, backup);
+    const damage = await withSnapshotObject(bucket, snapshot, (object) =>
+      snapshotDamage(s3, object, snapshot, signal),
+    ).catch(asMissing);
     if (damage !== undefined) throw restoreRefusal(name, damage);
     // The restore needs nothing else from the recovery set, so an unreadable one does not prevent it.
     const set = await readRecoverySet(s3, { bucket, folder: backup.folder }, signal).catch(unlessUnreadable);
@@ -63,16 +70,12 @@ export async function describeBackupToRestore(
  */
 async function snapshotDamage(
   s3: S3Client,
-  bucket: string,
-  { key, versionId, bytes, sha256, partsSha256 }: SnapshotRecord,
+  object: SnapshotObject,
+  { key, bytes, sha256, partsSha256 }: SnapshotRecord,
   abortSignal: AbortSignal,
 ): Promise<string | undefined> {
-  const object = { Bucket: bucket, Key: key, ...(versionId === 'null' ? {} : { VersionId: versionId }) };
-  const what = `its snapshot "${key}" (version ${versionId})`;
-  const head = await s3
-    .send(new HeadObjectCommand({ ...object, ChecksumMode: 'ENABLED' }), { abortSignal })
-    .catch(unlessMissing);
-  if (head === undefined) return `${what} is missing`;
+  const what = `its snapshot "${key}"`;
+  const head = await s3.send(new HeadObjectCommand({ ...object, ChecksumMode: 'ENABLED' }), { abortSignal });
   if (head.ContentLength !== bytes) return `${what} has ${head.ContentLength} bytes, expected ${bytes}`;
   // Some S3 implementations omit the number of parts.
   if (head.ChecksumSHA256?.split('-')[0] === partsSha256.split('-')[0]) return undefined;
@@ -83,11 +86,9 @@ async function snapshotDamage(
   return actual === sha256 ? undefined : `${what} has SHA-256 ${actual}, expected ${sha256}`;
 }
 
-/** S3 answers a HEAD request for a version id that it does not know with 400 or 404. */
-function unlessMissing(error: unknown): undefined {
-  const { $metadata } = error as { readonly $metadata?: { readonly httpStatusCode?: number } };
-  if (!isNotFound(error) && $metadata?.httpStatusCode !== 400) throw error;
-  return undefined;
+function asMissing(error: unknown): string {
+  undefinedIfMissing(error);
+  return 'its snapshot is missing';
 }
 
 async function isImageAvailable(ec2: EC2Client, imageId: string, abortSignal: AbortSignal): Promise<boolean> {

@@ -12,6 +12,7 @@ import { deletePrefixes, listObjectVersions, putObject } from '../cloud/store/ob
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
 import { abortUploads } from '../cloud/store/upload.ts';
 import { asActivity } from '../runtime/failures.ts';
+import { withSnapshotObject } from '../../connections/backups/snapshot-object.ts';
 
 export interface BorrowedBackup {
   readonly bucket: string;
@@ -52,7 +53,15 @@ export const borrowedBackupMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) =>
       const [earlier] = await listObjectVersions(s3, bucket, key, signal);
       const options = { metadata: {}, signal, partBytes: COPY_PART_BYTES };
       const { versionId } =
-        earlier ?? (await copyS3ObjectVersion(s3, { ...source.snapshot, bucket }, { bucket, key }, options));
+        earlier ??
+        (await withSnapshotObject(bucket, source.snapshot, ({ VersionId = 'null' }) =>
+          copyS3ObjectVersion(
+            s3,
+            { ...source.snapshot, bucket, versionId: VersionId },
+            { bucket, key },
+            options,
+          ),
+        ));
       return { ...source, folder, snapshot: { ...source.snapshot, key, versionId } };
     },
   ),

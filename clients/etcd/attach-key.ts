@@ -9,17 +9,20 @@ export interface KeyChoice {
   /** The file that this machine has used so far. */
   readonly earlierFile: string | undefined;
   readonly replaceKey: boolean;
+  /** Asks the user, and throws at a refusal. Absent without a terminal. */
+  readonly confirm?: ((question: string) => Promise<void>) | undefined;
 }
 
 /**
- * A user asks for a change of key with `--replace-key`, or by naming a new file while the earlier file is intact.
+ * A user asks for a change of key with `--replace-key`, or by naming a new file while the earlier file is intact. The
+ * latter can be an accident, so a user at a terminal must confirm it.
  *
  * @returns a warning if the key changes
  * @throws {ClientError} if the file lacks the cluster's key, and the user has not asked for a change
  */
 export async function checkKeyFile(
   { facts, own, record }: BackupAssessment,
-  { keyFile, earlierFile, replaceKey }: KeyChoice,
+  { keyFile, earlierFile, replaceKey, confirm }: KeyChoice,
 ): Promise<string[]> {
   // The key in use differs from the recorded key after a rotation, and release 0.5.0 recorded no key.
   const inUse = own
@@ -30,8 +33,13 @@ export async function checkKeyFile(
   const hasKey = async (file: string | undefined): Promise<boolean> =>
     file !== undefined && (await readKeyIds(file)).some((id) => expected.includes(id));
   if (expected.length === 0 || (await hasKey(keyFile))) return [];
-  if (replaceKey || (await hasKey(earlierFile)))
+  if (replaceKey || (await hasKey(earlierFile))) {
+    if (!replaceKey)
+      await confirm?.(
+        `"${keyFile}" has another key than "${earlierFile}". Encrypt the later backups of ${facts.zone} with it?`,
+      );
     return [`the key has changed; keep the earlier key ${expected[0]}, which the earlier backups need`];
+  }
   throw new ClientError(
     'refused',
     `Cannot attach "${facts.zone}": the key file "${keyFile}" does not have key ${expected[0]}, which encrypts its backups`,

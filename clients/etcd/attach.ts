@@ -57,6 +57,7 @@ export async function attachCluster(
   name: string,
   options: AttachOptions,
   report: (line: string) => void,
+  confirm?: KeyChoice['confirm'],
 ): Promise<AttachResult> {
   parse(attachedClusterNameSchema, name, "the cluster's name");
   const { context, save } = await contextForAttaching(options);
@@ -79,12 +80,13 @@ export async function attachCluster(
     host: hostname(),
     ...facts,
     snapshotsEncrypted: keyFile !== undefined,
+    encryptedSince: keyFile && new Date().toISOString(),
     keyId: keyFile && (await readKeyIds(keyFile))[0],
   };
   const keys =
     keyFile === undefined
       ? undefined
-      : { keyFile, earlierFile: saved?.snapshotKeyFile, replaceKey: options.replaceKey === true };
+      : { keyFile, earlierFile: saved?.snapshotKeyFile, replaceKey: options.replaceKey === true, confirm };
   const { cluster, changes } = await storeRecord(context, wanted, keys);
   save();
   writeAttachment(context.name, name, { ...attachment, members: [...members], kubeconfig });
@@ -175,7 +177,9 @@ const storeRecord = (
       const earlier = stored && parseStoredJsonText(attachedClusterSchema, stored.text, `"${key}"`);
       const cluster = earlier ? replacing(earlier, wanted) : wanted;
       const isSame = earlier?.attachedAt === cluster.attachedAt;
-      const changes = isSame ? restoreWarnings(earlier, cluster) : [];
+      const changes = isSame
+        ? [...restoreWarnings(earlier, cluster), ...firstKeyWarnings(earlier, cluster)]
+        : [];
       if (isSame && keys) {
         const assessment = await assessBackupsWith(aws, context, { zone: wanted.name });
         // Detaching ends a cluster's settings, its key among them.
@@ -186,6 +190,13 @@ const storeRecord = (
         return { cluster, changes };
     }
   });
+
+const firstKeyWarnings = (earlier: AttachedCluster, { snapshotsEncrypted }: AttachedCluster): string[] =>
+  snapshotsEncrypted && !earlier.snapshotsEncrypted
+    ? [
+        'a CronJob or another machine encrypts only once it has the key too: print the CronJob again, or attach there with --key-file',
+      ]
+    : [];
 
 const restoreWarnings = (earlier: AttachedCluster, { name, etcd }: AttachedCluster): string[] =>
   earlier.etcd.clusterId === etcd.clusterId
@@ -209,5 +220,7 @@ function replacing(earlier: AttachedCluster, wanted: AttachedCluster): AttachedC
   if (state === 'attached' && earlier.snapshotsEncrypted && !wanted.snapshotsEncrypted)
     refuse(`its snapshots are encrypted with a key on ${host}`, '--key-file');
   // Keep the fields that later releases wrote, but drop `kubernetesVersion` if there is no kubeconfig any more.
-  return isSame ? { ...earlier, kubernetesVersion: undefined, ...wanted, attachedAt } : wanted;
+  if (!isSame) return wanted;
+  const { encryptedSince } = earlier.snapshotsEncrypted && wanted.snapshotsEncrypted ? earlier : wanted;
+  return { ...earlier, kubernetesVersion: undefined, ...wanted, attachedAt, encryptedSince };
 }

@@ -10,6 +10,7 @@ import {
   type BackupAssessment,
   type BackupFacts,
 } from '../../domain/etcd/assessment.ts';
+import { HOUR } from '../../domain/durations.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { retentionRecordSchema, type RetentionRecord } from '../../domain/etcd/retention-record.ts';
 import { mergeRetentionRules, type Retention } from '../../domain/etcd/retention.ts';
@@ -29,12 +30,35 @@ export interface AssessmentRequest extends Pick<
 async function readClusterIdentity(
   store: BackupStore,
   zone: string,
-): Promise<Pick<BackupFacts, 'createdAt' | 'recordedKeyId'>> {
+): Promise<Pick<BackupFacts, 'createdAt' | 'recordedKeyId' | 'encryption'>> {
   const key = attachedClusterKey(zone);
   const object = isAttachedClusterName(zone) ? await store.read(key) : undefined;
   if (object === undefined) return {};
-  const { attachedAt, keyId } = parseStoredJsonText(attachedClusterSchema, object.text, `"${key}"`);
-  return { createdAt: attachedAt, recordedKeyId: keyId };
+  const {
+    attachedAt,
+    keyId,
+    snapshotsEncrypted,
+    encryptedSince: since,
+  } = parseStoredJsonText(attachedClusterSchema, object.text, `"${key}"`);
+  return {
+    createdAt: attachedAt,
+    recordedKeyId: keyId,
+    ...(snapshotsEncrypted && { encryption: { since } }),
+  };
+}
+
+/** A lifecycle rule expires an object after one day at the earliest. */
+const RENEWAL_MS = 12 * HOUR;
+
+/** Writes an attached cluster's record again, so that a rule which expires the bucket's old objects does not stop the backups. */
+async function renewClusterRecord(store: BackupStore, { zone, now }: AssessmentRequest): Promise<void> {
+  if (!isAttachedClusterName(zone)) return;
+  const key = attachedClusterKey(zone);
+  const isOld = (await store.list(key)).some(
+    (one) => one.key === key && now - one.modifiedAt.getTime() > RENEWAL_MS,
+  );
+  const object = isOld ? await store.read(key) : undefined;
+  if (object !== undefined) await store.write(key, object.text, object.etag);
 }
 
 /** Assesses the backups without storing anything. An unreadable record is a problem, but must not stop a restore. */
@@ -122,5 +146,13 @@ export async function expireBackups(
         removing: record.removing.filter((name) => !names.has(name)),
       }));
   }
-  return { assessment, removed, locked: left() };
+  // Credentials that only take backups may be unable to write the record.
+  const notRenewed = await renewClusterRecord(store, request).then(
+    () => [],
+    ({ message }: Error) => [
+      `cannot renew "${attachedClusterKey(request.zone)}", which a lifecycle rule could delete: ${message}`,
+    ],
+  );
+  const warnings = [...assessment.warnings, ...notRenewed];
+  return { assessment: { ...assessment, warnings }, removed, locked: left() };
 }

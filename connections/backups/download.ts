@@ -2,13 +2,13 @@
 import { createHash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { plainSnapshotBytes, type SnapshotRecord } from '../../domain/etcd/backup.ts';
 import { decryptIfEncrypted, DecryptionFailed, NoMatchingKey } from './age.ts';
 import { readSnapshotKeys } from './snapshot-keys.ts';
+import { undefinedIfMissing, withSnapshotObject } from './snapshot-object.ts';
 import { ByteReader } from './byte-reader.ts';
 import { decompressStream } from './zstd.ts';
 import { downloadObject } from '../s3-transfers.ts';
@@ -50,7 +50,7 @@ export async function downloadBackup(
     new ZonewrightError('GateFailed', `Cannot download the backup "${record.key}": ${why}`);
   try {
     const object = await fetchSnapshot(s3, download, signal);
-    if (object === undefined) throw refuse(`version ${record.versionId} does not exist`);
+    if (object === undefined) throw refuse('it is not in the bucket');
     if (object.sha256 !== record.sha256)
       throw refuse(`it is damaged: its SHA-256 is ${object.sha256}, expected ${record.sha256}`);
     if (object.undecryptable !== undefined) throw refuse(`it is damaged: ${object.undecryptable}`);
@@ -66,7 +66,7 @@ export const isDiskFull = (error: unknown): boolean =>
   ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '');
 
 /**
- * Like `downloadBackup`, but leaves the verdict to the caller. Returns `undefined` if the version does not exist.
+ * Like `downloadBackup`, but leaves the verdict to the caller. Returns `undefined` if the bucket lacks the snapshot.
  *
  * @throws {ZonewrightError} `InvalidInput` for a wrong key, which says nothing about the backup
  */
@@ -75,10 +75,13 @@ export async function fetchSnapshot(
   download: SnapshotDownload,
   signal: AbortSignal,
 ): Promise<FetchedSnapshot | undefined> {
-  const { record, file, keyFile, onBytes } = download;
+  const { bucket, record, file, keyFile, onBytes } = download;
   const keys = keyFile === undefined ? [] : await readSnapshotKeys(keyFile);
   if (record.encryption && !keys.some(({ id }) => id === record.encryption?.keyId)) throw wrongKey(download);
-  const body = await openObject(s3, download, signal);
+  const { Body: body } =
+    (await withSnapshotObject(bucket, record, (object) => downloadObject(s3, object, { signal })).catch(
+      undefinedIfMissing,
+    )) ?? {};
   if (body === undefined) return undefined;
   const hash = createHash('sha256');
   let bytes = 0;
@@ -142,21 +145,4 @@ function wrongKey({ record: { key, encryption }, keyFile }: SnapshotDownload): Z
     'InvalidInput',
     `Cannot decrypt the backup "${key}": it is encrypted with ${which}; ${why}`,
   );
-}
-
-async function openObject(
-  s3: S3Client,
-  { bucket, record: { key, versionId } }: SnapshotDownload,
-  abortSignal: AbortSignal,
-): Promise<Readable | undefined> {
-  const version = versionId === 'null' ? {} : { VersionId: versionId };
-  try {
-    return (await downloadObject(s3, { Bucket: bucket, Key: key, ...version }, { signal: abortSignal })).Body;
-  } catch (error) {
-    const { name } = error as Error;
-    // S3 reports an unknown version as `InvalidArgument`.
-    const isUnknownVersion = name === 'InvalidArgument' && versionId !== 'null';
-    if (isUnknownVersion || ['NoSuchKey', 'NoSuchVersion', 'NotFound'].includes(name)) return undefined;
-    throw error;
-  }
 }

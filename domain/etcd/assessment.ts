@@ -23,6 +23,8 @@ export interface BackupFacts {
   readonly createdAt?: string | undefined;
   /** The key that `etcd attach` has recorded. */
   readonly recordedKeyId?: string | undefined;
+  /** Set if the cluster's snapshots are meant to be encrypted. `since` is absent if an earlier release turned that on. */
+  readonly encryption?: { readonly since?: string | undefined } | undefined;
   /** The keys in the key file, if this machine has one. */
   readonly keyIds?: readonly string[] | undefined;
   /** The backup that the caller has just proven. */
@@ -73,10 +75,12 @@ export function assessBackups(facts: BackupFacts): BackupAssessment {
   const problems = [
     ...newestBackupProblems(zone, taken, record, now),
     ...keyProblems(zone, taken, record),
+    ...unencryptedProblems(facts, taken),
     ...open.map((one) => ({ kind: one.kind, backup: one.backup, text: findingText(zone, one) })),
   ];
   const warnings = [
     ...unavailableWarnings(own),
+    ...deletedPinWarnings(facts),
     ...lossPinsOf(record)
       .filter(({ backup }) => !open.some((one) => one.backup === backup))
       .map((pin) => findingText(zone, { ...pin, kind: 'loss', isOpen: false })),
@@ -127,6 +131,22 @@ function keyProblems(zone: string, own: readonly Backup[], record: TrackedRecord
   const text = `the key file of ${zone} has been replaced: its newest backup needs key ${keyIdOf(newest)}, expected ${record.tracking.acceptedKeyIds.at(-1)}. Put the saved key back, or save the new key and run "zonewright etcd attach ${zone} --replace-key"`;
   return [{ kind: 'key', text }];
 }
+
+/** A CronJob or a second node keeps its settings when a user gives the cluster a key. */
+function unencryptedProblems({ zone, encryption }: BackupFacts, own: readonly Backup[]): BackupProblem[] {
+  const newest = own.find((one) => isProven(one) || one.state === 'missing its key');
+  if (!encryption || !newest || keyIdOf(newest) || newest.startedAt < (encryption.since ?? '')) return [];
+  const text = `the newest backup of ${zone}, ${newest.backup}, is not encrypted, although the cluster has a key. If a CronJob has taken it, print and apply the CronJob again. On another machine, run "zonewright etcd attach ${zone} --key-file <file>" with a copy of the key`;
+  return [{ kind: 'key', text }];
+}
+
+const deletedPinWarnings = ({ zone, backups, record: { pins } }: BackupFacts): string[] =>
+  Object.keys(pins)
+    .filter((name) => !backups.some(({ backup }) => backup === name))
+    .map(
+      (name) =>
+        `the pinned backup ${name} is no longer in the bucket, whose lifecycle rules ignore pins. To forget it, run "zonewright etcd unpin ${zone} ${name}"`,
+    );
 
 /** Older backups are no problem, because a lifecycle rule may archive or delete them on purpose. */
 function unavailableWarnings(own: readonly Backup[]): string[] {

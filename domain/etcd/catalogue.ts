@@ -140,14 +140,11 @@ function snapshotProblem(
   { versionId, bytes }: SnapshotRecord,
   versions: readonly StoredVersion[],
 ): Pick<Backup, 'state' | 'unavailable'> | undefined {
-  // Some stores report the version id only for the upload, or only in the listing.
-  const stored = versions.find((one) =>
-    [one.versionId, versionId].includes('null') ? one.isCurrent : one.versionId === versionId,
-  );
-  if (stored === undefined) {
-    const what = versions.length > 0 ? `version ${versionId} of its snapshot` : 'its snapshot';
-    return { state: 'missing', unavailable: `${what} is not in the bucket` };
-  }
+  // A copy of the bucket has other version ids, and some stores report the id only for the upload or only in the listing.
+  const stored =
+    versions.find((one) => versionId !== 'null' && one.versionId === versionId) ??
+    versions.find(({ isCurrent }) => isCurrent);
+  if (stored === undefined) return { state: 'missing', unavailable: 'its snapshot is not in the bucket' };
   if ((stored.bytes ?? bytes) !== bytes)
     return { state: 'missing', unavailable: `its snapshot has ${stored.bytes} bytes, expected ${bytes}` };
   return stored.isArchived
@@ -176,7 +173,7 @@ function stateOf(
 
 /**
  * True if a proof record is about this snapshot. Key and version must match. The checksum must match only for a
- * successful proof, because a failed one might have read damaged bytes.
+ * successful proof, because a failed one might have read damaged bytes. A proof that found no object says nothing about it.
  */
 const coversSnapshot = (
   { verdict, object }: ProofRecord,
@@ -184,4 +181,4 @@ const coversSnapshot = (
 ): boolean =>
   object.key === key &&
   object.versionId === versionId &&
-  (verdict === 'not proven' || object.sha256 === sha256);
+  (verdict === 'not proven' ? object.sha256 !== '' : object.sha256 === sha256);

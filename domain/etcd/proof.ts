@@ -17,7 +17,7 @@ export type RestoredCanary = (Canary & { readonly isEncrypted: boolean }) | { re
 
 /** The results of a proof's stages. Each stage runs only if the previous one succeeded. */
 export interface ProofEvidence {
-  /** The downloaded object; absent if S3 does not have that version. */
+  /** The downloaded object; absent if the bucket lacks it. */
   readonly object?: { readonly sha256: string; readonly bytes: number };
   /** The error if etcdutl could not restore the snapshot, or etcd could not start from the restored data. */
   readonly refused?: string;
@@ -31,7 +31,7 @@ export function checkRestoredSnapshot(
   { object, refused, restored, canary }: ProofEvidence,
 ): ProofCheck[] {
   if (object === undefined) {
-    const text = `version ${record.versionId} of "${record.key}" does not exist`;
+    const text = `"${record.key}" is not in the bucket`;
     return [{ check: 'object', outcome: 'differs', text }];
   }
   const checks = [

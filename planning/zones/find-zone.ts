@@ -19,7 +19,7 @@ export async function findZone(
   if (found !== undefined) return found;
   if (isBackupOnlyContext(context))
     throw new ClientError('usage', `Cannot find cluster "${zone}" in context "${context.name}"`, {
-      expectation: 'one that "zonewright zone list" shows',
+      expectation: `one that "zonewright zone list" shows. If a lifecycle rule has deleted its record, run "zonewright etcd attach ${zone}" again`,
     });
   const known = manifests.filter(({ state }) => state !== 'destroyed').map((one) => one.zone);
   throw new ClientError('usage', `Cannot find zone "${zone}" in "${context.environment.domain}"`, {

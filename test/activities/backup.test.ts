@@ -284,11 +284,15 @@ suite('etcd backups, with a real etcd and a real S3 server', () => {
     assert.ok(fullReadTimeoutMs(8e9) > 800_000);
   });
 
-  test('fails the proof if the object version does not exist', async () => {
-    const proof = await proveTampered('missing', Buffer.from('x'), {
-      versionId: '01ARZ3NDEKTSV4RRFFQ69G5FAV',
-    });
-    assertNotProven(proof, /^object: version 01ARZ3NDEKTSV4RRFFQ69G5FAV of ".*" does not exist$/);
+  test('judges the current object by its content if the recorded version does not exist', async () => {
+    const versionId = '01ARZ3NDEKTSV4RRFFQ69G5FAV';
+    assert.equal((await proveTampered('copied', await read(good), { versionId })).verdict, 'proven');
+    assertNotProven(await proveTampered('replaced', Buffer.from('x'), { versionId }), /SHA-256/);
+    const key = backupKeys(inputOf('missing').folder).snapshot('none');
+    assertNotProven(
+      await proveTampered('missing', Buffer.from('x'), { versionId, key }),
+      /^object: ".*" is not in the bucket$/,
+    );
   });
 
   test('does not treat AccessDenied as a missing backup', async () => {

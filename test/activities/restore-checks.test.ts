@@ -84,10 +84,13 @@ test('refuses a snapshot that is missing or differs from its proof, and accepts 
   const VersionId = await replaceWith(other);
   await assert.rejects(check(), refusal(new RegExp(`has SHA-256 ${hash('sha256', other)}, expected`)));
   await cloud.clients.s3.send(new DeleteObjectCommand({ Bucket: bucket, Key: snapshot.key, VersionId }));
-  await assert.rejects(
-    check(),
-    refusal(new RegExp(`version ${VersionId} of its snapshot is not in the bucket`)),
-  );
+  // Without the recorded version, as in a copy of the bucket, the current object counts.
+  await put(bucket, snapshot.key, other);
+  await assert.rejects(check(), refusal(/has SHA-256/));
+  await put(bucket, snapshot.key, DATA);
+  await check();
+  await cloud.clients.s3.send(new DeleteObjectCommand({ Bucket: bucket, Key: snapshot.key }));
+  await assert.rejects(check(), refusal(/its snapshot is not in the bucket/));
 });
 
 test('refuses a backup of a newer Kubernetes and a deregistered image, but not a damaged recovery set', async () => {

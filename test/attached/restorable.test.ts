@@ -3,7 +3,7 @@
  * other backup that stays is kept for a reason. The tests run in order, and each ends without an open problem.
  */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -110,7 +110,10 @@ test("the guide's first line keeps an existing key", () => {
   const [line] = /^.*openssl rand.*$/m.exec(
     readFileSync(join(import.meta.dirname, '../../docs/start/existing-cluster.md'), 'utf8'),
   );
-  execFileSync('sh', ['-ec', `${line}\ncp backup.key saved.key\n${line}`], { cwd: user.folder });
+  execFileSync('sh', ['-ec', `${line}\ncp backup.key saved.key\n${line}`], {
+    cwd: user.folder,
+    env: { ...process.env, HOME: user.folder },
+  });
   assert.deepEqual(readFileSync(keyFile), readFileSync(savedKey));
 });
 
@@ -135,6 +138,19 @@ test('a key is rotated by a new first line, or replaced by naming a new file, wi
   assert.deepEqual([await backUp(), last], await names());
   assert.match(await good('etcd', 'attach', 'prod', `--key-file=${savedKey}`), /the key has changed/);
   await good(...attach());
+});
+
+test('at a terminal, a new key file needs an answer', async () => {
+  const main = join(import.meta.dirname, '../../clients/cli/main.ts');
+  const line = `${process.execPath} ${main} etcd attach prod --key-file=${savedKey}`;
+  const child = spawn('script', ['--quiet', '--return', '--command', line, '/dev/null'], { env: user.env });
+  let output = '';
+  child.stdout.on('data', (part) => {
+    if (!output.includes('[y/N]') && (output += part).includes('[y/N]')) child.stdin.write('n\n');
+  });
+  assert.deepEqual(await once(child, 'close'), [3, null], output);
+  assert.match(output, /has another key than/);
+  await good('doctor');
 });
 
 test('a backup without its snapshot is not proven', async () => {

@@ -425,12 +425,55 @@ suite('two releases', () => {
     assert.equal(kindsOf(await world.assess()), 'restore b0');
   });
 
-  test('a backup without encryption or version ids is proven, and another version of its snapshot is named', async () => {
+  test('a backup without encryption or version ids is proven, also under another version id', async () => {
     const { world, first, problems } = await begin({ zone: 'zone03' });
     world.keyFile = ['key-0'];
     world.bucket.objects.get(first.record.key).versionId = 'null';
     assert.equal(await problems(), '');
     world.bucket.objects.get(first.record.key).versionId = 'other';
-    assert.match(await textOf(world), /version v\d+ of its snapshot is not in the bucket/);
+    assert.equal(await problems(), '');
+  });
+
+  test('a proof that has not found the snapshot does not make the backup damaged', async () => {
+    const { world, first, problems } = await begin();
+    world.wait(60_000);
+    const proof = JSON.parse(world.bucket.objects.get(first.keys.proof('1')).text);
+    const [object, time] = [
+      { ...proof.object, sha256: '', bytes: 0 },
+      new Date(world.bucket.now).toISOString(),
+    ];
+    world.bucket.put(first.keys.proof('2'), {
+      ...proof,
+      object,
+      verdict: 'not proven',
+      startedAt: time,
+      endedAt: time,
+    });
+    assert.equal(await problems(), '');
+  });
+
+  test('a pinned backup that the bucket has deleted is reported until it is unpinned', async () => {
+    const { world, run } = await begin();
+    await world.pin('b0');
+    await run();
+    world.deleteFolder('b0');
+    assert.match((await world.assess()).warnings.join(), /the pinned backup b0 is no longer in the bucket/);
+    await world.unpin('b0');
+    assert.deepEqual((await world.assess()).warnings, []);
+  });
+
+  test('a backup without a key is a problem only if it began after the cluster got its key', async () => {
+    const { world, run, problems } = await begin();
+    world.keyFile = [];
+    assert.equal(await run(), 'key');
+    world.wait(60_000);
+    world.edit(
+      'attached/prod.json',
+      (one) => (one.encryptedSince = new Date(world.bucket.now).toISOString()),
+    );
+    assert.equal(await problems(), '');
+    assert.equal(await run(), 'key');
+    world.keyFile = ['key-0'];
+    assert.equal(await run(), '');
   });
 });

@@ -350,7 +350,7 @@ suite('keys', () => {
 
 suite('the bucket', () => {
   for (const [state, damage] of [
-    ['missing', { versionId: 'other' }],
+    ['missing', { versionId: 'other', isCurrent: false }],
     ['missing', { versionId: 'null', isCurrent: false }],
     ['missing', { bytes: 7 }],
     ['archived', { isArchived: true }],

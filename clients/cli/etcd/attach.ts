@@ -1,6 +1,6 @@
 /** `zonewright etcd attach` and `etcd detach`: back up a cluster that zonewright did not create. */
 import type { AttachOptions } from '../../etcd/attach.ts';
-import { confirm } from '../../terminal/confirm.ts';
+import { canAsk, confirm } from '../../terminal/confirm.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { withStoreOptions } from './store-options.ts';
@@ -61,7 +61,8 @@ async function attach(
   const { parseCronJobSettings, renderCronJob } = await import('../../etcd/cron-job.ts');
   const settings = parseCronJobSettings(cronJob === true ? HOURLY : cronJob, image);
   const { attachCluster } = await import('../../etcd/attach.ts');
-  const result = await attachCluster(name, options, (line) => output.progress(line));
+  const ask = canAsk(output) ? (question: string) => confirm(output, { question }) : undefined;
+  const result = await attachCluster(name, options, (line) => output.progress(line), ask);
   const { etcd, kubernetesVersion, snapshotsEncrypted, secretsEncrypted } = result.cluster;
   const lines = [
     `${name} is attached in context "${result.context}": etcd ${etcd.version}, ${kubernetesVersion === undefined ? 'no kubeconfig for restoring namespaces' : `Kubernetes ${kubernetesVersion}`}`,

@@ -191,6 +191,11 @@ const EVENTS = {
   'delete markers hide everything'({ world }) {
     for (const object of world.bucket.below('zones/')) object.isCurrent = false;
   },
+  'the bucket is copied, and the copy takes its place'({ world: { bucket }, dice }) {
+    const isVersioned = dice.oneOf([true, false]);
+    for (const object of bucket.below('').filter(({ isCurrent }) => isCurrent))
+      object.versionId = isVersioned ? `copy-of-${object.versionId}` : 'null';
+  },
   async 'the bucket refuses a kind of request'(months) {
     months.world.bucket.refuses = months.dice.oneOf(['list', 'read', 'write', 'delete']);
     await months.run();
@@ -232,6 +237,24 @@ const EVENTS = {
 };
 
 const OF_ATTACHED_CLUSTERS = {
+  async 'a runner has the settings from before the key'(months) {
+    const [{ world }, { keyFile }] = [months, months.world];
+    months.noteKeyChange();
+    world.keyFile = [];
+    const { problems } = await months.run();
+    world.keyFile = keyFile;
+    assert.ok(
+      problems.some(({ kind }) => kind === 'key'),
+      'a backup without encryption is not reported',
+    );
+  },
+  async 'an expiry rule deletes what has not been written for a month'(months) {
+    const { bucket } = months.world;
+    await months.run();
+    for (const { key, modifiedAt } of bucket.below(''))
+      if (bucket.now - modifiedAt > 30 * DAY) bucket.objects.delete(key);
+    assert.ok(bucket.objects.has('attached/prod.json'), "the cluster's record has expired");
+  },
   'the key file is overwritten'(months) {
     months.noteKeyChange();
     months.world.keyFile = [months.newKey()];
