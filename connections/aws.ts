@@ -4,14 +4,14 @@ import type { EC2Client } from '@aws-sdk/client-ec2';
 import type { IAMClient } from '@aws-sdk/client-iam';
 import type { KMSClient } from '@aws-sdk/client-kms';
 import { Route53Client } from '@aws-sdk/client-route-53';
-import { S3Client } from '@aws-sdk/client-s3';
+import type { S3Client } from '@aws-sdk/client-s3';
 import { STSClient } from '@aws-sdk/client-sts';
 import type { ZonewrightContext } from './contexts.ts';
 import { ClientError } from './errors.ts';
 import { awsConnectionOf, replicaConnectionOf, withReloadedCredentials, type Connection } from './roles.ts';
 import type { ReplicaSettings } from '../domain/context.ts';
 import type { WorkerRole } from '../domain/aws/worker-roles.ts';
-import { withS3Fallbacks } from './backups/s3-fallbacks.ts';
+import { createS3Client } from './backups/s3-client.ts';
 import { TRANSFER_IDLE_MS } from '../domain/transfers.ts';
 
 export interface AwsClients {
@@ -92,7 +92,7 @@ async function withClients<T>(
   let kms: KMSClient | undefined;
   const clients = {
     route53: new Route53Client(config),
-    s3: withS3Fallbacks(new S3Client({ ...config, forcePathStyle: context.aws.endpoint !== undefined })),
+    s3: createS3Client(config),
     sts: new STSClient(config),
   };
   try {

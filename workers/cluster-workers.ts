@@ -1,13 +1,12 @@
 /** The Temporal workers of the clusters that are attached on this machine. Each takes the place of a zone's border. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { S3Client } from '@aws-sdk/client-s3';
 import { Worker, type NativeConnection } from '@temporalio/worker';
 import type { AttachedClusterSettings } from '../activities/attached.ts';
 import { withMutationCheck } from '../activities/cloud/aws/mutation-check.ts';
 import { LONGEST_REQUEST_MS } from '../activities/cloud/fences.ts';
 import { attachmentNames, readAttachment, writeAttachment } from '../connections/attachments.ts';
 import { awsClientConfig } from '../connections/aws.ts';
-import { withS3Fallbacks } from '../connections/backups/s3-fallbacks.ts';
+import { createS3Client } from '../connections/backups/s3-client.ts';
 import type { ZonewrightContext } from '../connections/contexts.ts';
 import { loadPayloadCodec } from '../connections/payloads/keys.ts';
 import { awsConnectionOf, withReloadedCredentials } from '../connections/roles.ts';
@@ -77,15 +76,14 @@ export async function runClusterWorkers(
 function settingsOf(context: ZonewrightContext, name: string): AttachedClusterSettings {
   const onProgress = createProgressEstimator((message) => writeLog({ level: 'INFO', message }));
   const config = awsClientConfig(context, 'aws');
-  const s3 = new S3Client({
+  const s3 = createS3Client({
     ...withReloadedCredentials(awsConnectionOf(context, 'aws')),
     requestHandler: { ...config.requestHandler, requestTimeout: LONGEST_REQUEST_MS },
     maxAttempts: 1,
-    forcePathStyle: context.aws.endpoint !== undefined,
   });
   return {
     name,
-    s3: withMutationCheck(withS3Fallbacks(s3)),
+    s3: withMutationCheck(s3),
     bucket: context.store.bucket,
     obtainTools: () => obtainAllTools(['etcd', 'etcdutl'], { onProgress }),
     readAttachment: () => readAttachment(context.name, name),

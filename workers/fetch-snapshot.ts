@@ -2,7 +2,7 @@
 import { createWriteStream } from 'node:fs';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { S3Client } from '@aws-sdk/client-s3';
+import type { S3Client } from '@aws-sdk/client-s3';
 import { readRecoverySet, type BackupFolderLocation } from '../activities/cloud/store/recovery-sets.ts';
 import { SnapshotRejected } from '../activities/etcd/scratch.ts';
 import { openKeyset, sealedKeySchema } from '../activities/pki/authority-store.ts';
@@ -24,6 +24,7 @@ import { readAttachment } from '../connections/attachments.ts';
 import { plainSnapshotBytes } from '../domain/etcd/backup.ts';
 import { progressBar } from '../domain/transfers.ts';
 import { downloadObject } from '../connections/s3-transfers.ts';
+import { createS3Client } from '../connections/backups/s3-client.ts';
 
 export interface LocalSnapshot {
   readonly path: string;
@@ -77,8 +78,7 @@ function connectS3({ storeEndpoint: endpoint, storeRegion, storeCacert: caFile }
       ? loadContext()
       : { aws: { region, ...(endpoint && { endpoint }), ...(caFile && { caFile }) } },
   );
-  const forcePathStyle = Boolean(config.endpoint ?? env['AWS_ENDPOINT_URL_S3'] ?? env['AWS_ENDPOINT_URL']);
-  return new S3Client({ ...config, forcePathStyle, followRegionRedirects: true });
+  return createS3Client({ ...config, followRegionRedirects: true });
 }
 
 async function fetchBackup(

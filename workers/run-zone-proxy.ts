@@ -1,4 +1,3 @@
-import { S3Client } from '@aws-sdk/client-s3';
 import { STSClient } from '@aws-sdk/client-sts';
 import type { Connection } from '@temporalio/client';
 import { X509Certificate } from 'node:crypto';
@@ -20,6 +19,7 @@ import {
 } from './zone-proxy/users/listener.ts';
 import { loginSettingsPublisher } from './zone-proxy/users/publish.ts';
 import { TokenVerifier } from './zone-proxy/users/tokens.ts';
+import { createS3Client } from '../connections/backups/s3-client.ts';
 
 /** How often the proxy reloads its certificate and the zones' CAs. A new zone's border takes longer than this to boot. */
 const REFRESH_MS = 10_000;
@@ -37,10 +37,7 @@ export async function run(): Promise<never> {
   // This connection only checks that Temporal is reachable. The pool opens its own, with the same settings.
   const connection = (await connectTemporal(context, codec)).connection as Connection;
   await connection.close();
-  const s3 = new S3Client({
-    ...awsConnectionOf(context, 'zone-proxy'),
-    forcePathStyle: context.aws.endpoint !== undefined,
-  });
+  const s3 = createS3Client(awsConnectionOf(context, 'zone-proxy'));
   const authorities = new ZoneCaCache(s3, store.bucket);
   let identity = readServerIdentity(zoneProxy);
   const shared = {

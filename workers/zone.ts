@@ -2,7 +2,6 @@
  * A zone's Temporal worker. It runs on each border and hosts the activities that connect to the zone's machines. It is
  * configured by `machine.json` and the certificates installed at join, and accepts no connection from outside.
  */
-import { S3Client } from '@aws-sdk/client-s3';
 import { NativeConnection, Runtime, Worker, type WorkerOptions } from '@temporalio/worker';
 import { Resolver } from 'node:dns/promises';
 import { readFileSync } from 'node:fs';
@@ -39,6 +38,7 @@ import { installTemporalRuntime } from './runtime.ts';
 import { serveScrapeTargets } from './zone-targets.ts';
 import { keepStoppingAbandonedSurgePods } from '../activities/service/stop-surge-pods.ts';
 import { INGRESS_SETTINGS } from '../domain/machines/ingress.ts';
+import { createS3Client } from '../connections/backups/s3-client.ts';
 
 const PKI = '/etc/zonewright/pki';
 const pair = (name: string) => ({ certFile: `${PKI}/${name}.crt`, keyFile: `${PKI}/${name}.key` });
@@ -50,11 +50,10 @@ const workSource = readAgentSettings(config, ZONE_WORKER_SETTINGS);
 
 /** S3 client with the border's IAM role, which can only read the fencing token and access its own zone's backups. */
 const s3 = withMutationCheck(
-  new S3Client({
+  createS3Client({
     region: config.region,
     credentials: machineCredentials(),
     maxAttempts: 1,
-    forcePathStyle: process.env['AWS_ENDPOINT_URL'] !== undefined,
     requestHandler: {
       requestTimeout: LONGEST_REQUEST_MS,
       connectionTimeout: 5_000,

@@ -3,7 +3,7 @@ import { ElasticLoadBalancingV2Client } from '@aws-sdk/client-elastic-load-balan
 import { IAMClient } from '@aws-sdk/client-iam';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { Route53Client } from '@aws-sdk/client-route-53';
-import { S3Client } from '@aws-sdk/client-s3';
+import type { S3Client } from '@aws-sdk/client-s3';
 import { STSClient, type STSClientConfig } from '@aws-sdk/client-sts';
 import type { Agent } from 'node:http';
 import { withMutationCheck, type SdkClient } from './mutation-check.ts';
@@ -11,7 +11,7 @@ import { withEc2NotFoundTranslation } from './gone-resources.ts';
 import { withRequestListeners, type RequestListener } from './request-metrics.ts';
 import { withRateLimit } from './rate-limiter.ts';
 import { withRequestRecording } from './recording.ts';
-import { withS3Fallbacks } from '../../../connections/backups/s3-fallbacks.ts';
+import { createS3Client } from '../../../connections/backups/s3-client.ts';
 
 /** AWS clients, created once per Temporal worker. Resource handlers pick what they use: `Pick<Clients, 'ec2'>`. */
 export interface WorkerAwsClients {
@@ -68,9 +68,7 @@ export function createAwsClients({
     iam: withRateLimit(withMiddleware(new IAMClient(config))),
     kms: withRateLimit(withMiddleware(new KMSClient(config))),
     route53: withRateLimit(withMiddleware(new Route53Client(config))),
-    s3: withMiddleware(
-      withS3Fallbacks(new S3Client({ ...config, forcePathStyle: options.endpoint !== undefined })),
-    ),
+    s3: withMiddleware(createS3Client(config)),
     sts: withRateLimit(withMiddleware(new STSClient(config))),
   };
 }

@@ -1,11 +1,11 @@
 /** How the programs on the control plane's machine reach AWS. */
 import { readFileSync } from 'node:fs';
 import { KMSClient } from '@aws-sdk/client-kms';
-import { S3Client } from '@aws-sdk/client-s3';
 import { MACHINE_FILE, type MachineFile } from '../../../domain/control-plane/machine.ts';
 import type { Bucket } from '../../../connections/control-plane/sealed-objects.ts';
 import { AWS_ENDPOINT } from './serve-process.ts';
 import { awsClientConfig } from '../../../connections/aws.ts';
+import { createS3Client } from '../../../connections/backups/s3-client.ts';
 
 export const machine = JSON.parse(readFileSync(MACHINE_FILE, 'utf8')) as MachineFile;
 
@@ -14,7 +14,7 @@ export const clientConfig = awsClientConfig({ aws: { region: machine.region, ...
 export const store: Bucket = {
   bucket: machine.bucket,
   aws: {
-    s3: new S3Client({ ...clientConfig, forcePathStyle: clientConfig.endpoint !== undefined }),
+    s3: createS3Client(clientConfig),
     kms: new KMSClient(clientConfig),
   },
 };

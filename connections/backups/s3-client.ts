@@ -1,0 +1,26 @@
+/** Builds the S3 clients of the CLI and the Temporal workers, for AWS and for other stores. */
+import { S3Client, type S3ClientConfig } from '@aws-sdk/client-s3';
+import { withS3Fallbacks } from './s3-fallbacks.ts';
+
+/** The error codes of the stores that want the bucket in the host name. */
+const REFUSES_PATH_STYLE =
+  /^(PathStyle\w+|SecondLevelDomainForbidden|VirtualHostDomainRequired|InvalidPathAccess)$/;
+
+/** With another endpoint than AWS's, the bucket is in the path, until the store refuses that. */
+export function createS3Client(config: S3ClientConfig): S3Client {
+  const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL } = process.env;
+  let usesPathStyle = Boolean(config.endpoint ?? AWS_ENDPOINT_URL_S3 ?? AWS_ENDPOINT_URL);
+  const s3 = new S3Client({ ...config, forcePathStyle: async () => usesPathStyle });
+  s3.middlewareStack.add(
+    (next) => async (args) => {
+      if (!usesPathStyle) return next(args);
+      return next(args).catch((error: Error) => {
+        if (!REFUSES_PATH_STYLE.test(error.name)) throw error;
+        usesPathStyle = false;
+        return next(args);
+      });
+    },
+    { name: 'hostStyleFallback', step: 'initialize', priority: 'low' },
+  );
+  return withS3Fallbacks(s3);
+}
