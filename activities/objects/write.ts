@@ -19,7 +19,7 @@ import {
   RESTORE_FIELD_MANAGER,
   RESTORED_BY_ANNOTATION,
 } from '../../domain/objects/portable.ts';
-import { isFromZoneFile } from '../../domain/objects/selection.ts';
+import { isEmptyServiceAccount, isFromZoneFile } from '../../domain/objects/selection.ts';
 import { objectListOf, type ObjectList } from '../../domain/objects/summary.ts';
 import { askingForNewVolume, claimOfVolume } from '../../domain/objects/volumes.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
@@ -137,8 +137,7 @@ async function writeOne(writer: Writer, write: Write): Promise<Refusal | undefin
   if (action === 'rebind') return rebind(writer, write, live);
   if (matchesCandidate(live, write)) return undefined;
   // The controller manager adds an empty "default" ServiceAccount to a namespace as soon as that is created.
-  const isEmptyAccount = kindOf(type) === 'ServiceAccount' && managersOf(live).length === 0;
-  if (isCreation(action) && !isEmptyAccount)
+  if (isCreation(action) && !isEmptyServiceAccount(live))
     return unforeseen('it was created after the plan was made, and is not overwritten');
   if (action !== 'replace')
     return restoreFieldManagers(api, write, await api.update(type, asUpdateOf(live, wanted)));

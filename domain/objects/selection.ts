@@ -103,12 +103,26 @@ function isRecreatedByController(object: ClusterObject): boolean {
 const KUBERNETES_MANAGER =
   /^(kube-(apiserver|controller-manager|scheduler)|kubelet|api-priority-and-fairness-.*)$/;
 
+/** An object that was created with only a name has no field managers, and `kubectl patch` or `edit` adds none. */
+export function isEmptyServiceAccount(object: ClusterObject): boolean {
+  const { labels = {}, annotations = {} } = object.metadata;
+  return (
+    kindOf(object) === 'ServiceAccount' &&
+    [
+      managersOf(object),
+      listAt(object, 'imagePullSecrets'),
+      Object.keys({ ...labels, ...annotations }),
+    ].flat().length === 0 &&
+    object['automountServiceAccountToken'] === undefined
+  );
+}
+
 function isCreatedByKubernetes(object: ClusterObject, { controllerAccounts }: ClusterFacts): boolean {
   const { name, namespace, labels = {} } = object.metadata;
   const kind = kindOf(object);
   const managers = managersOf(object);
   if (kind === 'PersistentVolume' || kind === 'PersistentVolumeClaim') return false;
-  if (kind === 'ServiceAccount' && managers.length === 0)
+  if (isEmptyServiceAccount(object))
     return name === 'default' || (namespace === 'kube-system' && controllerAccounts.has(name));
   return (
     (managers.length > 0 && managers.every((manager) => KUBERNETES_MANAGER.test(manager))) ||

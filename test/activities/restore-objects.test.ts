@@ -408,6 +408,18 @@ test('objects of an API that the zone does not serve are skipped by name', async
   assert.deepEqual(skippedBecause(plan, /does not serve/), ['Widget.example.com widgets/one']);
 });
 
+test('a default ServiceAccount that was patched comes back with its settings', async () => {
+  const settings = { imagePullSecrets: [{ name: 'registry' }], automountServiceAccountToken: false };
+  await fill('patched', yamlOf('ServiceAccount', 'default'));
+  await source.patch('ServiceAccount patched/default', settings);
+  const backup = await backUp({ namespace: 'patched' });
+  await source.remove(['ServiceAccount patched/default']);
+  const plan = await planOf(backup);
+  await source.create(yamlOf('ServiceAccount', 'default'), 'patched');
+  await write(backup, plan);
+  assert.partialDeepStrictEqual(await source.get('ServiceAccount patched/default'), settings);
+});
+
 test('only the approved writes are made, and the hash changes with them', async () => {
   await fill(
     'racing',
