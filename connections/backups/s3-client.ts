@@ -9,14 +9,14 @@ const REFUSES_PATH_STYLE =
 /** With another endpoint than AWS's, the bucket is in the path, until the store refuses that. */
 export function createS3Client(config: S3ClientConfig): S3Client {
   const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL } = process.env;
-  let usesPathStyle = Boolean(config.endpoint ?? AWS_ENDPOINT_URL_S3 ?? AWS_ENDPOINT_URL);
-  const s3 = new S3Client({ ...config, forcePathStyle: async () => usesPathStyle });
+  const forcePathStyle = Boolean(config.endpoint ?? AWS_ENDPOINT_URL_S3 ?? AWS_ENDPOINT_URL);
+  const s3 = new S3Client({ ...config, forcePathStyle });
   s3.middlewareStack.add(
     (next) => async (args) => {
-      if (!usesPathStyle) return next(args);
+      if (!s3.config.forcePathStyle) return next(args);
       return next(args).catch((error: Error) => {
         if (!REFUSES_PATH_STYLE.test(error.name)) throw error;
-        usesPathStyle = false;
+        s3.config.forcePathStyle = false;
         return next(args);
       });
     },
