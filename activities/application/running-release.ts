@@ -254,9 +254,16 @@ export class RunningRelease {
     );
   }
 
-  /** An undo leaves the keys that a chart adds to a Secret, if it leaves a volume that may have been written with them. */
+  /** An undo leaves the keys that a chart adds to a Secret, if the release creates a volume that may be written with them. */
   #withKeysThatStay(one: BundledObject, live: LiveObject): LiveObject {
-    if (!holdsChart(this.bundle) || !staysWithVolume(bundledRef(one), this.bundle.map(bundledRef)))
+    if (!holdsChart(this.bundle) || one.content.kind !== 'Secret') return live;
+    const created = this.release.live.changes.filter(({ action }) => action === 'create');
+    if (
+      !staysWithVolume(
+        bundledRef(one),
+        created.map((change) => bundledRef(this.objectOf(change))),
+      )
+    )
       return live;
     return { ...live, data: { ...mapAt(one.content, 'data'), ...mapAt(live, 'data') } };
   }

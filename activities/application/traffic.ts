@@ -278,11 +278,12 @@ export async function goBack(
   if (restored.status === 'rejected') throw restored.reason;
 }
 
-/** Returns `undefined` if no old pod can serve. @throws {NotYet} until an old pod is back in its Services */
+/** Returns `undefined` if the version has no ReplicaSet, or no old pod can serve. @throws {NotYet} until an old pod is back in its Services */
 async function podsToWithhold(
   cluster: ApplicationCluster,
   version: Versioned,
 ): Promise<InstancePod[] | undefined> {
+  if ((await cluster.read(replicaSetRef(version, version.hash))) === undefined) return undefined;
   const { next, old } = await podsByVersion(cluster, version);
   if (!old.some(serves) && !(await hasUnlabelledPods(cluster, version))) return undefined;
   if (old.some(serves) && !old.some(isEndpoint))

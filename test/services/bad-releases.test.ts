@@ -208,7 +208,13 @@ suite('a roll of numbered instances', { concurrency: 5, timeout: deadlineMs(600)
   test('counts afresh after a retry', async (t) => {
     const service = await running('retried');
     const load = underLoad(t, service);
-    const handle = await service.roll('errors', { onFailure: 'ask', options: { soakSeconds: 4 } });
+    // Synthetic requests would stop this version without any client.
+    const strategy = { synthetic_requests: false };
+    const handle = await service.roll('errors', {
+      onFailure: 'ask',
+      options: { soakSeconds: 4 },
+      with: { strategy },
+    });
     const question = await waitForQuestion({ handle });
     await load.stop();
     await decide(handle, question, 'retry');

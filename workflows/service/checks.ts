@@ -3,6 +3,7 @@ import {
   ActivityCancellationType,
   ApplicationFailure,
   CancellationScope,
+  isCancellation,
   sleep,
   TemporalFailure,
 } from '@temporalio/workflow';
@@ -32,6 +33,8 @@ const NO_POD_NOTE =
   'it had no new pod to judge; with OnDelete or a partition, its pods run the earlier version until you delete them';
 
 export type Findings = Omit<CheckResult, keyof PlannedCheck>;
+
+const ERROR_GUARD_LEAD_MS = 1_500;
 
 export class RolloutChecks {
   readonly #operation: Operation;
@@ -120,10 +123,9 @@ export class RolloutChecks {
         return soaks[0]();
       // A workload with a shorter soak is watched until the others have finished theirs.
       const shorter = watches.filter((one) => secondsOf(one) < longest);
-      return this.#unlessWatchFails(
-        () => this.#operation.runConcurrently(...soaks, ...(beside ? [beside] : [])),
-        shorter,
-      );
+      const hasErrorGuard = watches.some(({ input }) => 'errors' in input);
+      const others = beside ? [hasErrorGuard ? () => failingLate(beside) : beside] : [];
+      return this.#unlessWatchFails(() => this.#operation.runConcurrently(...soaks, ...others), shorter);
     });
   }
 
@@ -269,6 +271,17 @@ export class RolloutChecks {
     return activity === 'routes.watch'
       ? scheduleMutation[activity](input, this.#operation, options, this.#target.zone)
       : scheduleReadOnlyActivity[activity](input as never, options, this.#target.zone);
+  }
+}
+
+/** Both guards see the failures of bad new pods at once. The error guard goes first, because its message names those pods. */
+async function failingLate(check: () => Promise<void>): Promise<void> {
+  try {
+    await check();
+  } catch (error) {
+    if (error instanceof TemporalFailure && !isCancellation(error))
+      await sleep(ERROR_GUARD_LEAD_MS, { summary: 'waiting for the error guard' });
+    throw error;
   }
 }
 
