@@ -133,6 +133,13 @@ export async function expireBackups(
     const still = record.removing.filter((name) => backups.some(({ backup }) => backup === name));
     return { ...record, removing: [...new Set([...still, ...names])] };
   });
+  // Credentials that only take backups may be unable to write the record.
+  const notRenewed = await renewClusterRecord(store, request).then(
+    () => [],
+    ({ message }: Error) => [
+      `cannot renew "${attachedClusterKey(request.zone)}", which a lifecycle rule could delete: ${message}`,
+    ],
+  );
   const removed: string[] = [];
   const left = (): string[] => expired.map(({ backup }) => backup).filter((name) => !removed.includes(name));
   try {
@@ -146,13 +153,6 @@ export async function expireBackups(
         removing: record.removing.filter((name) => !names.has(name)),
       }));
   }
-  // Credentials that only take backups may be unable to write the record.
-  const notRenewed = await renewClusterRecord(store, request).then(
-    () => [],
-    ({ message }: Error) => [
-      `cannot renew "${attachedClusterKey(request.zone)}", which a lifecycle rule could delete: ${message}`,
-    ],
-  );
   const warnings = [...assessment.warnings, ...notRenewed];
   return { assessment: { ...assessment, warnings }, removed, locked: left() };
 }

@@ -1,5 +1,6 @@
 /** Finds the object that holds a backup's snapshot, also in a copy of the bucket, whose version ids differ. */
 import type { SnapshotRecord } from '../../domain/etcd/backup.ts';
+import { isNotImplemented } from './s3-fallbacks.ts';
 
 export interface SnapshotObject {
   readonly Bucket: string;
@@ -22,7 +23,7 @@ export async function withSnapshotObject<T>(
   if (VersionId === 'null') return use({ Bucket, Key });
   return use({ Bucket, Key, VersionId }).catch((error: unknown) => {
     // S3 answers a version id in another store's format with 400.
-    if (!isMissingSnapshot(error) && statusOf(error) !== 400) throw error;
+    if (!isMissingSnapshot(error) && statusOf(error) !== 400 && !isNotImplemented(error)) throw error;
     return use({ Bucket, Key });
   });
 }

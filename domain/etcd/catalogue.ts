@@ -167,13 +167,14 @@ function stateOf(
   )
     return 'damaged';
   const latest = proofs.find((proof) => coversSnapshot(proof, snapshot));
-  if (latest === undefined) return 'unproven';
+  // A proof that has found no object shows no damage.
+  if (latest === undefined || latest.object.sha256 === '') return 'unproven';
   return latest.verdict === 'not proven' ? 'damaged' : latest.verdict;
 }
 
 /**
  * True if a proof record is about this snapshot. Key and version must match. The checksum must match only for a
- * successful proof, because a failed one might have read damaged bytes. A proof that found no object says nothing about it.
+ * successful proof, because a failed one might have read damaged bytes.
  */
 const coversSnapshot = (
   { verdict, object }: ProofRecord,
@@ -181,4 +182,4 @@ const coversSnapshot = (
 ): boolean =>
   object.key === key &&
   object.versionId === versionId &&
-  (verdict === 'not proven' ? object.sha256 !== '' : object.sha256 === sha256);
+  (verdict === 'not proven' || object.sha256 === sha256);

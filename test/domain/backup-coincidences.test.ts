@@ -435,7 +435,7 @@ suite('two releases', () => {
   });
 
   test('a proof that has not found the snapshot does not make the backup damaged', async () => {
-    const { world, first, problems } = await begin();
+    const { world, first } = await begin();
     world.wait(60_000);
     const proof = JSON.parse(world.bucket.objects.get(first.keys.proof('1')).text);
     const [object, time] = [
@@ -449,7 +449,7 @@ suite('two releases', () => {
       startedAt: time,
       endedAt: time,
     });
-    assert.equal(await problems(), '');
+    assert.equal((await world.assess()).backups[0].state, 'unproven');
   });
 
   test('a pinned backup that the bucket has deleted is reported until it is unpinned', async () => {
