@@ -1,7 +1,12 @@
 /** The route guard's activities. They count as mutations, because they write the key that makes the routers count. */
 import { Context } from '@temporalio/activity';
 import { NotYet } from '../../domain/errors.ts';
-import { groupOf, type Answers, type Baseline } from '../../domain/services/health/route-guard.ts';
+import {
+  groupOf,
+  withRecentOutages,
+  type Answers,
+  type Baseline,
+} from '../../domain/services/health/route-guard.ts';
 import { withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import { readIngressState } from '../ingress/state.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
@@ -47,7 +52,7 @@ async function measureBaseline(
   await forSomeRoutes(pending(), async (route) => {
     answers[route.name] = await requests.round(route, 'baseline');
   });
-  if (pending().length === 0) return baseline;
+  if (pending().length === 0) return withRecentOutages(baseline, input.routes);
   sendHeartbeat(baseline);
   throw new NotYet(`measuring ${pending().length} more routes`, DELAY_MS);
 }

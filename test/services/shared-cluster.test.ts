@@ -56,7 +56,10 @@ suite('capacity', { concurrency: 4 }, () => {
           30,
           async () => (await new HollowService(lab, name).answers(5))[1] >= 3,
         );
-        assert.match((await handle.result()).checks.at(-1).note, /all pods got an equal share/);
+        assert.match(
+          (await handle.result()).checks.find(({ check }) => check === 'soak').note,
+          /all pods got an equal share/,
+        );
       }
       await handle.result();
       assert.deepEqual(await app.serving(), ['2', '2', '2', '2']);

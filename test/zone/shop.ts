@@ -43,7 +43,10 @@ export async function releaseShop(zone, version) {
     '--on-failure',
     'roll-back',
   );
-  assert.deepEqual(result.checks.at(-1), { service: 'Deployment shop/jobs', check: 'soak' });
+  assert.deepEqual(
+    result.checks.findLast(({ check }) => check !== 'routes'),
+    { service: 'Deployment shop/jobs', check: 'soak' },
+  );
   await assertShopAnswers(zone, version);
 }
 

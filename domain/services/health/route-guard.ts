@@ -89,6 +89,24 @@ export const groupOf = ({ backends }: GuardedRoute): string => backends[0] ?? ''
 export const thresholdOf = (routes: readonly JudgedRoute[], group: string): number =>
   Math.max(...routes.filter((one) => groupOf(one) === group).map(({ threshold }) => threshold));
 
+/** By how much the share of failures must have risen in the last seconds. */
+const OUTAGE_RISE = 0.1;
+
+/**
+ * An outage that began seconds before the release is only a part of the clients' counts. If the synthetic requests have all
+ * failed too, the routes are down, and the release is not to blame if they stay so.
+ */
+export function withRecentOutages({ clients, answers }: Baseline, routes: readonly GuardedRoute[]): Baseline {
+  const hasFailed = ({ name }: GuardedRoute): boolean => name in answers && !hasAnswered(answers[name]);
+  const corrected = Object.entries(clients).map(([group, { earlier, lately }]) => {
+    const isDown =
+      rateOf(lately) > rateOf(earlier) + OUTAGE_RISE &&
+      routes.filter((one) => groupOf(one) === group).every(hasFailed);
+    return [group, { earlier, lately: isDown ? { ...lately, failed: lately.requests } : lately }] as const;
+  });
+  return { clients: Object.fromEntries(corrected), answers };
+}
+
 export const NO_REQUESTS: RouteCount = { requests: 0, failed: 0, rejected: 0 };
 const NO_CLIENTS = { earlier: NO_REQUESTS, lately: NO_REQUESTS };
 
