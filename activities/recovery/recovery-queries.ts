@@ -21,7 +21,7 @@ import type { BackupName } from '../cloud/store/backups.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
 import { readActiveZoneState, readServiceRevisions } from '../cloud/store/services.ts';
 import { isEqualJson } from '../../domain/hash.ts';
-import { hasNoDeployment } from '../../domain/applications/without-deployment.ts';
+import { hasNoDeployment } from '../../domain/services/spec/without-deployment.ts';
 
 interface DrillZone {
   readonly bucket: string;

@@ -2,7 +2,7 @@ import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { committedVersionOf } from '../../domain/services/state/committed.ts';
 import { serviceUrls } from '../../domain/services/state/urls.ts';
 import type { NodeState } from '../../domain/cluster.ts';
-import { runningText } from '../../domain/applications/without-deployment.ts';
+import { runningText } from '../../domain/services/spec/without-deployment.ts';
 
 /** A service in a zone's overview. */
 export interface ZoneService {

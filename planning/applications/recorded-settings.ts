@@ -4,7 +4,7 @@ import { autoscalerOf, type ServiceDeployment } from '../../domain/services/spec
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { committedSpecOf, type ZoneState } from '../../domain/services/state/zone-state.ts';
-import { hasNoDeployment } from '../../domain/applications/without-deployment.ts';
+import { hasNoDeployment } from '../../domain/services/spec/without-deployment.ts';
 
 /** @throws {InvalidInput} if the manifests no longer fit those settings, for example because a published port is gone */
 export function withRecordedSettings(

@@ -22,7 +22,7 @@ import { othersAtRevision } from '../services/application-rollback.ts';
 import { isReleased } from '../../domain/plans/application/plan.ts';
 import { MAX_INSTANCES } from '../../domain/services/spec/strategy.ts';
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
-import { assertHasDeployment, deploymentSpecOf } from '../../domain/applications/without-deployment.ts';
+import { assertHasDeployment, deploymentSpecOf } from '../../domain/services/spec/without-deployment.ts';
 
 interface RollingUpdateOptions extends RollFlags {
   /** Services file to take the spec from. Default: the committed spec. */

@@ -5,7 +5,7 @@ import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { Revision } from '../../domain/services/state/revisions.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readRevisions } from './revisions.ts';
-import { hasNoDeployment } from '../../domain/applications/without-deployment.ts';
+import { hasNoDeployment } from '../../domain/services/spec/without-deployment.ts';
 
 /**
  * A rollback to other manifests takes the whole application back. Returns the specs that its other services had then.

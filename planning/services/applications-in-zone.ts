@@ -20,7 +20,7 @@ import { findMachineReleaseVersions } from '../zones/releases.ts';
 import { readZoneState, requireService } from '../zones/zone-state.ts';
 import { serviceNameFor } from '../applications/services.ts';
 import { withRecordedSettings } from '../applications/recorded-settings.ts';
-import { deploymentSpecOf, hasNoDeployment } from '../../domain/applications/without-deployment.ts';
+import { deploymentSpecOf, hasNoDeployment } from '../../domain/services/spec/without-deployment.ts';
 import { continuesApplication } from '../applications/members.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 

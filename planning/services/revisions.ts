@@ -5,7 +5,7 @@ import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { readStoredRevisions, requireService } from '../zones/zone-state.ts';
-import { hasNoDeployment } from '../../domain/applications/without-deployment.ts';
+import { hasNoDeployment } from '../../domain/services/spec/without-deployment.ts';
 
 /**
  * Reads a service's revisions, oldest first. Also works for a removed service.

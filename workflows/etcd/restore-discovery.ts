@@ -7,7 +7,7 @@ import type { Operation } from '../runtime/operation.ts';
 import { readManifestEntries } from '../shared/resources.ts';
 import { readRecordedServices } from '../shared/services.ts';
 import { applyMissedChangesToEtcd } from '../shared/catch-up.ts';
-import { isRouted } from '../../domain/applications/without-deployment.ts';
+import { isRouted } from '../../domain/services/spec/without-deployment.ts';
 
 export interface ServiceDiscoveryRestorer {
   /** Grants all agents except routers access to discovery, and writes the service definitions. */

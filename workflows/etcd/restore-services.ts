@@ -12,7 +12,7 @@ import { readRecordedServices, readServicesInBatches } from '../shared/services.
 import { runChildOperation } from '../runtime/child-operations.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { isRouted } from '../../domain/applications/without-deployment.ts';
+import { isRouted } from '../../domain/services/spec/without-deployment.ts';
 
 const BATCH = 10;
 const recordedBy = new WeakSet<Operation>();

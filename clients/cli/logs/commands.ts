@@ -12,7 +12,7 @@ import type { ZoneCredentials } from '../../access/credentials.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import { integerParser } from '../shared/numbers.ts';
 import { parseLogsSinceOption } from '../shared/operation-options.ts';
-import { hasNoDeployment, workloadsOf } from '../../../domain/applications/without-deployment.ts';
+import { hasNoDeployment, workloadsOf } from '../../../domain/services/spec/without-deployment.ts';
 
 const withLogOptions = (command: CliCommand): CliCommand =>
   command

@@ -12,7 +12,7 @@ import { reasonSuffix } from '../../../domain/text/actors.ts';
 import { printable } from '../../../domain/text/printable.ts';
 import { warnUnreadableDocument } from '../../unreadable.ts';
 import { addServiceLogsCommand } from '../logs/commands.ts';
-import { runningText } from '../../../domain/applications/without-deployment.ts';
+import { runningText } from '../../../domain/services/spec/without-deployment.ts';
 
 export function addReadOnlyServiceCommands(service: CliCommand): void {
   service

@@ -16,7 +16,7 @@ import { formatServiceLeftovers, type ServiceLeftovers } from '../../../domain/s
 import { findServiceLeftovers } from '../../../planning/leftovers/services.ts';
 import { isSurgePodNumber } from '../../../domain/discovery/traffic.ts';
 import { deploymentPlacementField } from '../../../planning/compat/deployment-fields.ts';
-import { hasNoDeployment } from '../../../domain/applications/without-deployment.ts';
+import { hasNoDeployment } from '../../../domain/services/spec/without-deployment.ts';
 import { printable } from '../../../domain/text/printable.ts';
 
 export async function printService(output: Output, name: string, service: string): Promise<void> {

@@ -33,7 +33,7 @@ import {
   deploymentSpecOf,
   hasNoDeployment,
   isRouted,
-} from '../../applications/without-deployment.ts';
+} from '../../services/spec/without-deployment.ts';
 import { InvalidInput } from '../../errors.ts';
 import { zoneMigrationCommandLine } from '../../zone/state/border-needs.ts';
 

@@ -31,7 +31,7 @@ import {
 } from '../../compat/stateful-set-manifests.ts';
 import { isReleased, planReleases, type ReleasePlan, type ReleasesRequest } from '../application/plan.ts';
 import { applicationOf } from '../../services/spec/deployment.ts';
-import { hasNoDeployment } from '../../applications/without-deployment.ts';
+import { hasNoDeployment } from '../../services/spec/without-deployment.ts';
 
 export interface ServiceRemoval extends FormerObjects {
   readonly service: string;

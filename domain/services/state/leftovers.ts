@@ -2,7 +2,7 @@
 import { committedVersionOf, hasUnfinishedRoll } from './committed.ts';
 import { formatServiceInstanceRange } from './instances.ts';
 import type { Generation, RecordedService } from './record.ts';
-import { hasNoDeployment } from '../../applications/without-deployment.ts';
+import { hasNoDeployment } from '../spec/without-deployment.ts';
 
 /** The traces of a change that has not ended, as a border sees them. Borders of 0.4.0 and earlier report none. */
 export interface ChangeTraces {

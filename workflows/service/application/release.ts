@@ -39,7 +39,7 @@ import { DeploymentRollout } from './rollout.ts';
 import { releaseWaitOptions } from './waits.ts';
 import { requestForBorder } from '../../../domain/plans/application/batches.ts';
 import type { CheckResult } from '../../../domain/services/health/check-results.ts';
-import { runningText } from '../../../domain/applications/without-deployment.ts';
+import { runningText } from '../../../domain/services/spec/without-deployment.ts';
 import { stayText } from '../../../domain/applications/way-back.ts';
 import { withdrawnVersionsOf } from '../../../domain/plans/application/route-guard.ts';
 import { warn } from './hooks.ts';

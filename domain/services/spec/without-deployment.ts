@@ -2,12 +2,12 @@
  * An application without a Deployment has one service that stands for all its objects. That service holds the application's
  * bundle and revisions, and has no pods and no route of its own.
  */
-import { InvalidInput } from '../errors.ts';
-import type { ApplicationMember, PodTemplate, ServiceDeployment } from '../services/spec/deployment.ts';
-import type { ServiceSpec } from '../services/spec/service.ts';
-import { formatServiceInstanceRange } from '../services/state/instances.ts';
-import type { RecordedService } from '../services/state/record.ts';
-import { printable } from '../text/printable.ts';
+import { InvalidInput } from '../../errors.ts';
+import type { ApplicationMember, PodTemplate, ServiceDeployment } from './deployment.ts';
+import type { ServiceSpec } from './service.ts';
+import { formatServiceInstanceRange } from '../state/instances.ts';
+import type { RecordedService } from '../state/record.ts';
+import { printable } from '../../text/printable.ts';
 
 /** Versions up to 0.6.0 cannot read a zone's record if a service in it has no container. Nothing runs this template. */
 export const PLACEHOLDER_TEMPLATE: PodTemplate = {
