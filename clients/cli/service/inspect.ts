@@ -1,18 +1,11 @@
 /** The read-only commands of `zonewright service`. */
-import { formatTable } from '../../../planning/text/table.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import type { ExitCode } from '../../../connections/errors.ts';
 import { displayedSpecDifferences } from '../../../domain/services/spec/difference.ts';
-import type { ZoneState } from '../../../domain/services/state/zone-state.ts';
-import { serviceContainersOf } from '../../../domain/services/kubernetes/shape.ts';
-import { committedVersionOf } from '../../../domain/services/state/committed.ts';
-import type { RecordedService } from '../../../domain/services/state/record.ts';
 import { reasonSuffix } from '../../../domain/text/actors.ts';
 import { printable } from '../../../domain/text/printable.ts';
-import { warnUnreadableDocument } from '../../unreadable.ts';
 import { addServiceLogsCommand } from '../logs/commands.ts';
-import { runningText } from '../../../domain/services/spec/without-deployment.ts';
 
 export function addReadOnlyServiceCommands(service: CliCommand): void {
   service
@@ -20,7 +13,11 @@ export function addReadOnlyServiceCommands(service: CliCommand): void {
     .argument('[zone]', 'zone name (default: all active zones)')
     .description('list services')
     .example('service list zone03')
-    .action(commandAction(list));
+    .action(
+      commandAction(async (output, zone: string | undefined) =>
+        (await import('./list.ts')).printServices(output, zone),
+      ),
+    );
 
   service
     .command('show')
@@ -89,45 +86,3 @@ async function history(output: Output, zone: string, name: string): Promise<void
       : 'No revisions yet; the next change records the first one',
   );
 }
-
-async function list(output: Output, zone: string | undefined): Promise<void> {
-  const { loadContext } = await import('../../../connections/contexts.ts');
-  const { readZoneState, readZoneStates } = await import('../../../planning/zones/zone-state.ts');
-  const context = loadContext();
-  const states =
-    zone === undefined
-      ? await readZoneStates(context, warnUnreadableDocument)
-      : [await readZoneState(context, zone)];
-  const services = states.flatMap((state) =>
-    Object.entries(state.recorded).map(([name, recorded]) => summary(state, name, recorded)),
-  );
-  const rows = services.map((one) => [
-    one.zone,
-    one.application === undefined || one.application === one.service
-      ? one.service
-      : `${one.service} (${one.application})`,
-    one.instances,
-    one.version,
-    one.images.join(', ') || (one.application === undefined ? 'none (systemd unit)' : 'none'),
-    one.changedAt.slice(0, 19),
-  ]);
-  const head = ['zone', 'service', 'instances', 'version', 'images', 'changed (UTC)'];
-  output.result(
-    { format: 'services/1', services },
-    rows.length > 0 ? formatTable(head, rows) : 'No services; deploy some with "zonewright service apply"',
-  );
-}
-
-const imagesOf = (spec: RecordedService['spec']): string[] =>
-  serviceContainersOf(spec).map(({ image }) => image);
-
-const summary = ({ zone }: ZoneState, service: string, recorded: RecordedService) => ({
-  zone,
-  service,
-  application: recorded.spec.from?.application,
-  instances: runningText(service, recorded),
-  version: committedVersionOf(recorded).version,
-  images: imagesOf(committedVersionOf(recorded).spec),
-  changedAt: recorded.at,
-  operation: recorded.operation,
-});

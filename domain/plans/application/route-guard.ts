@@ -22,8 +22,9 @@ export interface RouteGuardPlan {
 
 /** Returns the reason if the guard does not run, and `undefined` if there is nothing to guard. */
 export function routeGuardOf(plan: ReleasePlan, live: LivePlan): RouteGuardPlan | string | undefined {
-  const [{ guard, hooks }, rolled] = [live, rolledDeployments(plan, live)];
+  const { guard, hooks } = live;
   if (guard === undefined || plan.options.rollback || !changesCluster(live)) return undefined;
+  const rolled = rolledDeployments(plan, live);
   const staying = stayingRoutes(plan, guard.routes);
   if (staying.length === 0) return undefined;
   if (guard.stopped) return `${guard.stopped} is scaled to zero`;

@@ -80,11 +80,15 @@ test('every operation command of the CLI is in Slack with its options, except th
         );
         continue;
       }
-      const inSlack = slackOptions(parse(args.replace(/ --(detach|log)\b/, '')).command);
+      const inSlack = slackOptions(parse(args.replace(/ --(detach|log)\b| --(values|set) \S+/g, '')).command);
       const missing = command.options.filter((option) => !inSlack.includes(option)).map((one) => one.name());
-      // These need a terminal, or edit the user's file.
+      // These need a terminal, edit the user's file, or belong to a chart, which the bot cannot read.
+      const ofCharts = /^(release|values|set(-string|-file)?|version|plain-http|(reuse|reset)-values)$/;
       assert.deepEqual(
-        missing.filter((name) => !/^(svg|log|ssh-from)$/.test(name)),
+        missing.filter(
+          (name) =>
+            !/^(svg|log|ssh-from)$/.test(name) && !(/^service apply/.test(args) && ofCharts.test(name)),
+        ),
         ['yes', 'wait', 'detach', 'json'],
         args,
       );
