@@ -1,8 +1,8 @@
 /** What a plan says about objects that the API server accepts, but that may not work as their author expects. */
 import pMap from 'p-map';
-import { isBuiltIn, type BundledObject } from '../../domain/applications/bundle.ts';
+import { isBuiltIn, isConfiguration, type BundledObject } from '../../domain/applications/bundle.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
-import { mapAt, needsOf, podSpecIn, valueAt } from '../../domain/applications/references.ts';
+import { mapAt, needsOf, podSpecIn, referencesOf, valueAt } from '../../domain/applications/references.ts';
 import { printable } from '../../domain/text/printable.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { bundledRef, CONCURRENT_REQUESTS, type ApplicationCluster, type LiveObject } from './cluster.ts';
@@ -28,6 +28,32 @@ export const noteOnUnreplacedPods = (one: BundledObject): string[] =>
         `${objectLabel(bundledRef(one))} has the strategy OnDelete: its pods keep their version until you delete them, and no check judges the new one`,
       ]
     : [];
+
+/**
+ * Only a Deployment's pods read versioned copies. As with Helm, a changed ConfigMap or Secret restarts no other pods.
+ *
+ * @param unchanged the objects that start no new pods
+ * @param changed the objects that are updated
+ */
+export const notesOnUnreadSettings = (
+  unchanged: readonly BundledObject[],
+  changed: readonly BundledObject[],
+): string[] =>
+  unchanged
+    .filter(({ content }) => isBuiltIn(content) && ['StatefulSet', 'DaemonSet'].includes(content.kind))
+    .flatMap((one) => {
+      const used = referencesOf(one.content);
+      const isUsed = ({ namespace, content }: BundledObject): boolean =>
+        namespace === one.namespace &&
+        isConfiguration(content) &&
+        used.has(`${content.kind} ${content.metadata.name}`);
+      return changed
+        .filter(isUsed)
+        .map(
+          (setting) =>
+            `${objectLabel(bundledRef(one))} keeps its pods, which may read the changed ${objectLabel(bundledRef(setting))} only at their next start. No check would then judge that change. To restart them with it, give the pod template a checksum annotation`,
+        );
+    });
 
 /** Kubernetes creates these in every namespace. */
 const BUILT_IN = ['ServiceAccount default', 'ConfigMap kube-root-ca.crt'];

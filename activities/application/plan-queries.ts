@@ -40,6 +40,7 @@ import {
   notesOnMissingObjects,
   notesOnObject,
   notesOnServing,
+  notesOnUnreadSettings,
 } from './notes.ts';
 import { formerInstaller, outlastsUndo, predictObject, type Prediction } from './objects.ts';
 import { indicesInScope } from './scope.ts';
@@ -197,6 +198,7 @@ class Comparison {
         .filter((note) => !(this.#overwritesSecrets && note.startsWith(HELM_RECORD_NOTE)))
         .toSorted(),
       ...(request.scope === 'application' ? await notesOnMissingObjects(cluster, bundle) : []),
+      ...(request.isRollback ? [] : this.#notesOnUnreadSettings(indices, changes)),
       ...ofIngresses,
       ...(await notesOnServing(cluster, applied, bundle)),
     ];
@@ -351,6 +353,15 @@ class Comparison {
     // The later manifests have the object in a version that the API server serves, or have done without it.
     this.#stays.push(prediction.lacks === 'kind' ? { label: partial.stay.label, reason } : partial.stay);
     return partial;
+  }
+
+  #notesOnUnreadSettings(indices: readonly number[], changes: readonly ObjectChange[]): string[] {
+    const changesData = ({ lines }: ObjectChange): boolean =>
+      lines.some((line) => /^(data|binaryData)\b/.test(line));
+    return notesOnUnreadSettings(
+      indices.filter((index) => !this.#startingPods.has(index)).flatMap((index) => this.#bundle[index] ?? []),
+      changes.filter(changesData).flatMap(({ index }) => this.#bundle[index] ?? []),
+    );
   }
 
   #noteOverwrittenKeys(one: BundledObject, live: LiveObject): void {

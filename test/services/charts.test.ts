@@ -329,6 +329,22 @@ spec: { podSelector: { matchLabels: { app: ${app} } } }
   assert.equal(await kubectl('get networkpolicies -n safe -o=jsonpath={.items[*].metadata.name}'), 'db');
 });
 
+test('a plan says when a changed Secret restarts no pod of a StatefulSet', async () => {
+  const set = deployment()
+    .replace('Deployment', 'StatefulSet')
+    .replace('{{ .Values.tag }}', '1')
+    .replace('labels: { app: web } }', 'labels: { app: web }, annotations: { sum: "{{ .Values.sum }}" } }');
+  const secret =
+    'apiVersion: v1\nkind: Secret\nmetadata: { name: key }\nstringData: { key: "{{ .Values.tag }}" }\n';
+  const chart = writeChart('unread', { 'templates/all.yaml': `${secret}---\n${set}` });
+  const plan = (values) => team.good('bob', `service plan ${chart} -n unread ${values}`);
+  await apply(chart, '-n unread');
+  const note =
+    /StatefulSet unread\/unread keeps its pods, which may read the changed Secret unread\/key only/;
+  assert.match(await plan('--set tag=2'), note);
+  assert.doesNotMatch(await plan('--set tag=2 --set sum=2'), note);
+});
+
 test('a release is one application, whatever it renames and whichever definitions it shares', async () => {
   const map = 'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: kinds }\ndata: { a: b }\n---\n';
   const kinds = writeChart('kinds', { 'templates/all.yaml': map + definition(1) });
