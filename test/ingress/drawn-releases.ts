@@ -120,7 +120,10 @@ function objectsOf({
     env: [setting('COLOUR'), ...(upstream ? [setting('UPSTREAM')] : [])],
     ...(hasProbe && { readinessProbe: { httpGet: { path: '/healthz', port } } }),
   };
-  const template = { metadata: { labels: { app: name } }, spec: { containers: [container] } };
+  // As in charts. Without it, a StatefulSet's pods keep their settings, and a client sees no change.
+  const annotations = kind === 'StatefulSet' ? { 'checksum/config': `${colour}-${upstream}` } : undefined;
+  const metadata = { labels: { app: name }, ...(annotations && { annotations }) };
+  const template = { metadata, spec: { containers: [container] } };
   return [
     object(kind, name, { spec: { ...spec, selector: { matchLabels: { app: name } }, template } }, 'apps/v1'),
     object('Service', service, { spec: { selector: { app: selects }, ports: [{ port: 80, targetPort }] } }),

@@ -54,6 +54,10 @@ inOwnNetwork(
         assert.equal(failure === undefined, isGood, failure ?? 'the bad change was committed');
         // Old pods may still be stopping, and a program without a probe may still be starting.
         await eventually(() => assertAnswers(host, (isGood ? next : old).answer), 15, 500);
+      } catch (error) {
+        // The runner prints the errors only after the last seed.
+        t.diagnostic(error.message);
+        throw error;
       } finally {
         if (load) t.diagnostic(`failed requests: ${(await load.stop()).failed}`);
         await app.kubectl('delete', 'namespace', namespace, '--wait=false');
