@@ -3,6 +3,7 @@
  * the image's tag selects other behaviour: `web:hanging-2` is a version whose requests hang.
  */
 import {
+  Agent,
   createServer,
   get,
   type RequestListener,
@@ -104,6 +105,12 @@ export function createApplicationServer(image: string, upstream?: Upstream): Ser
   return createServer({ maxHeaderSize: 2 ** 20 }, answer);
 }
 
+/**
+ * All pods share one process, and a server accepts one connection in each turn of its event loop. With a connection for
+ * each request, a busy process would fall behind until the requests time out.
+ */
+const upstreamConnections = new Agent({ keepAlive: true, timeout: 4_000 });
+
 async function forward(
   image: string,
   upstream: Upstream,
@@ -113,7 +120,7 @@ async function forward(
   const fail = (): unknown => response.headersSent || response.writeHead(502).end(`${image}\n`);
   const address = await upstream().catch(() => undefined);
   if (address === undefined) return void fail();
-  get(`http://${address}${url}`, { agent: false }, (answer) => {
+  get(`http://${address}${url}`, { agent: upstreamConnections }, (answer) => {
     response.writeHead(answer.statusCode === 200 ? 200 : 502).write(`${image} `);
     answer.on('error', () => response.destroy()).pipe(response);
   }).on('error', fail);
