@@ -1,19 +1,8 @@
 import { rm } from 'node:fs/promises';
 import { Context } from '@temporalio/activity';
-import type { Etcd3 } from 'etcd3';
 import { ZonewrightError } from '../../domain/errors.ts';
-import {
-  backupKeys,
-  type ProofRecord,
-  type SnapshotRecord,
-  type EtcdStateHash,
-} from '../../domain/etcd/backup.ts';
-import {
-  checkRestoredSnapshot,
-  proofVerdict,
-  type ProofEvidence,
-  type RestoredState,
-} from '../../domain/etcd/proof.ts';
+import { backupKeys, type ProofRecord, type SnapshotRecord } from '../../domain/etcd/backup.ts';
+import { checkRestoredSnapshot, proofVerdict, type ProofEvidence } from '../../domain/etcd/proof.ts';
 import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
 import type { EtcdAccess } from '../cloud/etcd/client.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
@@ -22,7 +11,7 @@ import { SnapshotRejected, withRestoredEtcd } from './scratch.ts';
 import { markSnapshot, withEtcdMemberForSnapshot } from './source-member.ts';
 import { takeSnapshot, type SnapshotInput } from './take-snapshot.ts';
 import { readBackupContents } from './contents.ts';
-import { hashAtRevision, countKeysAtRevision, sampleAtRevision } from './state.ts';
+import { readRestoredState } from './restored-state.ts';
 import { readSnapshotRecord, withDownloadedSnapshot } from './stored-snapshot.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { BackupAccess } from '../zone-access.ts';
@@ -120,7 +109,7 @@ async function gatherEvidence(
         await rm(file);
         reportProgress('verifying the restored data');
         const { version } = await etcd.maintenance.status();
-        const compared = { object, restored: await stateOf(etcd, record), etcd: version };
+        const compared = { object, restored: await readRestoredState(etcd, record), etcd: version };
         if (proofVerdict(checkRestoredSnapshot(record, compared)) === 'not proven') return compared;
         const evidence = { ...compared, contents: await readBackupContents(etcd, record.startedAt, signal) };
         if (apiServer === undefined) return evidence;
@@ -138,41 +127,4 @@ async function gatherEvidence(
       return { object, refused: error.message.replaceAll(`${workDir}/`, '') };
     }
   });
-}
-
-async function stateOf(
-  client: Etcd3,
-  { nonce, revision, hash, sample }: SnapshotRecord,
-): Promise<RestoredState> {
-  const { header } = await client.maintenance.status();
-  const asReason = (error: unknown) => ({ because: (error as Error).message });
-  return {
-    revision: header.revision,
-    nonce: nonce && (await nonceAt(client, nonce)),
-    keys: await countKeysAtRevision(client, revision).catch(asReason),
-    hash: sample === undefined ? await hashAsOf(client, revision, hash).catch(asReason) : hash,
-    sample: sample && (await sampleAtRevision(client, revision).catch(asReason)),
-  };
-}
-
-/**
- * Reads the nonce at its own revision, because another backup may have overwritten it since.
- * Falls back to the current value if that revision has been compacted.
- */
-async function nonceAt(client: Etcd3, { key, revision }: NonNullable<SnapshotRecord['nonce']>) {
-  const at = client.get(key).revision(revision).exec();
-  const [kv] = (await at.catch(() => client.get(key).exec())).kvs;
-  return kv && { value: kv.value.toString(), revision: kv.mod_revision };
-}
-
-/** Hashes the restored data at a revision, after compacting it as far as the source etcd was when it was hashed. */
-async function hashAsOf(
-  client: Etcd3,
-  revision: string,
-  { compactRevision }: EtcdStateHash,
-): Promise<EtcdStateHash> {
-  const hash = await hashAtRevision(client, revision);
-  if (BigInt(hash.compactRevision) >= BigInt(compactRevision)) return hash;
-  await client.kv.compact({ revision: compactRevision });
-  return hashAtRevision(client, revision);
 }

@@ -35,11 +35,18 @@ async function isDiskOfNode(folder: string): Promise<boolean> {
   return signs.length > 0 && [...signs, ...runtimes].includes(dev);
 }
 
-/** @throws {ZonewrightError} `GateFailed` unless `bytes` fit on the disk, and leave the free space that etcd and the kubelet need */
-export async function requireDiskSpace(folder: string, bytes: number): Promise<void> {
+/**
+ * @param options `isForRestore` uses the space that etcd and the kubelet need too, because the cluster depends on the restore
+ * @throws {ZonewrightError} `GateFailed` unless `bytes` fit on the disk, and leave that space free
+ */
+export async function requireDiskSpace(
+  folder: string,
+  bytes: number,
+  { isForRestore = false } = {},
+): Promise<void> {
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const { bavail, blocks, bsize } = await statfs(folder);
-  const reserve = (await isDiskOfNode(folder)) ? NODE_RESERVE * blocks * bsize : 0;
+  const reserve = !isForRestore && (await isDiskOfNode(folder)) ? NODE_RESERVE * blocks * bsize : 0;
   if (bavail * bsize >= bytes + reserve) return;
   const kept =
     reserve === 0 ? '' : `, and ${formatMegabytes(reserve)} must stay free for etcd and the kubelet`;

@@ -249,6 +249,11 @@ export class Program {
     await writeFile(`/proc/${this.#child.pid}/oom_score_adj`, '1000').catch(() => undefined);
   }
 
+  /** The end of what it has written to stdout and stderr. */
+  get output(): string {
+    return this.#output;
+  }
+
   get hasEnded(): boolean {
     return this.#child.exitCode !== null || this.#child.signalCode !== null;
   }

@@ -3,7 +3,7 @@
  * those of https://github.com/kubernetes/cri-api/blob/master/pkg/apis/runtime/v1/api.proto.
  */
 import { Client, credentials } from '@grpc/grpc-js';
-import { encodeMessage, Message } from './protobuf.ts';
+import { encodeMessage, Message } from '../protobuf.ts';
 
 export interface RunningContainer {
   readonly id: string;

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RunningContainer } from '../../agents/shutdown/container-runtime.ts';
-import { encodeMessage, Message } from '../../agents/shutdown/protobuf.ts';
+import { encodeMessage, Message } from '../../agents/protobuf.ts';
 import { stopPods, type StopPodsOptions } from '../../agents/shutdown/stop-pods.ts';
 import { SHUTDOWN_TIMEOUT_SECONDS } from '../../domain/machines/shutdown.ts';
 

@@ -1,4 +1,4 @@
-/** The part of https://protobuf.dev/programming-guides/encoding/ that the container runtime's messages use. */
+/** The part of https://protobuf.dev/programming-guides/encoding/ that the container runtime's messages and Kubernetes' stored objects use. */
 
 type Field = readonly [number: number, value: number | string | Buffer];
 
@@ -41,6 +41,7 @@ export class Message {
 
   number = (field: number): number => Number(this.#values(field)[0] ?? 0);
   text = (field: number): string => this.#values(field)[0]?.toString() ?? '';
+  texts = (field: number): string[] => this.#values(field).map(String);
   message = (field: number): Message => this.messages(field)[0] ?? new Message();
   messages = (field: number): Message[] => this.#values(field).map((value) => new Message(value as Buffer));
   map = (field: number): Record<string, string> =>
