@@ -29,6 +29,8 @@ const CLI_ONLY_OPTIONS: ReadonlySet<string> = new Set([
   'ssh-from',
   // The bot reads no charts.
   ...'release values set set-string set-file version plain-http reuse-values reset-values'.split(' '),
+  // Only a command on the node itself restores a whole cluster.
+  ...'whole-cluster without undo key-file store store-endpoint store-region store-cacert'.split(' '),
 ]);
 
 /** Options that replace a schedule or a zone's retention rules. */

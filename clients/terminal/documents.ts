@@ -50,6 +50,7 @@ import type { ZoneKeys } from '../zones/keys.ts';
 import type { AutoReplaceState } from '../../planning/zones/watch.ts';
 import type { FailureReport } from './failure-report.ts';
 import type { DownloadedBackup } from '../etcd/download.ts';
+import type { RestoredCluster } from '../../domain/kubeadm/cluster-restore.ts';
 import type { AttachResult } from '../etcd/attach.ts';
 import type { AttachedCluster } from '../../domain/attached-cluster.ts';
 import type { UpResult, Remaining } from '../../domain/control-plane/results.ts';
@@ -228,6 +229,8 @@ export interface Documents {
   'imported-backup/1': ImportedBackup;
   /** `etcd download`: the backup, and the file that has its plain snapshot. */
   'downloaded-backup/1': DownloadedBackup;
+  /** `etcd restore --whole-cluster`: what was restored and lost, and what the user must do next. */
+  'restored-cluster/1': RestoredCluster;
   /** `etcd attach`: the cluster's record in the zone store. */
   'attached-cluster/1': AttachResult & { readonly cronJob?: string };
   /** `etcd detach`: the cluster, and the ids of its deleted schedules. */

@@ -44,5 +44,5 @@ export function whyOtherCluster(
 
 export const otherClusterRemedy = (name: string): string =>
   isAttachedClusterName(name)
-    ? `restore etcd from "zonewright etcd download ${name} latest", or detach ${name} and attach it again to back up the new cluster`
+    ? `restore it with "zonewright etcd restore ${name} latest --whole-cluster", or detach ${name} and attach it again to back up the new cluster`
     : `restore it with "zonewright etcd restore ${name} latest"`;

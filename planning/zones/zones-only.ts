@@ -36,7 +36,7 @@ export async function refuseAttachedCluster(
     'refused',
     `Cannot use "${name}" as a zone: it is ${what}; its machines, certificates and services are managed elsewhere`,
     {
-      expectation: `a zone; for this cluster use ${commands}, or "etcd download" for its own restore procedure`,
+      expectation: `a zone; for this cluster use ${commands}, or "etcd restore --whole-cluster"`,
     },
   );
 }

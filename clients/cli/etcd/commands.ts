@@ -11,6 +11,7 @@ import { parseDuration, reasonOption } from '../shared/operation-options.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
 import { addDownloadCommand } from './download.ts';
 import { addOpenCommand } from './open.ts';
+import { defineRestoreCommand } from './restore.ts';
 import { addDrillCommand } from './drill.ts';
 import { addEtcdUpkeepCommands } from './upkeep.ts';
 import { addImportCommand, listCopies, replicaCoverage } from './replica.ts';
@@ -67,39 +68,7 @@ export function addEtcdCommands(program: CliCommand): void {
       .description('verify an existing backup by restoring it into a temporary etcd')
       .example('etcd prove zone03'),
   );
-  setStartOperationAction(
-    ['EtcdRestore', 'RestoreObjects'],
-    etcd
-      .command('restore')
-      .argument('<zone>', ZONE)
-      .argument('<backup>', BACKUP)
-      .option('--namespace <name>', 'restore only the objects of this namespace, into the running zone')
-      .option(
-        '--all-namespaces',
-        'restore the objects of all namespaces, and cluster-scoped ones, into the running zone',
-      )
-      .option(
-        '--from-zone <zone>',
-        'take the objects from a backup of this zone, which need not exist any more',
-      )
-      .addOption(
-        new Option(
-          '--avoid <availability-zone>',
-          'restore without this availability zone (default: any availability zone that appears to be down)',
-        ).conflicts(['namespace', 'allNamespaces', 'fromZone']),
-      )
-      .description("restore a zone's etcd from a proven backup, or only its Kubernetes objects")
-      .example('etcd restore zone03 latest --plan', 'Preview the restore')
-      .example('etcd restore zone03 latest', 'Restore the latest proven backup')
-      .example('etcd restore zone03 latest --namespace shop', 'Restore one namespace')
-      .example(
-        'etcd restore zone04 latest --namespace shop --from-zone zone03',
-        'Copy a namespace from another zone',
-      ),
-    ({ namespace, allNamespaces, fromZone }) => ({
-      type: (namespace ?? allNamespaces ?? fromZone) === undefined ? 'EtcdRestore' : 'RestoreObjects',
-    }),
-  );
+  defineRestoreCommand(etcd.command('restore').argument('<zone>', ZONE).argument('<backup>', BACKUP));
 }
 
 function count(text: string): number {

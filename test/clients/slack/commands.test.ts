@@ -80,20 +80,28 @@ test('every operation command of the CLI is in Slack with its options, except th
         );
         continue;
       }
-      const inSlack = slackOptions(parse(args.replace(/ --(detach|log)\b| --(values|set) \S+/g, '')).command);
+      const inSlack = slackOptions(
+        parse(args.replace(/ --(detach|log|whole-cluster)\b| --(values|set) \S+/g, '')).command,
+      );
       const missing = command.options.filter((option) => !inSlack.includes(option)).map((one) => one.name());
       // These need a terminal, edit the user's file, or belong to a chart, which the bot cannot read.
       const ofCharts = /^(release|values|set(-string|-file)?|version|plain-http|(reuse|reset)-values)$/;
       assert.deepEqual(
         missing.filter(
           (name) =>
-            !/^(svg|log|ssh-from)$/.test(name) && !(/^service apply/.test(args) && ofCharts.test(name)),
+            !/^(svg|log|ssh-from)$/.test(name) &&
+            !(/^service apply/.test(args) && ofCharts.test(name)) &&
+            !(/^etcd restore/.test(args) && /^(whole-cluster|without|undo|key-file|store.*)$/.test(name)),
         ),
         ['yes', 'wait', 'detach', 'json'],
         args,
       );
     }
   }
+});
+
+test('only a command on the node restores a whole cluster', () => {
+  assert.throws(() => parse('etcd restore prod latest --whole-cluster'), /--whole-cluster/);
 });
 
 test("options are converted by the CLI's parsers", () => {

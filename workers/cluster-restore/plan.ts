@@ -1,0 +1,226 @@
+/** Plans this node's part of a restore from a proven backup, and prepares the restored data once the plan is approved. */
+import { randomBytes } from 'node:crypto';
+import { requireDiskSpace } from '../../activities/etcd/disk-space.ts';
+import { withScratchFolder } from '../../activities/etcd/scratch.ts';
+import { readAttachment } from '../../connections/attachments.ts';
+import { hostOfEndpoint } from '../../connections/backups/etcd-check.ts';
+import type { ZonewrightContext } from '../../connections/contexts.ts';
+import { ClientError } from '../../connections/errors.ts';
+import { plainSnapshotBytes } from '../../domain/etcd/backup.ts';
+import { isProven } from '../../domain/etcd/catalogue.ts';
+import type { BackedUpCluster } from '../../domain/kubeadm/backed-up-cluster.ts';
+import type {
+  ClusterRestoreRequest,
+  ClusterRestoreTerminal,
+  RestoreJournal,
+} from '../../domain/kubeadm/cluster-restore.ts';
+import { revisionAfter, unfinishedNodes, type RestoreRecord } from '../../domain/kubeadm/restore-record.ts';
+import { restorePlanText, summaryOf } from '../../domain/kubeadm/restore-text.ts';
+import type { EtcdMember } from '../../domain/kubeadm/static-pods.ts';
+import { chooseBackupToRead, findZoneOfBackups } from '../../planning/etcd/backups.ts';
+import { dataOf, isShared, readSharedRecord, updateSharedRecord, writeJournal } from './journal.ts';
+import { assertSilent, backedUpMembers, findPresentCluster, membersLeftOut } from './members.ts';
+import { proveOnNode, WAL_BYTES } from './read-backup.ts';
+import {
+  assertKubeadmBackup,
+  checkAuthority,
+  checkVersions,
+  planForBlankMachine,
+  readSurvivingNode,
+  type SurvivingNode,
+} from './this-node.ts';
+
+/** What depends on the kind of machine. */
+interface NodePlan extends Pick<
+  RestoreJournal,
+  'member' | 'dataDir' | 'blank' | 'replacedNodes' | 'changes'
+> {
+  readonly members: readonly EtcdMember[];
+  readonly leftOut: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+export const namesBackup = (selector: string, record: RestoreRecord): boolean =>
+  selector === record.selector || record.backup.includes(selector);
+
+/** The restore that another node has begun, if this node can join it. @throws {ClientError} if it is in the way */
+export function restoreToJoin(
+  stored: RestoreRecord | undefined,
+  selector: string,
+  node: string | undefined,
+): RestoreRecord | undefined {
+  const unfinished = stored ? unfinishedNodes(stored, Date.now()) : [];
+  if (stored === undefined || unfinished.length === 0) return undefined;
+  const isNeeded = node !== undefined && unfinished.includes(node);
+  if (isNeeded && !stored.undo && namesBackup(selector, stored)) return stored;
+  const command = `zonewright etcd restore ${stored.cluster} ${stored.backup} --whole-cluster`;
+  throw new ClientError(
+    'refused',
+    `The ${stored.undo ? 'undo of the ' : ''}restore that ${stored.actor} began at ${stored.startedAt} is unfinished on ${unfinished.join(', ')}`,
+    {
+      expectation: stored.undo ? `"${command} --undo" there` : `"${command}" there, or the same with --undo`,
+    },
+  );
+}
+
+/** Returns `undefined` if the user only wants the plan. Otherwise the journal is stored, and the data is ready. */
+export async function planAndPrepare(
+  request: ClusterRestoreRequest,
+  connect: () => Promise<ZonewrightContext>,
+  { report, approve, abort: signal }: ClusterRestoreTerminal,
+): Promise<RestoreJournal | undefined> {
+  const node = readSurvivingNode(request.name);
+  const context = await connect();
+  const cluster = await findZoneOfBackups(request.name, context);
+  const attachment = readAttachment(context.name, cluster);
+  const keyFile = request.keyFile ?? attachment?.snapshotKeyFile;
+  // A blank machine replaces all nodes, whatever they had begun.
+  const joined =
+    node && restoreToJoin(await readSharedRecord(context, cluster), request.selector, node.members[0].name);
+  const chosen = await chooseBackupToRead(context, cluster, joined?.backup ?? request.selector, {
+    orElse: isProven,
+    keyFile,
+  });
+  const { backup, state, snapshot } = chosen.backup;
+  if (snapshot === undefined)
+    throw new ClientError('refused', `Cannot restore backup "${backup}": it is ${state}`, {
+      expectation: 'a proven backup',
+    });
+  const scratch = { folder: attachment?.scratchFolder ?? '/var/tmp', prefix: 'zonewright-restore-' };
+  return withScratchFolder(scratch, async (workDir) => {
+    const proven = await proveOnNode({ context, record: snapshot, keyFile, workDir, report, signal });
+    assertKubeadmBackup(proven.cluster, cluster);
+    const plan = await (node
+      ? planSurvivingNode(node, proven.cluster, request, joined)
+      : planBlank(proven.cluster, request));
+    const revisions = chosen.all.flatMap((one) => one.snapshot?.lastRevision ?? []);
+    const record =
+      joined ?? newRecord(request, { cluster, backup, takenAt: snapshot.startedAt }, plan, revisions);
+    const journal = journalOf(record, plan, proven.cluster, [...chosen.warnings, ...proven.warnings]);
+    if (
+      !(await approve(summaryOf(journal, false), restorePlanText(journal, joined !== undefined, Date.now())))
+    )
+      return undefined;
+    await requireDiskSpace(plan.dataDir, plainSnapshotBytes(snapshot) + WAL_BYTES, { isForRestore: true });
+    const agreed = {
+      ...journal,
+      record: isShared(record) ? await agreeOn(context, record, plan.member) : record,
+    };
+    report('preparing the restored data');
+    const source = { file: proven.file, revision: proven.cluster.revision };
+    await dataOf(agreed, report).prepare(source, agreed.record, () => writeJournal(agreed));
+    return agreed;
+  });
+}
+
+/** Of the nodes that begin at the same time, the first to write its record decides. */
+const agreeOn = (
+  context: ZonewrightContext,
+  own: RestoreRecord,
+  { name }: EtcdMember,
+): Promise<RestoreRecord> =>
+  updateSharedRecord(context, own.cluster, (stored) => {
+    if (stored?.id === own.id) return stored;
+    const other = restoreToJoin(stored, own.backup, name);
+    const membership = ({ members }: RestoreRecord): string => members.map((one) => one.name).join(', ');
+    if (other === undefined || membership(other) === membership(own)) return other ?? own;
+    throw new ClientError('refused', `Another node has just begun a restore on ${membership(other)}`, {
+      expectation: 'the command again, which then shows that plan',
+    });
+  });
+
+function newRecord(
+  { selector, actor, reason }: ClusterRestoreRequest,
+  backup: Pick<RestoreRecord, 'cluster' | 'backup' | 'takenAt'>,
+  { members, leftOut }: NodePlan,
+  revisions: readonly string[],
+): RestoreRecord {
+  const startedAt = new Date().toISOString();
+  return {
+    format: 1,
+    id: `${startedAt.slice(0, 19).replaceAll(/[-:]/g, '')}-${randomBytes(2).toString('hex')}`,
+    ...backup,
+    selector,
+    actor,
+    reason,
+    startedAt,
+    revision: revisionAfter(revisions, Date.now()),
+    members: [...members],
+    absent: [],
+    leftOut: [...leftOut],
+    states: {},
+    hasServed: false,
+  };
+}
+
+function journalOf(
+  record: RestoreRecord,
+  { member, dataDir, blank, replacedNodes, changes, warnings }: NodePlan,
+  { nodes, controlPlane }: BackedUpCluster,
+  ofBackup: readonly string[],
+): RestoreJournal {
+  const isOfControlPlane = (node: string): boolean => controlPlane.some(({ name }) => name === node);
+  return {
+    format: 1,
+    record,
+    member,
+    dataDir,
+    blank,
+    nodeSettings: isOfControlPlane(member.name) ? undefined : controlPlane[0]?.settings,
+    replacedNodes,
+    workers: nodes.filter((node) => !isOfControlPlane(node) && node !== member.name),
+    changes,
+    warnings: [...ofBackup, ...warnings],
+    hasStarted: false,
+    hasEnded: false,
+  };
+}
+
+async function planSurvivingNode(
+  node: SurvivingNode,
+  backup: BackedUpCluster,
+  { name: cluster, without = [] }: ClusterRestoreRequest,
+  joined: RestoreRecord | undefined,
+): Promise<NodePlan> {
+  const warnings = [...checkAuthority(node.pkiFolder, backup, cluster), ...checkVersions(node, backup)];
+  const [member] = node.members;
+  const { members, nodes } = await findPresentCluster(node.members, backup);
+  const leftOut = await membersLeftOut(joined ? [] : without, members, member.name);
+  return {
+    member,
+    dataDir: node.dataDir,
+    members: members.filter((one) => !leftOut.includes(one)),
+    leftOut: leftOut.map(({ name }) => name),
+    replacedNodes: [],
+    changes: nodes && {
+      joined: nodes.filter((one) => !backup.nodes.includes(one)),
+      left: backup.nodes.filter((one) => !nodes.includes(one)),
+    },
+    warnings,
+  };
+}
+
+async function planBlank(
+  backup: BackedUpCluster,
+  { name: cluster }: ClusterRestoreRequest,
+): Promise<NodePlan> {
+  const { machine, member, dataDir } = await planForBlankMachine(backup, cluster);
+  const warnings = checkAuthority(machine.pkiFolder, backup, cluster);
+  await assertSilent(
+    [...backedUpMembers(backup), member],
+    'the command on the control-plane nodes that survive, with --without for the others. A blank machine replaces a control plane that is switched off',
+  );
+  if (hostOfEndpoint(machine.server) !== machine.address)
+    warnings.push(
+      `the nodes reach the API at ${machine.server}, which must lead to ${machine.address} before the last check can pass`,
+    );
+  return {
+    member,
+    dataDir,
+    blank: machine,
+    members: [member],
+    leftOut: [],
+    replacedNodes: backup.controlPlane.map(({ name }) => name).filter((name) => name !== member.name),
+    warnings,
+  };
+}

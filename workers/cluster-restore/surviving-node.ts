@@ -1,0 +1,75 @@
+/** Reads, stops and starts the static pods of a node that kubeadm has set up. */
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { ClientError } from '../../connections/errors.ts';
+import {
+  COMPONENTS,
+  flagOf,
+  readStaticPod,
+  type Component,
+  type EtcdMember,
+  type StaticPod,
+  type StaticPods,
+} from '../../domain/kubeadm/static-pods.ts';
+import { moveDurably } from './files.ts';
+import { acceptsConnections, runProgram, stopComponent } from './programs.ts';
+import type { ControlPlane } from './steps.ts';
+
+export const KUBERNETES = '/etc/kubernetes';
+export const MANIFESTS = `${KUBERNETES}/manifests`;
+export const OWN_FOLDER = `${KUBERNETES}/zonewright-restore`;
+/** Where the manifests are while the control plane must not run. */
+const STOPPED = `${OWN_FOLDER}/manifests`;
+
+interface Manifest {
+  readonly file: string;
+  readonly component: Component;
+  readonly pod: StaticPod;
+}
+
+/** The kubelet reads every file without a leading dot, so a copy such as `etcd.yaml.bak` counts too. */
+export const manifestsIn = (folder: string): Manifest[] =>
+  (existsSync(folder) ? readdirSync(folder) : [])
+    .map((name) => join(folder, name))
+    .filter((file) => !basename(file).startsWith('.') && statSync(file, { throwIfNoEntry: false })?.isFile())
+    .flatMap((file) => {
+      const found = readStaticPod(readFileSync(file, 'utf8'));
+      return found ? { file, ...found } : [];
+    });
+
+export function readStaticPods(): StaticPods {
+  const isUsual = ({ file, component }: Manifest): number => Number(basename(file) === `${component}.yaml`);
+  const all = [...manifestsIn(STOPPED), ...manifestsIn(MANIFESTS)].toSorted(
+    (a, b) => isUsual(a) - isUsual(b),
+  );
+  return Object.fromEntries(all.map(({ component, pod }) => [component, pod]));
+}
+
+/** The pods of the node keep running without their kubelet. */
+export async function stopKubeletAndApiServer(): Promise<void> {
+  await runProgram('systemctl', 'stop', 'kubelet');
+  await Promise.all(COMPONENTS.filter((one) => one !== 'etcd').map((one) => stopComponent(one)));
+}
+
+export async function stopEtcd({ peerUrl }: EtcdMember): Promise<void> {
+  const { etcd } = readStaticPods();
+  if (etcd) await stopComponent('etcd', flagOf(etcd, 'data-dir'));
+  if (await acceptsConnections(peerUrl))
+    throw new ClientError('failed', `Cannot stop etcd: another program still listens at ${peerUrl}`);
+}
+
+async function start(): Promise<void> {
+  for (const { file } of manifestsIn(STOPPED)) moveDurably(file, join(MANIFESTS, basename(file)));
+  await runProgram('systemctl', 'start', 'kubelet');
+}
+
+export const survivingControlPlane = (member: EtcdMember): ControlPlane => ({
+  async stopApiServer() {
+    await stopKubeletAndApiServer();
+    // Only now, because a running kubelet would stop etcd at once.
+    for (const { file } of manifestsIn(MANIFESTS)) moveDurably(file, join(STOPPED, basename(file)));
+  },
+  stopEtcd: () => stopEtcd(member),
+  startRestored: start,
+  startPrevious: start,
+});
