@@ -16,6 +16,7 @@ import { application } from './benches/application.ts';
 import { autoscaling } from './benches/autoscaling.ts';
 import { scalingDecision } from './benches/scaling-decision.ts';
 import { assessment } from './benches/assessment.ts';
+import { clusterRestore } from './benches/cluster-restore.ts';
 import { ingress } from './benches/ingress.ts';
 
 export const BENCHES: readonly Bench[] = [
@@ -33,6 +34,7 @@ export const BENCHES: readonly Bench[] = [
   ingress,
   backup,
   attachedBackup,
+  clusterRestore,
   assessment,
   openSnapshot,
   limits,

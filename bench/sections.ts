@@ -367,6 +367,19 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
       ),
     ],
   },
+  'cluster-restore': {
+    method:
+      "A real kubeadm cluster has one control-plane node and one worker node. A namespace is deleted, and the time runs from the start of the command until its Service answers a client outside. The script follows Kubernetes' manual: it moves the manifests away, restores with `etcdutl`, and moves them back. It has the snapshot on the node already, and kills the API server instead of waiting 30 s for it. Both then wait for the kubelet and kube-proxy, which reconnect after a random delay of up to a minute.",
+    tables: [
+      list('', {
+        ...same('zonewright'),
+        'download and proof, which that time includes': 'proof',
+        ...same('script'),
+        'ratio to the script, without the proof': 'ratio',
+        'whole command, with its last check': 'whole command',
+      }),
+    ],
+  },
   'open-snapshot': {
     method:
       "Runs `etcd open` on a snapshot with 10,000 ConfigMaps of 40 kB. Times count from the start of the CLI. The baseline starts the same API server on the same data, and leaves out the start of etcd and kubectl. Peak memory is the CLI's while it checks every object, without etcd and the API server.",

@@ -27,6 +27,7 @@ export function launchMachine(
   cgroups: readonly string[],
   namespace: string,
   { devices, links }: VolumesAttachedAtBoot,
+  nspawnOptions: readonly string[] = [],
 ): ChildProcess {
   const log = openSync(disk.console, 'w', 0o600);
   try {
@@ -37,6 +38,7 @@ export function launchMachine(
       ...nspawnArguments(spec, disk, namespace),
       ...devices.map((device) => `--bind=${device}`),
       `--setenv=SANDBOX_DEVICE_LINKS=${links.join(' ')}`,
+      ...nspawnOptions,
     ];
     return spawn('sh', ['-c', LAUNCH, 'sh', ...args], {
       stdio: ['ignore', log, log],

@@ -239,7 +239,7 @@ test('with only the bucket and the key, the manual leads to a running control pl
   const rescuer = newMachine();
   await rescuer.refused(/Cannot find backups of "prd"[^]*one of prod/, 'etcd', 'backups', 'prd', ...STORE);
   const manual = readFileSync(join(import.meta.dirname, '../../docs/start/existing-cluster.md'), 'utf8');
-  const section = manual.slice(manual.indexOf('## The node or the cluster is lost'));
+  const section = manual.slice(manual.indexOf('## Restore the whole cluster'));
   const commandOf = (start) =>
     new RegExp(`^(?:sudo )?(${start}[^#\\n]*)`, 'm')
       .exec(section.replaceAll('\\\n', ''))[1]

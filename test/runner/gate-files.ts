@@ -208,6 +208,8 @@ export const GATE_FILES = {
     'test/services/without-deployment-cli.test.ts': 1.5,
     'test/releases/same-script.test.ts': 9.3,
     'test/services/protocols.test.ts': 0.5,
+    'test/kubeadm/one-node.test.ts': 15,
+    'test/kubeadm/three-nodes.test.ts': 10,
     'test/system/temporal-cluster.test.ts': 0.6,
     'test/system/demo-on-cluster.test.ts': 7.3,
     'test/system/compose.test.ts': 6.1,
