@@ -19,6 +19,7 @@ import { backdatedNotBefore, validity } from '../pki/certificate.ts';
 import type { BackupAccess } from '../zone-access.ts';
 import { reportProgress } from './progress.ts';
 import { Program, scratchEtcdSocket, SnapshotRejected, withRestoredEtcd } from './scratch.ts';
+import { clearAlarms } from './state.ts';
 import { withDownloadedSnapshot, type StoredSnapshot } from './stored-snapshot.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 
@@ -135,13 +136,6 @@ export async function withScratchApiServer<T>(
     await server.kill();
     await closeApiServerConnectionPool(kubernetes);
   }
-}
-
-/** A snapshot contains its source's alarms. They make etcd read-only, and an API server exits if it cannot write. */
-async function clearAlarms(etcd: Etcd3): Promise<void> {
-  const { alarms } = await etcd.maintenance.alarm({ action: 'Get' });
-  for (const { alarm, memberID } of alarms)
-    await etcd.maintenance.alarm({ action: 'Deactivate', alarm, memberID });
 }
 
 const flagsOf = (

@@ -73,3 +73,10 @@ export async function sampleAtRevision(client: Etcd3, revision: string): Promise
   }
   return hash.digest('hex');
 }
+
+/** A snapshot contains its source's alarms. They make etcd read-only, and an API server exits if it cannot write. */
+export async function clearAlarms(etcd: Etcd3): Promise<void> {
+  const { alarms } = await etcd.maintenance.alarm({ action: 'Get' });
+  for (const { alarm, memberID } of alarms)
+    await etcd.maintenance.alarm({ action: 'Deactivate', alarm, memberID });
+}

@@ -13,6 +13,8 @@ export const restoreJournalSchema = z.object({
   record: restoreRecordSchema,
   member: etcdMemberSchema,
   dataDir: z.string(),
+  /** False if etcd's data was missing before the restore. */
+  hadData: z.boolean(),
   blank: blankMachineSchema.optional(),
   /** For this node, if the backup does not know it. */
   nodeSettings: nodeSettingsSchema.optional(),
@@ -23,8 +25,8 @@ export const restoreJournalSchema = z.object({
   /** How the nodes have changed since the backup. Absent if the present data cannot be read. */
   changes: z.object({ joined: z.array(z.string()), left: z.array(z.string()) }).optional(),
   warnings: z.array(z.string()),
-  /** The restored control plane has been started, so only the last check is left. */
-  hasStarted: z.boolean(),
+  /** When the restored control plane was started. Only the last check is left then. */
+  servingSince: z.iso.datetime().optional(),
   hasEnded: z.boolean(),
 });
 export type RestoreJournal = z.output<typeof restoreJournalSchema>;

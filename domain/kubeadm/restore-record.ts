@@ -45,6 +45,8 @@ export const restoreRecordSchema = z.object({
   /** The nodes that were left out from the start. */
   leftOut: z.array(z.string()),
   states: z.record(z.string(), z.enum(NODE_STATES)),
+  /** The nodes on which a user has asked to undo a restore that serves. It begins once all have been asked. */
+  wantUndo: z.array(z.string()),
   /** Set once a node may run the restored data. */
   hasServed: z.boolean(),
   undo: z
@@ -64,14 +66,18 @@ export type RestoreRecord = z.output<typeof restoreRecordSchema>;
 /** How long the first node waits for the command to be run on the others. */
 export const GATHER_MS = HOUR;
 
+/** For a revision that is ahead of this machine's clock. */
 const BUMP = 1_000_000_000n;
 
 /**
  * Clients remember the last revision that they saw, and ignore older changes. The microseconds since 1970 are beyond
  * every earlier revision, even that of an earlier restore whose data is lost.
  */
-export const revisionAfter = (known: readonly string[], now: number): string =>
-  String(known.map((one) => BigInt(one) + BUMP).reduce((a, b) => (a > b ? a : b), BigInt(now) * 1_000n));
+export function revisionAfter(known: readonly string[], now: number): string {
+  const byClock = BigInt(now) * 1_000n;
+  const ahead = known.map(BigInt).filter((one) => one >= byClock);
+  return String(ahead.map((one) => one + BUMP).reduce((a, b) => (a > b ? a : b), byClock));
+}
 
 export const hasReached = ({ states }: RestoreRecord, node: string, state: NodeState): boolean =>
   NODE_STATES.findIndex((one) => one === states[node]) >= NODE_STATES.indexOf(state);

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { Agent, fetch } from 'undici';
-import { CREDENTIALS, openTestStore } from '../machine/stand-ins.ts';
+import { CREDENTIALS, openTestStore, type TestStore } from '../machine/stand-ins.ts';
 import { until } from '../waiting.ts';
 import { BRIDGE, createBridge, Machine } from './machine.ts';
 import {
@@ -19,10 +19,10 @@ import {
   writeBelow,
 } from './node-image.ts';
 
-export const KUBEADM_TOOLS = [...NODE_TOOLS, 'etcd', 'etcdctl', 'etcdutl', 'temporal', 'versitygw'];
+export const KUBEADM_TOOLS = [...NODE_TOOLS, 'etcd', 'etcdctl', 'etcdutl', 'temporal', 'versitygw'] as const;
 
 /** A web server that answers with its name, behind a node port. */
-const site = (name, nodePort) => `
+const site = (name: string, nodePort: number) => `
 { apiVersion: v1, kind: Namespace, metadata: { name: ${name} } }
 ---
 apiVersion: v1
@@ -48,10 +48,11 @@ spec:
 export class KubeadmCluster {
   #home = mkdtempSync(join(tmpdir(), 'zonewright-kubeadm-'));
   #image = join(this.#home, 'image');
-  #machines = [];
-  #nodePorts = new Map();
+  #machines: Machine[] = [];
+  #nodePorts = new Map<string, number>();
   /** The control-plane node that runs kubectl. */
-  admin;
+  admin!: Machine;
+  store!: TestStore;
 
   /** Root on each machine has the AWS CLI's files for the bucket `acme-etcd`. */
   async open() {
@@ -71,7 +72,7 @@ export class KubeadmCluster {
   }
 
   /** Boots a blank machine. It has the images of a control plane if its name begins with `cp`. */
-  async boot(name, number) {
+  async boot(name: string, number: number) {
     const machine = new Machine(this.#home, this.#image, name, number);
     this.#machines.push(machine);
     await machine.boot();
@@ -81,27 +82,28 @@ export class KubeadmCluster {
   }
 
   /** @param settings further lines of the ClusterConfiguration */
-  async init(machine, settings = '') {
+  async init(machine: Machine, settings = '') {
     await machine.good('cat > kubeadm.yaml', KUBEADM_CONFIGURATION.replace('---', `${settings}\n---`));
     await machine.good('kubeadm init --config kubeadm.yaml');
     this.admin = machine;
   }
 
-  async join(machine) {
+  async join(machine: Machine) {
     const key = '--certificate-key "$(kubeadm init phase upload-certs --upload-certs | tail -n 1)"';
     const flags = machine.name.startsWith('cp') ? key : '';
     await machine.good(await this.admin.good(`kubeadm token create --print-join-command ${flags}`));
   }
 
-  kubectl = (words, input) => this.admin.good(`kubectl ${words}`, input);
+  kubectl = (words: string, input?: string) => this.admin.good(`kubectl ${words}`, input);
 
-  async deploySite(name) {
-    this.#nodePorts.set(name, this.#nodePorts.get(name) ?? 30_080 + this.#nodePorts.size);
-    await this.kubectl('apply -f -', site(name, this.#nodePorts.get(name)));
+  async deploySite(name: string) {
+    const nodePort = this.#nodePorts.get(name) ?? 30_080 + this.#nodePorts.size;
+    this.#nodePorts.set(name, nodePort);
+    await this.kubectl('apply -f -', site(name, nodePort));
   }
 
   /** Whether a client outside gets the site's answer through the kube-proxy of a node. */
-  async answers(name, { address }) {
+  async answers(name: string, { address }: Machine) {
     const options = { dispatcher: new Agent(), signal: AbortSignal.timeout(1_000) };
     const text = await fetch(`http://${address}:${this.#nodePorts.get(name)}/`, options)
       .then((response) => response.text())
@@ -110,7 +112,7 @@ export class KubeadmCluster {
     return text.trim() === name;
   }
 
-  untilAnswers = (name, machine, wanted = true) =>
+  untilAnswers = (name: string, machine: Machine, wanted = true) =>
     until(
       `${name} ${wanted ? 'answers' : 'is gone'} on ${machine.name}`,
       150,
@@ -119,7 +121,7 @@ export class KubeadmCluster {
     );
 
   /** Deletes a site, and waits until a client has lost it. */
-  async deleteSite(name, machine) {
+  async deleteSite(name: string, machine: Machine) {
     await this.kubectl(`delete namespace ${name}`);
     await this.untilAnswers(name, machine, false);
   }

@@ -1,14 +1,15 @@
 /** A machine that boots, on the bridge of the test's own network namespace. It has zonewright's command, and no agent. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { spawn, type ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { CODE_ROOT } from '../../bin/installation.ts';
 import { createCgroups, removeCgroups } from '../../sandbox/machines/cgroups.ts';
-import { machineDiskPaths, prepareDisk } from '../../sandbox/machines/disk.ts';
+import { machineDiskPaths, prepareDisk, type MachineDisk } from '../../sandbox/machines/disk.ts';
 import { launchMachine } from '../../sandbox/machines/launch.ts';
+import type { MachineSpec } from '../../sandbox/machines/model.ts';
 import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { until } from '../waiting.ts';
@@ -17,8 +18,8 @@ import { writeBelow } from './node-image.ts';
 export const BRIDGE = { name: 'br0', address: '10.77.0.1' };
 /** Machine N has the address 10.77.0.N, and its pods have 10.244.N.0/24. */
 const NUMBERS = [10, 11, 12, 13, 14, 15];
-const podRoute = (number) => `route add 10.244.${number}.0/24 via 10.77.0.${number}`;
-const ip = (line) => runHostCommand('ip', line.split(' '));
+const podRoute = (number: number) => `route add 10.244.${number}.0/24 via 10.77.0.${number}`;
+const ip = (line: string) => runHostCommand('ip', line.split(' '));
 
 export async function createBridge() {
   await ip(`link add ${BRIDGE.name} address 02:00:00:00:00:01 type bridge`);
@@ -37,14 +38,33 @@ const SHARED = [
   `--bind=${cacheRoot()}`,
 ];
 
+export interface StartedScript {
+  /** What it has printed so far. */
+  output: string;
+  readonly ended: Promise<{ code: number; output: string; stdout: string }>;
+}
+
 export class Machine {
-  #nspawn;
-  #init;
+  readonly name: string;
+  readonly number: number;
+  readonly address: string;
+  readonly spec: MachineSpec;
+  readonly disk: MachineDisk;
+  readonly namespace: string;
+  #nspawn: ChildProcess | undefined;
+  #init = '';
 
   /** @param image the folder of its root file system */
-  constructor(home, image, name, number) {
-    Object.assign(this, { name, number, address: `10.77.0.${number}` });
-    this.spec = { instanceId: `kubeadm-${randomBytes(4).toString('hex')}`, hostname: name, layers: [image] };
+  constructor(home: string, image: string, name: string, number: number) {
+    this.name = name;
+    this.number = number;
+    this.address = `10.77.0.${number}`;
+    this.spec = {
+      instanceId: `kubeadm-${randomBytes(4).toString('hex')}`,
+      hostname: name,
+      layers: [image],
+      interfaceId: `v${number}`,
+    };
     this.disk = machineDiskPaths(home, this.spec.instanceId);
     this.namespace = join(this.disk.folder, 'network');
     mkdirSync(this.disk.containerd, { recursive: true });
@@ -113,7 +133,7 @@ export class Machine {
   }
 
   /** Starts a shell script as root. `output` grows with what it prints, and `ended` resolves to its result. */
-  start(script, input = '') {
+  start(script: string, input = ''): StartedScript {
     const environment = [
       'HOME=/root',
       'PATH=/usr/local/bin:/usr/sbin:/usr/bin',
@@ -121,22 +141,21 @@ export class Machine {
     ];
     const shell = ['env', '-i', '--chdir=/root', ...environment, 'bash', '-ec', script];
     const child = spawn('nsenter', [`--target=${this.#init}`, '--all', ...shell]);
-    const started = { output: '', stdout: '' };
+    let stdout = '';
+    const started: StartedScript = {
+      output: '',
+      ended: once(child, 'close').then(([code]) => ({ code, output: started.output, stdout })),
+    };
     child.stdin.on('error', () => undefined).end(input);
-    child.stdout.on('data', (text) => (started.stdout += text));
+    child.stdout.on('data', (text) => (stdout += text));
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (started.output += text));
-    started.ended = once(child, 'close').then(([code]) => ({
-      code,
-      output: started.output,
-      stdout: started.stdout,
-    }));
     return started;
   }
 
-  run = (script, input) => this.start(script, input).ended;
+  run = (script: string, input?: string) => this.start(script, input).ended;
 
   /** Asserts that the script succeeds, and returns its standard output. */
-  async good(script, input) {
+  async good(script: string, input?: string) {
     const { code, output, stdout } = await this.run(script, input);
     assert.equal(code, 0, `${this.name}: ${script}\n${output}`);
     return stdout.trim();

@@ -7,20 +7,25 @@ import { SOURCE_IMAGE_LINKS } from '../../sandbox/machines/source-image-files.ts
 import { runHostCommand } from '../../sandbox/network/commands.ts';
 import { obtainAllTools, SANDBOX_KUBERNETES, TOOLS } from '../../toolchain/index.ts';
 
-const SERVERS = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'];
+const SERVERS = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'] as const;
 /** The cluster's etcd is older than zonewright's `etcdutl`, as most are. */
 const ETCD = 'etcd-3.6';
 export const NODE_TOOLS = [
   ...SERVERS,
   ETCD,
-  ...'kube-proxy kubelet kubectl kubeadm coredns base-root'.split(' '),
-];
+  'kube-proxy',
+  'kubelet',
+  'kubectl',
+  'kubeadm',
+  'coredns',
+  'base-root',
+] as const;
 
 export const WORKER_IMAGES = ['pause', 'busybox', 'kube-proxy', 'coredns'];
 export const CONTROL_PLANE_IMAGES = [...WORKER_IMAGES, 'etcd', ...SERVERS];
 
 const SANDBOX_FILES = join(CODE_ROOT, 'sandbox/machines/container');
-const profile = (name) => readFileSync(join(SANDBOX_FILES, 'etc/zonewright/profile.d', name), 'utf8');
+const profile = (name: string) => readFileSync(join(SANDBOX_FILES, 'etc/zonewright/profile.d', name), 'utf8');
 /** conda-forge's programs need it, although ldd calls them static. */
 const LOADER = '/lib64/ld-linux-x86-64.so.2';
 
@@ -50,19 +55,19 @@ RestartSec=10
 WantedBy=multi-user.target
 `;
 
-export function writeBelow(root, path, content, mode = 0o644) {
+export function writeBelow(root: string, path: string, content: string, mode = 0o644) {
   mkdirSync(dirname(join(root, path)), { recursive: true });
   rmSync(join(root, path), { force: true });
   writeFileSync(join(root, path), content, { mode });
 }
 
-function linkBelow(root, path, target) {
+function linkBelow(root: string, path: string, target: string) {
   mkdirSync(dirname(join(root, path)), { recursive: true });
   rmSync(join(root, path), { force: true });
   symlinkSync(target, join(root, path));
 }
 
-export async function buildNodeImage(root) {
+export async function buildNodeImage(root: string) {
   const tools = await obtainAllTools(NODE_TOOLS);
   mkdirSync(root);
   await runHostCommand('tar', ['-xf', tools['base-root'], '-C', root]);
@@ -82,13 +87,13 @@ export async function buildNodeImage(root) {
   writeBelow(root, 'etc/containerd/config.toml', profile('containerd.toml') + runtime);
   writeBelow(root, 'etc/systemd/system/kubelet.service', KUBELET_UNIT);
   linkBelow(root, 'etc/systemd/system/multi-user.target.wants/kubelet.service', '../kubelet.service');
-  for (const name of ['kubeadm', 'kubelet', 'kubectl'])
+  for (const name of ['kubeadm', 'kubelet', 'kubectl'] as const)
     cpSync(tools[name], join(root, 'usr/local/bin', name), { dereference: true });
   await buildContainerImages(root, tools);
 }
 
-async function buildContainerImages(root, tools) {
-  const inRoot = (...command) => runHostCommand('chroot', [root, ...command]);
+async function buildContainerImages(root: string, tools: Record<(typeof NODE_TOOLS)[number], string>) {
+  const inRoot = (...command: string[]) => runHostCommand('chroot', [root, ...command]);
   const version = `v${SANDBOX_KUBERNETES}`;
   const busybox = join(root, 'usr/bin/busybox');
   for (const name of SERVERS) await writeImage(root, name, version, { program: tools[name] });
@@ -99,22 +104,37 @@ async function buildContainerImages(root, tools) {
     .trim()
     .split('\n')
     .filter((name) => name !== 'busybox');
-  const links = applets.map((name) => [`bin/${name}`, '/usr/local/bin/busybox']);
+  const links = applets.map((name) => [`bin/${name}`, '/usr/local/bin/busybox'] as const);
   await writeImage(root, 'pause', '3.10.1', { program: busybox, as: 'busybox', links, entrypoint: sleep });
   await writeImage(root, 'busybox', '1', { program: busybox, links });
   const iptables = '/usr/sbin/xtables-nft-multi';
-  const libraries = (await inRoot(LOADER, '--list', iptables)).match(/\/lib\S+/g);
+  const libraries = (await inRoot(LOADER, '--list', iptables)).match(/\/lib\S+/g) ?? [];
   await writeImage(root, 'kube-proxy', version, {
     program: tools['kube-proxy'],
     files: [iptables, '/usr/lib/x86_64-linux-gnu/xtables', '/lib/x86_64-linux-gnu/libm.so.6', ...libraries],
     links: ['iptables', 'ip6tables'].flatMap((name) =>
-      ['', '-save', '-restore'].map((end) => [`usr/sbin/${name}${end}`, iptables]),
+      ['', '-save', '-restore'].map((end) => [`usr/sbin/${name}${end}`, iptables] as const),
     ),
   });
 }
 
+interface ImageContent {
+  readonly program: string;
+  /** The program's name in the image. Default: the image's name. */
+  readonly as?: string;
+  /** Paths on the node. */
+  readonly files?: readonly string[];
+  readonly links?: readonly (readonly [path: string, target: string])[];
+  readonly entrypoint?: readonly string[];
+}
+
 /** Writes an archive of one layer, as `docker save` would, to `/images` of the node. */
-async function writeImage(root, name, tag, { program, as = name, files = [], links = [], entrypoint }) {
+async function writeImage(
+  root: string,
+  name: string,
+  tag: string,
+  { program, as = name, files = [], links = [], entrypoint }: ImageContent,
+) {
   const folder = mkdtempSync(join(root, 'image-'));
   const layer = join(folder, 'layer');
   mkdirSync(join(layer, 'tmp'), { recursive: true });

@@ -189,6 +189,7 @@ inOwnNetwork(
       await kubectl('get namespace shop');
       await cp.good(`iptables --delete ${rule}`);
       assert.doesNotMatch(await endOf(cp.start(RESTORE), 0), /stopping/);
+      assert.match(await endOf(cp.start(`${RESTORE} --undo`), 3), /previous" has no data/);
     });
 
     const [list, open, putBackKeys, restoreOnBlank, attach] = commandsOfGuide('On a blank machine');

@@ -12,7 +12,7 @@ const COMMAND = `${RESTORE} --store s3://acme-etcd --key-file backup.key`;
 
 inOwnNetwork(
   'a backup brings back a kubeadm cluster with three control-plane nodes',
-  { file: import.meta.filename, count: 4, seconds: 1_800, tools: KUBEADM_TOOLS, ...AS_ROOT },
+  { file: import.meta.filename, count: 5, seconds: 1_800, tools: KUBEADM_TOOLS, ...AS_ROOT },
   () => {
     const cluster = new KubeadmCluster();
     const { kubectl } = cluster;
@@ -102,8 +102,18 @@ inOwnNetwork(
       assert.deepEqual(seen, ['previous', 'restored']);
     });
 
+    test('--undo stops nothing until it runs on all nodes', async () => {
+      const seen = await observeDuring(async () => {
+        const first = await startUntil(nodes[0], `${COMMAND} --undo`, /waiting for cp2 and cp3/);
+        await kubectl('get namespace shop');
+        for (const one of [first, ...nodes.slice(1).map((node) => node.start(`${COMMAND} --undo`))])
+          await endOf(one, 0);
+        await cluster.untilAnswers('later', nodes[0]);
+      });
+      assert.deepEqual(seen, ['restored', 'previous']);
+    });
+
     test('two nodes restore without a dead one, which then joins again as the result says', async () => {
-      await cluster.deleteSite('shop', nodes[0]);
       const [one, two, dead] = nodes;
       await dead.cutPower();
       const seen = await observeDuring(async () => {

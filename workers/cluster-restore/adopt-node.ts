@@ -11,6 +11,9 @@ export async function adoptNode(api: Api, journal: RestoreJournal): Promise<void
   if (blank && blank.server !== blank.formerServer) await moveApiAddress(api, blank);
   await markAsControlPlane(api, journal);
   for (const name of replacedNodes) {
+    const node = await api.core.readNode({ name }).catch(unless(404));
+    // A machine of that name can have joined before the check is repeated.
+    if (Number(node?.metadata?.creationTimestamp) > Date.parse(journal.record.startedAt)) continue;
     await api.core.deleteNode({ name }).catch(unless(404));
     // Kubernetes would take a minute to replace them, and CoreDNS is often among them.
     const { items } = await api.core.listPodForAllNamespaces({ fieldSelector: `spec.nodeName=${name}` });

@@ -9,6 +9,7 @@ import type { RestoreJournal } from '../../domain/kubeadm/cluster-restore.ts';
 import { hostInUrl } from '../../domain/kubeadm/static-pods.ts';
 import { adoptNode, needsAdoption } from './adopt-node.ts';
 import { assertApiServerReady, unless, withApi, type Api, type Await } from './api.ts';
+import { clearRestoredAlarms } from './members.ts';
 import { runProgram } from './programs.ts';
 
 const namespace = 'kube-system';
@@ -19,6 +20,7 @@ const PORT = 18_080;
 /** Returns the nodes that have not reported since the restore. @throws {CheckFailed} */
 export const checkCluster = (journal: RestoreJournal, wait: Await, signal: AbortSignal): Promise<string[]> =>
   withApi(signal, async (api) => {
+    await wait('etcd', () => clearRestoredAlarms(journal));
     await wait('the API server', () => assertApiServerReady(api, signal));
     if (needsAdoption(journal))
       await wait('this node to join the restored cluster', () => adoptNode(api, journal));

@@ -63,6 +63,13 @@ export const readSharedRecord = (
 /** Another restore has taken the place of this one, or the other nodes have gone on without this node. */
 export class LeftBehind extends ClientError {}
 
+export function assertNotAbsent({ absent }: RestoreRecord, node: string): void {
+  if (absent.includes(node))
+    throw new LeftBehind('refused', `The other nodes have gone on without ${node}`, {
+      expectation: '"kubeadm reset" and "kubeadm join --control-plane" on this node',
+    });
+}
+
 /** The journal with its current record. A cluster with one member needs no bucket from here on. */
 export class Progress {
   journal: RestoreJournal;
@@ -102,7 +109,8 @@ export class Progress {
           change(this.#own(stored)),
         );
       } catch (error) {
-        if (error instanceof ClientError || error instanceof InvalidInput) throw error;
+        // A network error is the cause of a `ClientError` too.
+        if ((error instanceof ClientError && !error.cause) || error instanceof InvalidInput) throw error;
         if (!hasWarned)
           this.#report(`waiting for the bucket, through which the nodes agree: ${reasonOf(error)}`);
         await sleep(2_000, undefined, { signal: this.signal });
@@ -120,10 +128,7 @@ export class Progress {
           expectation: 'the same bucket on all nodes; to begin a new restore, run the command again',
         },
       );
-    if (stored.absent.includes(member.name))
-      throw new LeftBehind('refused', `The other nodes have gone on without ${member.name}`, {
-        expectation: '"kubeadm reset" and "kubeadm join --control-plane" on this node',
-      });
+    assertNotAbsent(stored, member.name);
     return stored;
   }
 }

@@ -20,10 +20,18 @@ import {
 } from '../../domain/kubeadm/restore-record.ts';
 import { restorePlanText, summaryOf, undoPlanText } from '../../domain/kubeadm/restore-text.ts';
 import { withLock } from '../../toolchain/lock.ts';
-import { dataOf, isShared, Progress, readJournal, readSharedRecord, updateSharedRecord } from './journal.ts';
-import { assertNoNewMember, membersLeftOut } from './members.ts';
+import {
+  assertNotAbsent,
+  dataOf,
+  isShared,
+  Progress,
+  readJournal,
+  readSharedRecord,
+  updateSharedRecord,
+} from './journal.ts';
+import { membersLeftOut } from './members.ts';
 import { namesBackup, planAndPrepare } from './plan.ts';
-import { RestoreRun } from './run.ts';
+import { assertCanUndo, RestoreRun } from './run.ts';
 import { refusal } from './this-node.ts';
 
 type Connect = () => Promise<ZonewrightContext>;
@@ -50,7 +58,7 @@ async function run(
   const begun = await findBegunRestore(request, connect);
   if (begun === undefined && request.undo) return cancelOnOtherNodes(request, connect, terminal);
   const isUndo = request.undo === true || begun?.record.undo !== undefined;
-  if (begun && isUndo) await assertNoNewMember(begun);
+  if (begun && isUndo) await assertCanUndo(begun);
   const text = begun && (isUndo ? undoPlanText(begun) : restorePlanText(begun, true, Date.now()));
   if (begun && !(await terminal.approve(summaryOf(begun, isUndo), text ?? ''))) return undefined;
   const journal = begun ?? (await planAndPrepare(request, connect, terminal));
@@ -60,7 +68,7 @@ async function run(
   const restore = new RestoreRun(progress, terminal);
   // Without --undo, an undo that has begun ends the restore as a failure.
   return request.undo
-    ? restore.undo(`${request.actor} has undone it on ${journal.member.name}`)
+    ? restore.undoTogether(`${request.actor} has undone it on ${journal.member.name}`)
     : restore.restore(request);
 }
 
@@ -74,7 +82,8 @@ async function findBegunRestore(
   const { cluster, id } = stored.record;
   const record = isShared(stored.record) ? await readSharedRecord(await connect(), cluster) : stored.record;
   const node = stored.member.name;
-  if (record?.id !== id || record.absent.includes(node)) return undefined;
+  if (record?.id !== id) return undefined;
+  assertNotAbsent(record, node);
   const journal = { ...stored, record };
   if (!hasReached(record, node, 'stopping') && (record.undo || hasExpired(record, Date.now()))) {
     dataOf(journal, () => undefined).discardPrepared();
@@ -82,7 +91,7 @@ async function findBegunRestore(
   }
   if (record.undo && stored.hasEnded && hasReached(record, node, 'undone')) return undefined;
   const isNamed = name === cluster && namesBackup(selector, record);
-  const isInterrupted = record.undo !== undefined || !journal.hasStarted;
+  const isInterrupted = record.undo !== undefined || journal.servingSince === undefined;
   if (isNamed && (undo || isInterrupted || awaitsCheck(journal))) return journal;
   if (!undo && !isInterrupted) return undefined;
   const command = `zonewright etcd restore ${cluster} ${record.backup} --whole-cluster`;

@@ -1,6 +1,7 @@
 /** Finds the members of the cluster's etcd as they are now, whether or not it works. */
 import type { Etcd3 } from 'etcd3';
 import { connectEtcd } from '../../activities/cloud/etcd/client.ts';
+import { clearAlarms } from '../../activities/etcd/state.ts';
 import { ClientError } from '../../connections/errors.ts';
 import type { BackedUpCluster } from '../../domain/kubeadm/backed-up-cluster.ts';
 import type { RestoreJournal } from '../../domain/kubeadm/cluster-restore.ts';
@@ -23,7 +24,7 @@ function connectToMember(clientUrl: string): Etcd3 {
 }
 
 /** What one member knows. It needs no quorum. Returns `undefined` if the member does not answer. */
-async function askMember({ clientUrl }: EtcdMember): Promise<MemberView | undefined> {
+async function askMember({ clientUrl }: Pick<EtcdMember, 'clientUrl'>): Promise<MemberView | undefined> {
   if (!(await acceptsConnections(clientUrl))) return undefined;
   const etcd = connectToMember(clientUrl);
   try {
@@ -75,7 +76,11 @@ export async function findPresentCluster(
   backup: BackedUpCluster,
 ): Promise<PresentCluster> {
   const candidates = distinct([own[0], ...backedUpMembers(backup), ...own]);
-  const answers = await Promise.all(candidates.map(askMember));
+  // A virtual address leads to a node that is up, also if it has joined after the backup.
+  const behindEndpoint = backup.server
+    ? [{ clientUrl: `https://${new URL(backup.server).hostname}:2379` }]
+    : [];
+  const answers = await Promise.all([...candidates, ...behindEndpoint].map(askMember));
   const views = answers.filter((view) => view !== undefined);
   const believed = views.find(({ uid, nodes }) => uid === backup.uid && nodes.length > 0);
   const members = distinct([
@@ -136,8 +141,10 @@ export async function removeAbsentMembers({ member, record }: RestoreJournal): P
   if (absent.length === 0) return;
   const etcd = connectToMember(member.clientUrl);
   try {
-    for (const { ID, peerURLs } of (await etcd.cluster.memberList({})).members) {
-      if (!absent.some(({ peerUrl }) => peerURLs.includes(peerUrl))) continue;
+    for (const { ID, peerURLs, clientURLs } of (await etcd.cluster.memberList({})).members) {
+      const url = absent.find(({ peerUrl }) => peerURLs.includes(peerUrl))?.peerUrl;
+      // The node may have joined again. A member that has never started has no client URL.
+      if (url === undefined || (clientURLs.length > 0 && (await acceptsConnections(url)))) continue;
       await etcd.cluster.memberRemove({ ID }).catch((error: Error) => {
         // Another node can have been faster.
         if (!error.message.includes('not found')) throw error;
@@ -146,4 +153,12 @@ export async function removeAbsentMembers({ member, record }: RestoreJournal): P
   } finally {
     etcd.close();
   }
+}
+
+/** @throws until the restored etcd has a quorum */
+export async function clearRestoredAlarms({ member }: RestoreJournal): Promise<void> {
+  if (!(await acceptsConnections(member.clientUrl)))
+    throw new Error(`nothing listens at ${member.clientUrl}; see "journalctl --unit kubelet"`);
+  const etcd = connectToMember(member.clientUrl);
+  await clearAlarms(etcd).finally(() => etcd.close());
 }

@@ -1,5 +1,7 @@
 /** Plans this node's part of a restore from a proven backup, and prepares the restored data once the plan is approved. */
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { requireDiskSpace } from '../../activities/etcd/disk-space.ts';
 import { withScratchFolder } from '../../activities/etcd/scratch.ts';
 import { readAttachment } from '../../connections/attachments.ts';
@@ -149,6 +151,7 @@ function newRecord(
     absent: [],
     leftOut: [...leftOut],
     states: {},
+    wantUndo: [],
     hasServed: false,
   };
 }
@@ -165,13 +168,13 @@ function journalOf(
     record,
     member,
     dataDir,
+    hadData: existsSync(join(dataDir, 'member')),
     blank,
     nodeSettings: isOfControlPlane(member.name) ? undefined : controlPlane[0]?.settings,
     replacedNodes,
     workers: nodes.filter((node) => !isOfControlPlane(node) && node !== member.name),
     changes,
     warnings: [...ofBackup, ...warnings],
-    hasStarted: false,
     hasEnded: false,
   };
 }
@@ -185,6 +188,10 @@ async function planSurvivingNode(
   const warnings = [...checkAuthority(node.pkiFolder, backup, cluster), ...checkVersions(node, backup)];
   const [member] = node.members;
   const { members, nodes } = await findPresentCluster(node.members, backup);
+  if (nodes === undefined && joined === undefined)
+    warnings.push(
+      "no etcd with the cluster's data answers, so the control-plane nodes are those that the backup and this node's manifest name. If another has joined since, run the command there first",
+    );
   const leftOut = await membersLeftOut(joined ? [] : without, members, member.name);
   return {
     member,

@@ -8,20 +8,15 @@ import type {
   ClusterRestoreTerminal,
   RestoreCluster,
   RestoredCluster,
+  RestoreJournal,
 } from '../../domain/kubeadm/cluster-restore.ts';
-import {
-  hasReached,
-  presentNodes,
-  withState,
-  withUndo,
-  type RestoreRecord,
-} from '../../domain/kubeadm/restore-record.ts';
+import { hasReached, withState, withUndo, type RestoreRecord } from '../../domain/kubeadm/restore-record.ts';
 import { resultText, summaryOf } from '../../domain/kubeadm/restore-text.ts';
 import { BlankControlPlane, runKubeadmPhase } from './blank-machine.ts';
 import type { DataDirectory } from './etcd-data.ts';
 import { dataOf, isShared, LeftBehind, type Progress } from './journal.ts';
-import { removeAbsentMembers } from './members.ts';
-import { restoreOnNode, UndoBegun, undoOnNode, type RestoreOnNode } from './steps.ts';
+import { assertNoNewMember, removeAbsentMembers } from './members.ts';
+import { agreeToUndo, restoreOnNode, UndoBegun, undoOnNode, type RestoreOnNode } from './steps.ts';
 import { survivingControlPlane } from './surviving-node.ts';
 
 /** Enough to pull the images and start the pod network on a blank machine. */
@@ -33,6 +28,20 @@ type Outcome = NonNullable<Awaited<ReturnType<RestoreCluster>>>;
 // The Kubernetes client takes a second to load, and the control plane starts meanwhile.
 const loadApi = () => import('./api.ts');
 const loadCheck = () => import('./check.ts');
+
+/** @throws {ClientError} if an undo would leave the cluster worse off than the restored data does */
+export async function assertCanUndo(journal: RestoreJournal): Promise<void> {
+  const { record, blank, hadData } = journal;
+  if (record.undo) return;
+  const data = dataOf(journal, () => undefined);
+  // The other members would give their data to a node that had none.
+  const needsOwnData = !blank && (hadData || !isShared(record));
+  if (needsOwnData && data.isRestoredInPlace() && !data.kept('previous'))
+    throw new ClientError('refused', `Cannot undo the restore: "${data.folder}/previous" has no data`, {
+      expectation: 'a new restore, or the same command again to finish this one',
+    });
+  await assertNoNewMember(journal);
+}
 
 export class RestoreRun {
   readonly #progress: Progress;
@@ -60,25 +69,55 @@ export class RestoreRun {
   async restore({ onFailure }: ClusterRestoreRequest): Promise<Outcome> {
     try {
       await restoreOnNode(this.#steps, this.#terminal.abort);
-      this.#progress.save({ hasStarted: true });
+      const { servingSince = new Date().toISOString() } = this.#progress.journal;
+      this.#progress.save({ servingSince });
       return await this.#check();
     } catch (error) {
       if (error instanceof LeftBehind) throw error;
       const isAborted = this.#terminal.abort.aborted;
       const why = isAborted ? `it was aborted on ${this.#steps.node}` : reasonOf(error);
-      const isForced = isAborted || error instanceof UndoBegun;
-      if (!isForced && !(await this.#wantsUndo(why, onFailure))) throw this.#kept(why);
-      const record = await this.#beginUndo(why);
-      if (record.undo === undefined)
-        throw this.#kept(`${why}, but the restore had succeeded on another node`);
-      throw new ClientError('failed', `The restore did not finish: ${why}\n${(await this.undo(why)).text}`);
+      const { text } = await (error instanceof UndoBegun
+        ? this.#undo(why)
+        : isAborted
+          ? this.#abort(why)
+          : this.#afterFailure(why, onFailure));
+      throw new ClientError('failed', `The restore did not finish: ${why}\n${text}`);
     }
+  }
+
+  /** Only `--undo` takes back a restore that has served for long, or has succeeded on a node whose command has ended. */
+  async #abort(why: string): Promise<Outcome> {
+    const { servingSince } = this.#progress.journal;
+    if (servingSince && Date.now() > Date.parse(servingSince) + CHECK_MS) throw this.#kept(why);
+    await assertCanUndo(this.#progress.journal);
+    this.#progress.signal = this.#terminal.leave;
+    const hasSucceeded = ({ states }: RestoreRecord): boolean => Object.values(states).includes('checked');
+    const { undo } = await this.#progress
+      .update((record) => (hasSucceeded(record) ? record : withUndo(record, why, Date.now())))
+      .catch(this.#unlessLeft);
+    if (undo === undefined) throw this.#kept(`${why}, but it had succeeded on another node`);
+    return this.#undo(why);
+  }
+
+  async #afterFailure(why: string, onFailure: string | undefined): Promise<Outcome> {
+    if (!(await this.#wantsUndo(why, onFailure))) throw this.#kept(why);
+    this.#terminal.report(`undoing the restore: ${why}`);
+    if (this.#progress.journal.servingSince === undefined) return this.#abort(why);
+    await assertCanUndo(this.#progress.journal);
+    return this.undoTogether(why);
+  }
+
+  /** The commands on the other nodes may have ended, so nothing stops until they run again. */
+  async undoTogether(why: string): Promise<Outcome> {
+    this.#progress.signal = this.#terminal.abort;
+    await agreeToUndo(this.#steps, this.#terminal.abort);
+    return this.#undo(why);
   }
 
   /** A control plane that has not started serves no data, so by default only a failed last check keeps it. */
   async #wantsUndo(why: string, onFailure: string | undefined): Promise<boolean> {
     if (onFailure === 'keep' || onFailure === 'roll-back') return onFailure === 'roll-back';
-    if (!this.#progress.journal.hasStarted) return true;
+    if (this.#progress.journal.servingSince === undefined) return true;
     this.#terminal.report(`The last check has failed: ${why}`);
     return this.#terminal.ask('Bring the previous data back? Otherwise the restored data stays.');
   }
@@ -88,18 +127,6 @@ export class RestoreRun {
       expectation:
         'the same command to continue and check again, or with --undo to bring the previous data back',
     });
-
-  /** A node whose command has ended would not take part, so only an explicit `--undo` takes back a success. */
-  #beginUndo(why: string): Promise<RestoreRecord> {
-    this.#progress.signal = this.#terminal.leave;
-    return this.#progress
-      .update((record) =>
-        presentNodes(record).some((node) => record.states[node] === 'checked')
-          ? record
-          : withUndo(record, why, Date.now()),
-      )
-      .catch(this.#unlessLeft);
-  }
 
   #unlessLeft = (error: unknown): never => {
     if (!this.#terminal.leave.aborted) throw error;
@@ -151,7 +178,7 @@ export class RestoreRun {
     }
   }
 
-  async undo(why: string): Promise<Outcome> {
+  async #undo(why: string): Promise<Outcome> {
     const { leave, report } = this.#terminal;
     this.#progress.signal = leave;
     this.#progress.save({ hasEnded: false });
@@ -160,15 +187,20 @@ export class RestoreRun {
       .catch(this.#unlessLeft);
     const { undo } = await undoOnNode(this.#steps, leave).catch(this.#unlessLeft);
     const hasRestarted = hasReached(begun, this.#steps.node, 'stopping') && !this.#progress.journal.blank;
-    const warnings: string[] = [];
+    let problem: string | undefined;
     if (hasRestarted) {
       const { assertApiServerReady, waitsUntil, withApi } = await loadApi();
       const wait = waitsUntil(Date.now() + 2 * MINUTE, leave, report);
       await withApi(leave, (api) => wait('the API server', () => assertApiServerReady(api, leave)))
         .then(() => (undo?.usesCopies ? removeAbsentMembers(this.#progress.journal) : undefined))
-        .catch((error: unknown) => warnings.push(`the previous data does not serve: ${reasonOf(error)}`));
+        .catch((error: unknown) => (problem = reasonOf(error)));
     }
-    return this.#end('undone', warnings);
+    const outcome = this.#end('undone', []);
+    if (problem === undefined) return outcome;
+    throw new ClientError(
+      'failed',
+      `The previous data is back, but does not serve: ${problem}\n${outcome.text}`,
+    );
   }
 
   #end(state: RestoredCluster['state'], warnings: readonly string[]): Outcome {

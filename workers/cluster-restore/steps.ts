@@ -6,6 +6,7 @@ import {
   hasExpired,
   hasReached,
   nodesBefore,
+  presentNodes,
   withCopiesDecided,
   withState,
   withUndo,
@@ -97,6 +98,28 @@ export async function restoreOnNode(restore: RestoreOnNode, signal: AbortSignal)
   await reach('restored');
   report('starting the control plane');
   await controlPlane.startRestored();
+}
+
+/** Once all nodes run the restored data, waits until the user has asked each of them for an undo. */
+export async function agreeToUndo(
+  { node, update, report, pause }: RestoreOnNode,
+  signal: AbortSignal,
+): Promise<void> {
+  const withWish = (record: RestoreRecord): RestoreRecord =>
+    record.wantUndo.includes(node) ? record : { ...record, wantUndo: [...record.wantUndo, node] };
+  for (let said = ''; !signal.aborted; await pause()) {
+    const record = await update(withWish);
+    const late = presentNodes(record).filter((one) => !record.wantUndo.includes(one));
+    if (late.length === 0 || record.undo || nodesBefore(record, 'restored').length > 0) return;
+    const line = `waiting for ${late.join(' and ')}, where the same command must run with --undo. Nothing has been stopped yet`;
+    if (line !== said) report(line);
+    said = line;
+  }
+  const { undo } = await update((record) => ({
+    ...record,
+    wantUndo: record.wantUndo.filter((one) => one !== node),
+  }));
+  if (undo === undefined) signal.throwIfAborted();
 }
 
 /** Brings back what the node had. The record must have an `undo`. The signal ends only the wait for other nodes. */
