@@ -1482,6 +1482,8 @@ export interface OperationResults {
       readonly kinds?: Readonly<Record<string, unknown>>;
       /** The number of kinds that did not fit. */
       readonly unlistedKinds?: number;
+      /** The same counts for each namespace that was created after the cluster's first day. `lasting` leaves out the recent namespaces. Older namespaces are listed if they fit. Absent if the recent namespaces do not fit, and before 0.7.0. */
+      readonly byNamespace?: Readonly<Record<string, unknown>>;
     };
   };
   readonly MaintainEtcd: {

@@ -157,6 +157,13 @@ const contentsSchema = z.object({
   kinds: z.record(z.string(), z.object({ all: z.number(), lasting: z.number() })).optional(),
   /** The number of kinds that did not fit. */
   unlistedKinds: z.number().optional(),
+  /**
+   * The same counts for each namespace that was created after the cluster's first day. `lasting` leaves out the recent namespaces.
+   * Older namespaces are listed if they fit. Absent if the recent namespaces do not fit, and before 0.7.0.
+   */
+  byNamespace: z
+    .record(z.string(), z.object({ isRecent: z.boolean(), kinds: z.record(z.string(), z.number()) }))
+    .optional(),
 });
 export type BackupContents = z.output<typeof contentsSchema>;
 

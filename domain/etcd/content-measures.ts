@@ -24,20 +24,64 @@ const TOTALS = new Map<string, (backup: Backup) => number | undefined>([
   ['etcd keys', (one) => Number(one.snapshot?.keys)],
 ]);
 
+/** The names of namespaces. */
+export type Names = ReadonlySet<string>;
+
 /**
  * Returns `undefined` if the backup's proof did not record the measure.
  *
- * @param scope `lasting` leaves out the namespaces that were created recently
+ * @param scope names leave out the recent namespaces that are not among them
  */
-export function countOf(backup: Backup, measure: string, scope: 'all' | 'lasting'): number | undefined {
+export function countOf(backup: Backup, measure: string, scope: 'all' | Names): number | undefined {
   const total = TOTALS.get(measure);
   if (total !== undefined) return total(backup);
   const { kinds, unlistedKinds } = contentsOf(backup) ?? {};
   if (kinds === undefined) return undefined;
-  if (measure === APPLICATION_OBJECTS)
-    return [...APPLICATION_KINDS].reduce((sum, kind) => sum + (kinds[kind]?.[scope] ?? 0), 0);
-  const isAlwaysListed = unlistedKinds === undefined || APPLICATION_KINDS.has(measure);
-  return kinds[measure]?.[scope] ?? (isAlwaysListed ? 0 : undefined);
+  if (unlistedKinds !== undefined && !isAboutApplications(measure) && !kinds[measure]) return undefined;
+  if (scope === 'all') return sumOf(measure, (kind) => kinds[kind]?.all);
+  const createdAgain = countInNamespaces(backup, measure, (name, isRecent) => isRecent && scope.has(name));
+  return sumOf(measure, (kind) => kinds[kind]?.lasting) + createdAgain;
+}
+
+/** Like `countOf`, but also leaves out the other namespaces that have become lasting. */
+export const countOnlyIn = (backup: Backup, measure: string, names: Names): number =>
+  (countOf(backup, measure, names) ?? 0) -
+  countInNamespaces(backup, measure, (name, isRecent) => !isRecent && !names.has(name));
+
+function countInNamespaces(
+  backup: Backup,
+  measure: string,
+  isCounted: (name: string, isRecent: boolean) => boolean,
+): number {
+  return Object.entries(contentsOf(backup)?.byNamespace ?? {})
+    .filter(([name, { isRecent }]) => isCounted(name, isRecent))
+    .reduce((sum, [, { kinds }]) => sum + sumOf(measure, (kind) => kinds[kind]), 0);
+}
+
+const sumOf = (measure: string, countOfKind: (kind: string) => number | undefined): number =>
+  measure === APPLICATION_OBJECTS
+    ? [...APPLICATION_KINDS].reduce((sum, kind) => sum + (countOfKind(kind) ?? 0), 0)
+    : (countOfKind(measure) ?? 0);
+
+export const isCountedByNamespace = (backup: Backup): boolean =>
+  contentsOf(backup)?.byNamespace !== undefined;
+
+/** The namespaces of a backup that are not recent, if its proof tells them apart. */
+export function lastingNamespacesOf(backup: Backup): string[] {
+  const { namespaces = [], byNamespace } = contentsOf(backup) ?? {};
+  if (byNamespace === undefined) return [];
+  return [...new Set([...namespaces, ...Object.keys(byNamespace)])].filter(
+    (name) => !byNamespace[name]?.isRecent,
+  );
+}
+
+/** The namespaces that have clearly less of a measure than before, among those that are counted separately. */
+export function shrunkNamespaces(before: Backup, after: Backup, measure: string): string[] {
+  const countIn = (one: Backup, name: string): number =>
+    countInNamespaces(one, measure, (other) => other === name);
+  return Object.keys(contentsOf(before)?.byNamespace ?? {}).filter(
+    (name) => !isAbout(countIn(after, name), countIn(before, name)),
+  );
 }
 
 /** A measure that has fallen far enough to count as a loss. */
@@ -105,9 +149,9 @@ export function isLossOfLevel(drop: Drop): boolean {
 }
 
 /** Like `suddenDrops`, but also takes the earlier backup's counts for the usual levels. */
-export function mayHaveLostContent(before: Backup, after: Backup): boolean {
+export function mayHaveLostContent(before: Backup, after: Backup, lasting: Names): boolean {
   const isLost = (measure: string): boolean => {
-    const [had = 0, has = had] = [before, after].map((one) => countOf(one, measure, 'lasting'));
+    const [had = 0, has = had] = [before, after].map((one) => countOf(one, measure, lasting));
     return isLossOfLevel({ measure, had, has });
   };
   return suddenDrops(before, after).length > 0 || [...measuresWithLevel(before, [])].some(isLost);

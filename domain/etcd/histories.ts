@@ -116,7 +116,8 @@ function withZoneRestore(record: TrackedRecord, change: Change): TrackedRecord {
   const [last, previous] = bestFirst(record, current, backups);
   if (!isOwn || last === undefined || !isSafetyBackup(last)) return withRestore(record, change, !isOwn);
   const kept = record.pins[last.backup] === undefined ? record : withRestore(record, change, false);
-  const followsLoss = previous !== undefined && mayHaveLostContent(previous, last);
+  const lasting = new Set(current.contentCheck?.lastingNamespaces);
+  const followsLoss = previous !== undefined && mayHaveLostContent(previous, last, lasting);
   return followsLoss ? withRestore(kept, { ...change, backups: [previous] }, false) : kept;
 }
 

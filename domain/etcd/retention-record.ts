@@ -25,6 +25,10 @@ const contentCheckSchema = z.object({
   levelsSince: z.string().optional(),
   /** The usual number of objects of each kind, and when a backup last had about that many. */
   levels: z.record(z.string(), z.object({ count: z.number(), at: z.string() })).optional(),
+  /** The namespaces that the levels cover, even if they are created again. A name stays while a backup has that namespace. */
+  lastingNamespaces: z.array(z.string()).optional(),
+  /** The backups from just before the end of a burst, which are kept for a while. `at` is the start time of the next backup. */
+  bursts: z.array(z.object({ backup: z.string(), at: z.string() })).optional(),
 });
 export type ContentCheck = z.output<typeof contentCheckSchema>;
 
@@ -47,6 +51,8 @@ const findingSchema = z.object({
   takenAt: z.string().optional(),
   /** The counts before a loss. The loss is cured when a backup has about as many again. */
   lost: z.record(z.string(), z.number()).optional(),
+  /** The namespaces that `lost` covers. Default: all. */
+  namespaces: z.array(z.string()).optional(),
 });
 export type Finding = z.output<typeof findingSchema>;
 
@@ -111,7 +117,9 @@ export type RetentionRecord = z.output<typeof retentionRecordSchema>;
 export type TrackedRecord = RetentionRecord & { tracking: z.output<typeof trackingSchema> };
 
 /** The record without the assessment's own bookkeeping, as commands print it. */
-export type ShownRetention = Omit<RetentionRecord, 'findings' | 'tracking'>;
+export type ShownRetention = Omit<RetentionRecord, 'findings' | 'tracking' | 'contentCheck'> & {
+  contentCheck?: Omit<ContentCheck, 'lastingNamespaces' | 'bursts'> | undefined;
+};
 export const shownRetention = ({
   findings: _findings,
   tracking: _tracking,

@@ -87,7 +87,8 @@ function withContentChecked(
 ): TrackedRecord {
   const { tracking, contentCheck: shared } = record;
   const own = backups.filter(({ backup }) => tracking.historyOf[backup] === history.id);
-  const fresh = { upTo: '', ...(history.id > 0 && { levelsSince: history.since }) };
+  const lastingNamespaces = tracking.histories.flatMap((one) => one.contentCheck?.lastingNamespaces ?? []);
+  const fresh = { upTo: '', lastingNamespaces, ...(history.id > 0 && { levelsSince: history.since }) };
   const contentCheck = history.contentCheck ?? (isBeforeTracking(record, history.since) ? shared : fresh);
   // A copy that has the lost content cures nothing.
   const apart =
@@ -96,17 +97,18 @@ function withContentChecked(
     { ...record, contentCheck, findings: findingsOf(record).filter((one) => !apart.includes(one)) },
     own,
     now,
+    history.since,
   );
   const findings = [
     ...apart,
     ...findingsOf(checked).map((one) => (one.kind === 'loss' ? { history: history.id, ...one } : one)),
   ];
-  const { levels: _levels, levelsSince: _since, ...progress } = checked.contentCheck ?? { upTo: '' };
+  const { upTo = '', lastLoss } = checked.contentCheck ?? {};
   const next = {
     ...checked,
     tracking,
     findings,
-    contentCheck: history.id === tracking.current ? progress : shared,
+    contentCheck: history.id === tracking.current ? { upTo, ...(lastLoss && { lastLoss }) } : shared,
   };
   return withHistory(next, history.id, { contentCheck: checked.contentCheck });
 }

@@ -21,13 +21,17 @@ const DERIVED_KINDS =
 const LASTING_NAMESPACE_MS = 14 * DAY;
 
 /** The contents pass through the workflow's history, whose payloads stay below 32 KiB. */
+const MAX_CHARACTERS = 24_000;
 const MAX_NAMESPACE_CHARACTERS = 12_000;
 const MAX_KIND_CHARACTERS = 8_000;
 /** What JSON adds to the name of a kind. */
 const CHARACTERS_PER_KIND = 32;
 
+type NamespaceCounts = NonNullable<BackupContents['byNamespace']>[string];
+
 export class ContentCounter {
-  readonly #recentNamespaces: ReadonlySet<string>;
+  /** The namespaces from after the cluster's first day, newest first. */
+  readonly #laterNamespaces: ReadonlyMap<string, NamespaceCounts>;
   readonly #namespaces: string[] = [];
   readonly #byNamespace = new Map<string, number>();
   readonly #byKind = new Map<string, { all: number; lasting: number }>();
@@ -39,8 +43,13 @@ export class ContentCounter {
    * @param takenAt when the snapshot was taken. All times are milliseconds since the epoch.
    */
   constructor(createdAt: ReadonlyMap<string, number>, takenAt: number) {
-    const since = Math.max(takenAt - LASTING_NAMESPACE_MS, (createdAt.get('kube-system') ?? Infinity) + DAY);
-    this.#recentNamespaces = new Set([...createdAt].filter(([, at]) => at > since).map(([name]) => name));
+    const firstDayEnd = (createdAt.get('kube-system') ?? Infinity) + DAY;
+    this.#laterNamespaces = new Map(
+      [...createdAt]
+        .filter(([, at]) => at > firstDayEnd)
+        .toSorted(([, a], [, b]) => b - a)
+        .map(([name, at]) => [name, { isRecent: at > takenAt - LASTING_NAMESPACE_MS, kinds: {} }]),
+    );
   }
 
   /** @param key without `/registry/` */
@@ -57,7 +66,9 @@ export class ContentCounter {
     const kind = group === undefined ? plural : `${plural}.${group}`;
     const count = this.#byKind.get(kind) ?? { all: 0, lasting: 0 };
     count.all += 1;
-    if (!this.#recentNamespaces.has(namespace)) count.lasting += 1;
+    const later = this.#laterNamespaces.get(namespace);
+    if (later !== undefined) later.kinds[kind] = (later.kinds[kind] ?? 0) + 1;
+    if (!later?.isRecent) count.lasting += 1;
     this.#byKind.set(kind, count);
   }
 
@@ -74,13 +85,22 @@ export class ContentCounter {
       );
     const unlisted = this.#namespaces.length - namespaces.length;
     const unlistedKinds = this.#byKind.size - kinds.length;
-    return {
+    return this.#withNamespaceCounts({
       objects: this.#objects,
       applicationObjects: this.#applicationObjects,
       namespaces: namespaces.toSorted(),
       ...(unlisted > 0 && { unlisted }),
       kinds: Object.fromEntries(kinds),
       ...(unlistedKinds > 0 && { unlistedKinds }),
-    };
+    });
+  }
+
+  #withNamespaceCounts(contents: BackupContents): BackupContents {
+    let room = MAX_CHARACTERS - JSON.stringify(contents).length;
+    const all = [...this.#laterNamespaces];
+    const listed = all.filter((entry) => (room -= JSON.stringify(entry).length) >= 0);
+    // A recent namespace that was left out would be taken for a lasting namespace.
+    if (all[listed.length]?.[1].isRecent) return contents;
+    return { ...contents, byNamespace: Object.fromEntries(listed) };
   }
 }

@@ -128,6 +128,7 @@ test('a proof lists what the backup holds, and names the etcd that restored it',
     applicationObjects: 2,
     kinds: { configmaps: { all: 1, lasting: 1 }, 'widgets.example.com': { all: 1, lasting: 1 } },
     namespaces: ['kube-system', 'shop'],
+    byNamespace: {},
   });
   assert.equal(proof.etcd, (await etcd.client.maintenance.status()).version);
 

@@ -12,6 +12,7 @@ import { mergeRetentionRules, planRetention, withRules } from '../../domain/etcd
 import { lossPinsOf } from '../../domain/etcd/findings.ts';
 
 const NOW = Date.parse('2026-03-20T12:00:00Z');
+const SINCE = '2026-01-01T00:00:00Z';
 const NO_RULES = { last: 0, hourly: 0, daily: 0, weekly: 0 };
 const EMPTY = retentionRecordSchema.parse({ format: 1 });
 
@@ -149,13 +150,13 @@ test('a backup cannot be pinned while it is being removed', () => {
 const sized = (name, ageMs, { keys, objects, state }) =>
   taken(name, ageMs, state, { snapshot: { keys }, proofs: objects ? [{ contents: { objects } }] : [] });
 const pinned = (backups, record = {}) =>
-  Object.keys(withLossesPinned({ ...EMPTY, ...record }, backups, NOW).pins);
+  Object.keys(withLossesPinned({ ...EMPTY, ...record }, backups, NOW, SINCE).pins);
 const [SMALL, LARGE] = [sized('small', 0, { keys: 100 }), sized('large', HOUR, { keys: 200 })];
 
 test('a loss pins the previous backup, also if backups are more than a day apart', () => {
   const record = { ...EMPTY, pins: { other: { actor: 'alice', reason: '' } } };
   assert.deepEqual(
-    lossPinsOf(withLossesPinned(record, [SMALL, sized('weekly', 7 * DAY, { keys: 200 })], NOW)),
+    lossPinsOf(withLossesPinned(record, [SMALL, sized('weekly', 7 * DAY, { keys: 200 })], NOW, SINCE)),
     [{ backup: 'weekly', reason: 'the number of etcd keys fell from 200 to 100' }],
   );
 });
@@ -195,7 +196,12 @@ test('only a proven backup that is new to the check can show a loss', () => {
   assert.deepEqual(pinned([{ ...SMALL, state: 'damaged' }, LARGE]), []);
   assert.deepEqual(pinned([SMALL, LARGE], { contentCheck: { upTo: SMALL.startedAt } }), []);
   assert.deepEqual(pinned([sized('ahead', -5_000, { keys: 100 }), LARGE]), ['large']);
-  assert.deepEqual(withLossesPinned(EMPTY, [LARGE], NOW).contentCheck, { upTo: LARGE.startedAt, levels: {} });
+  assert.deepEqual(withLossesPinned(EMPTY, [LARGE], NOW, SINCE).contentCheck, {
+    upTo: LARGE.startedAt,
+    levels: {},
+    lastingNamespaces: [],
+    bursts: [],
+  });
 });
 
 test('two losses in a row pin two backups, but none that is being removed', () => {

@@ -183,7 +183,7 @@ test('a backup that is dated in the future hides no later loss', () => {
   const bucket = new Bucket().add('future', { after: 400 * DAY, retains: false });
   bucket.now = START;
   bucket.add('good', { retains: false }).backups.reverse();
-  bucket.record = withLossesPinned(bucket.record, bucket.backups, bucket.now);
+  bucket.record = withLossesPinned(bucket.record, bucket.backups, bucket.now, CREATED);
   assert.equal(bucket.record.contentCheck.upTo, bucket.backups[1].startedAt);
 });
 

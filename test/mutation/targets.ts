@@ -70,9 +70,9 @@ export const TARGETS: readonly Target[] = [
     file: 'domain/etcd/content-loss.ts',
     tests: BACKUP_TESTS,
     reasons: {
-      'withBackupChecked: millisecondsBetween({ startedAt: levelsSince }, after) > settlingTimeMs(measure) → >=':
+      'isSettled: millisecondsBetween({ startedAt: levelsSince }, after) > settlingTimeMs(measure) → >=':
         BOUNDARY,
-      'isCuredBy: at < backup.startedAt → <=': BOUNDARY,
+      'isCuredBy: backup.startedAt <= at → <': BOUNDARY,
       'nextLevels: millisecondsBetween({ startedAt: at }, after) > LEVEL_LIFETIME_MS → >=': BOUNDARY,
       'settledCount: lowest <= level → false': 'Only saves work.',
       'settledCount: lowest <= level → <': 'Only saves work.',
