@@ -30,6 +30,7 @@ import type { DelegationSet, DelegationStatus } from '../../domain/zone/dns/dele
 import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import type { DoctorReport } from '../doctor/doctor.ts';
 import type { DrillSummary } from '../etcd/drills.ts';
+import type { AcknowledgedProblem } from '../etcd/pins.ts';
 import type { ImportedBackup } from '../etcd/import.ts';
 import type { ListedCopy, ReplicaCoverage } from '../etcd/replica.ts';
 import type { BakedImage } from '../../planning/images/catalog.ts';
@@ -237,6 +238,8 @@ export interface Documents {
   'detached-cluster/1': { readonly name: string; readonly deletedSchedules: readonly string[] };
   /** `etcd pin`, `etcd unpin`: the backup, and whether it is now pinned (exempt from deletion). */
   'pinned-backup/1': { readonly zone: string; readonly backup: string; readonly pinned: boolean };
+  /** `etcd acknowledge`: the backup that is kept for the problem, and the backup that `latest` stands for now. */
+  'acknowledged-problem/1': AcknowledgedProblem;
 
   /** `image list`: the machine images (AMIs) that zonewright has built. */
   'images/1': { readonly images: readonly BakedImage[] };

@@ -1,4 +1,5 @@
 /** A finding records a change after which an earlier backup is the last of its kind. It pins that backup, and ends with the pin. */
+import { isAttachedClusterName } from '../attached-cluster.ts';
 import type { Finding, RetentionRecord, TrackedRecord } from './retention-record.ts';
 
 /** Release 0.5.0 reports every pin of this actor as a loss of content, so the other findings have another actor. */
@@ -52,5 +53,18 @@ export function findingText(zone: string, { kind, backup, reason, isOpen }: Omit
   const what = kind === 'loss' ? `${zone} has lost much of its content: ${reason}` : `${zone}: ${reason}`;
   const which = kind === 'two clusters' ? 'of the other cluster' : 'from before that';
   const kept = `Backup ${backup} ${which} is kept until you run "zonewright etcd unpin ${zone} ${backup}"`;
-  return `${what}. ${kept}${isOpen ? '. To acknowledge this and keep the backup, use "pin" instead' : ''}`;
+  return `${what}. ${kept}${isOpen ? `. ${howToAcknowledge(zone, kind, backup)}` : ''}`;
 }
+
+function howToAcknowledge(zone: string, kind: string, backup: string): string {
+  const command = `zonewright etcd acknowledge ${zone} ${backup}`;
+  if (kind === 'two clusters')
+    return `Once the other cluster is no longer backed up, run "${command} --copy". If it is the real cluster, use --restored instead`;
+  if (kind !== 'restore') return `If the content was removed on purpose, run "${command}"`;
+  const copy = isAttachedClusterName(zone) ? '. If that was a copy, use --copy instead' : '';
+  return `If the cluster was restored, run "${command} --restored"${copy}`;
+}
+
+/** True for a finding or a problem that reports another etcd under the cluster's name. */
+export const isAboutHistory = ({ kind }: { readonly kind: string }): boolean =>
+  kind === 'restore' || kind === 'two clusters';

@@ -148,14 +148,16 @@ function withKnownHistory(record: TrackedRecord, change: Change): TrackedRecord 
   const aloneMs = Math.min(
     ...[current.head, { startedAt: history.since }].map((from) => millisecondsBetween(from, history.head)),
   );
-  const followsCurrent = history.since > current.head.startedAt;
+  const followsCurrent = !history.isReported && history.since > current.head.startedAt;
   const isNeeded = aloneMs > TAKEOVER_MS || !bestFirst(record, current, backups).some(isProven);
   if (isNeeded && previousHistory(record, change) === history.id) {
     return withCurrentHistory(followsCurrent ? record : withRestore(record, change, true), history.id);
   }
   if (followsCurrent) return record;
   const tookOverTooSoon =
-    history.id < current.id && millisecondsBetween({ startedAt: current.since }, history.head) <= TAKEOVER_MS;
+    !current.isConfirmed &&
+    history.id < current.id &&
+    millisecondsBetween({ startedAt: current.since }, history.head) <= TAKEOVER_MS;
   if (!tookOverTooSoon) return withTwoClusters(record, history, change);
   const back = withHistory(withCurrentHistory(record, history.id), current.id, { currentUntil: '' });
   return withTwoClusters(back, current, change);

@@ -79,8 +79,10 @@ const historySchema = z.object({
   head: positionSchema,
   /** The start time of its last backup as the current history. */
   currentUntil: z.string().optional(),
-  /** It has been reported as a second cluster. */
+  /** It has been reported as a second cluster, or a user has said that it is not the cluster. */
   isReported: z.boolean().optional(),
+  /** A user has said that it is the cluster. */
+  isConfirmed: z.boolean().optional(),
   /** The backup of its last complete run. */
   lastProven: z.object({ backup: z.string(), startedAt: z.string() }).optional(),
   contentCheck: contentCheckSchema.optional(),

@@ -2,7 +2,7 @@
 import { BACKUP_TIME_LIMIT_MS, millisecondsBetween, type Backup } from './catalogue.ts';
 import { withLossesPinned } from './content-loss.ts';
 import { findingsOf, isBeforeTracking, withFindingsClosed } from './findings.ts';
-import { withCurrentHistory, withHistory, withHistoryTracked, type TakenBackup } from './histories.ts';
+import { withHistory, withHistoryTracked, type TakenBackup } from './histories.ts';
 import { withKeyAccepted, withKeyTracked } from './key-changes.ts';
 import type { EtcdHistory, RetentionRecord, TrackedRecord } from './retention-record.ts';
 
@@ -125,12 +125,4 @@ function withoutDeletedBackups(record: TrackedRecord, backups: readonly Backup[]
     ...record,
     tracking: { ...tracking, historyOf, histories: tracking.histories.filter(({ id }) => used.has(id)) },
   };
-}
-
-/** Closes the findings that pin a backup. Acknowledging a restore confirms that the restored etcd is the cluster now. */
-export function withAcknowledged(record: TrackedRecord, backup: string): TrackedRecord {
-  const confirmed = findingsOf(record).filter((one) => one.backup === backup && one.isOpen);
-  const newest = Math.max(...confirmed.flatMap(({ nextHistory }) => nextHistory ?? []));
-  const closed = withFindingsClosed(record, (one) => one.backup === backup);
-  return newest > record.tracking.current ? withCurrentHistory(closed, newest) : closed;
 }

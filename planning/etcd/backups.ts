@@ -21,7 +21,7 @@ import { zoneNameSchema } from '../../domain/zone/spec/zone-names.ts';
 import { findZone } from '../zones/find-zone.ts';
 import { readClusterRecord } from './attached-clusters.ts';
 import { latestBackupWarnings } from '../../domain/etcd/latest.ts';
-import { lossPinsOf } from '../../domain/etcd/findings.ts';
+import { isAboutHistory, lossPinsOf } from '../../domain/etcd/findings.ts';
 import { isAttachedClusterName } from '../../domain/attached-cluster.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
 import { readAttachment } from '../../connections/attachments.ts';
@@ -200,7 +200,7 @@ export async function chooseBackupToRead(
       `Cannot use backup "${backup.backup}" of "${zone}": ${backup.unavailable}`,
     );
   if (name !== LATEST_BACKUP_ALIAS) return { backup, all, warnings: [] };
-  const aboutHistory = problems.filter(({ kind }) => kind === 'restore' || kind === 'two clusters');
+  const aboutHistory = problems.filter(isAboutHistory);
   return {
     backup,
     all,

@@ -220,3 +220,19 @@ test("a rehearsal's copy does not become latest, and two live clusters are an er
   await backUp();
   assert.ok(!(await names()).includes(ofCopy));
 });
+
+test('a discarded rehearsal is acknowledged as a copy, and the next backup passes', async () => {
+  const real = await download('latest');
+  const copy = await restore(real, `http://127.0.0.1:${await findFreeLocalPort()}`);
+  await colleague.good(...attach(copy));
+  await colleague.refused(new RegExp(`acknowledge prod ${real.backup} --restored.*--copy`), ...BACKUP);
+  await refused(/specify --restored or --copy/, 'etcd', 'acknowledge', 'prod', real.backup);
+  assert.match(await good('etcd', 'pin', 'prod', real.backup), /warning: .*prod was restored/);
+  assert.deepEqual(JSON.parse(await good('etcd', 'acknowledge', 'prod', real.backup, '--copy', '--json')), {
+    format: 'acknowledged-problem/1',
+    zone: 'prod',
+    backup: real.backup,
+    latest: real.backup,
+  });
+  await backUp();
+});

@@ -56,7 +56,7 @@ suite('a loss of content', () => {
     assert.equal(await problems(), 'loss b0, loss b1');
     assert.match(
       (await world.assess()).problems[1].text,
-      /: the number of deployments fell from 4 to 0\. .*use "pin" instead$/,
+      /: the number of deployments fell from 4 to 0\. .*run "zonewright etcd acknowledge prod b1"$/,
     );
     await world.unpin('b1');
     assert.equal(await problems(), 'loss b0');
@@ -148,6 +148,101 @@ suite('a loss of content', () => {
     deleteSnapshot('b1');
     for (const _ of [3, 4, 5]) await run();
     assert.equal(kept(), 'b0 b1 b3 b4 b5');
+  });
+});
+
+suite('an acknowledgement', () => {
+  test('of a loss takes no answer, and leaves the pin and a restore alone', async () => {
+    const { world, run, first, problems } = await begin();
+    await assert.rejects(world.acknowledge('b0'), { type: 'Conflict', message: /kept for no problem/ });
+    await run({ secrets: 0 });
+    await assert.rejects(world.acknowledge('b0', 'copy'), /leave out --copy/);
+    await world.acknowledge('b0');
+    assert.deepEqual(
+      [await problems(), (await world.assess()).record.pins.b0.actor],
+      ['', 'the content check'],
+    );
+    await run({}, { cluster: world.restored(first) });
+    await assert.rejects(world.acknowledge('b1'), /specify --restored or --copy/);
+    assert.match(
+      (await world.assess()).problems[0].text,
+      /acknowledge prod b1 --restored".* use --copy instead$/,
+    );
+  });
+
+  for (const isInPlace of [false, true])
+    test(`of a copy on ${isInPlace ? 'the same' : 'other'} addresses keeps the original, and reports the copy's next backup`, async () => {
+      const { world, run, first, latest, problems } = await begin();
+      const cluster = (world.copy = world.restored(first, { isInPlace }));
+      await run({}, { cluster });
+      await world.acknowledge('b0', 'copy');
+      assert.deepEqual([await problems(), await latest()], ['', 'b0']);
+      assert.deepEqual([await run({}, { cluster }), await latest()], ['two clusters b2', 'b0']);
+      await world.acknowledge('b2', 'copy');
+      assert.deepEqual([await run(), await latest()], ['', 'b3']);
+    });
+
+  test('of a restore holds although the original is backed up again', async () => {
+    const { world, run, first, latest } = await begin();
+    [world.copy, world.cluster] = [world.cluster, world.restored(first)];
+    await run();
+    await world.acknowledge('b0', 'restored');
+    assert.equal(await latest(), 'b1');
+    assert.deepEqual([await run({}, { cluster: world.copy }), await latest()], ['two clusters b2', 'b1']);
+  });
+
+  test('"pin" still answers "restored", as scripts expect, and an answer corrects that', async () => {
+    const { world, run, first, latest } = await begin();
+    await run({}, { cluster: world.restored(first) });
+    await world.pin('b0');
+    assert.equal(await latest(), 'b1');
+    for (const [answer, expected] of [
+      ['copy', 'b0'],
+      ['restored', 'b1'],
+      ['copy', 'b0'],
+      ['copy', 'b0'],
+    ]) {
+      await world.acknowledge('b0', answer);
+      assert.equal(await latest(), expected, answer);
+    }
+    assert.equal(await run(), '');
+  });
+
+  test('can choose the other of two clusters, and keeps the last backup of the first', async () => {
+    const { world, run, first, latest, kept } = await begin();
+    const original = world.cluster;
+    world.cluster = world.restored(first);
+    await run();
+    await world.acknowledge('b0', 'restored');
+    await run({}, { cluster: original });
+    await run();
+    await world.acknowledge('b2', 'restored');
+    assert.equal(await latest(), 'b2');
+    world.cluster = original;
+    assert.deepEqual([await run(), kept()], ['', 'b0 b2 b3 b4']);
+  });
+
+  for (const [answer, order, expected] of [
+    ['copy', ['b0', 'b1'], 'b0'],
+    ['copy', ['b1', 'b0'], 'b0'],
+    ['restored', ['b1', 'b0'], 'b2'],
+  ] as const)
+    test(`of two restores in a row as "${answer}", for ${order.join(' and ')}, makes ${expected} latest`, async () => {
+      const { world, run, first, latest, problems } = await begin();
+      for (const bump of [1e9, 2e9])
+        await run({}, { cluster: world.restored(first, { isInPlace: true, bump }) });
+      for (const backup of order) await world.acknowledge(backup, answer);
+      assert.deepEqual([await problems(), await latest()], ['', expected]);
+    });
+
+  test('knows no copy of a zone', async () => {
+    const { world, run, first, problems } = await begin({ zone: 'zone03' });
+    world.cluster = world.restored(first);
+    await run();
+    assert.match((await world.assess()).problems[0].text, /--restored"$/);
+    await assert.rejects(world.acknowledge('b0', 'copy'), /has only one etcd/);
+    await world.acknowledge('b0', 'restored');
+    assert.equal(await problems(), '');
   });
 });
 

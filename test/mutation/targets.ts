@@ -37,7 +37,14 @@ export const TARGETS: readonly Target[] = [
       "withContentChecked: one.kind === 'loss' → true":
         "Only a key's finding has no history, and its history is never read.",
       'withLastProven: behindMs < BACKUP_TIME_LIMIT_MS → <=': BOUNDARY,
-      'withAcknowledged: newest > record.tracking.current → >=': 'Makes the current history current again.',
+    },
+  },
+  {
+    file: 'domain/etcd/acknowledgement.ts',
+    tests: BACKUP_TESTS,
+    reasons: {
+      'withAcknowledgedByPin: newest > record.tracking.current → >=':
+        'Makes the current history current again.',
     },
   },
   { file: 'domain/etcd/findings.ts', tests: BACKUP_TESTS },

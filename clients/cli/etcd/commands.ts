@@ -102,6 +102,17 @@ function addBackupCommands(etcd: CliCommand): void {
     )
     .example('etcd unpin zone03 69300b96')
     .action(commandAction(unpin));
+  etcd
+    .command('acknowledge')
+    .argument('<zone>', ZONE)
+    .argument('<backup>', 'the backup that the problem names, or a unique part of its name')
+    .addOption(new Option('--restored', 'the other etcd is the cluster now').conflicts('copy'))
+    .option('--copy', 'the other etcd is only a copy of the cluster, such as a rehearsal')
+    .description('end a problem of the backups, and keep its backup pinned')
+    .example('etcd acknowledge zone03 69300b96', 'The content was removed on purpose')
+    .example('etcd acknowledge prod 69300b96 --restored', 'The cluster was restored')
+    .example('etcd acknowledge prod 69300b96 --copy', 'A copy was backed up')
+    .action(commandAction(acknowledge));
 }
 
 async function list(
@@ -210,7 +221,8 @@ async function pin(output: Output, name: string, selector: string, { reason }: {
   const { pinBackup } = await import('../../etcd/pins.ts');
   const { currentUserIdentity } = await import('../../runs/actor.ts');
   const who = { actor: currentUserIdentity(), reason: redactUrls(reason), at: new Date().toISOString() };
-  const { zone, backup } = await pinBackup(name, selector, who);
+  const { zone, backup, warning } = await pinBackup(name, selector, who);
+  if (warning !== undefined) output.progress(`warning: ${warning}`);
   output.result(
     { format: 'pinned-backup/1', zone, backup, pinned: true },
     `${backup} is pinned until you run "zonewright etcd unpin ${zone} ${backup}"`,
@@ -219,9 +231,28 @@ async function pin(output: Output, name: string, selector: string, { reason }: {
 
 async function unpin(output: Output, name: string, selector: string) {
   const { unpinBackup } = await import('../../etcd/pins.ts');
-  const { zone, backup } = await unpinBackup(name, selector);
+  const { zone, backup, warning } = await unpinBackup(name, selector);
+  if (warning !== undefined) output.progress(`warning: ${warning}`);
   output.result(
     { format: 'pinned-backup/1', zone, backup, pinned: false },
     `${backup} is unpinned; "zonewright etcd backups ${zone}" shows whether a retention rule keeps it`,
+  );
+}
+
+async function acknowledge(
+  output: Output,
+  name: string,
+  selector: string,
+  { restored, copy }: { readonly restored?: true; readonly copy?: true },
+) {
+  const { acknowledgeProblem } = await import('../../etcd/pins.ts');
+  const result = await acknowledgeProblem(name, selector, restored ? 'restored' : copy && 'copy');
+  const { zone, backup, latest } = result;
+  output.result(
+    { format: 'acknowledged-problem/1', ...result },
+    [
+      `The problem is acknowledged${latest === undefined ? '' : `, and "latest" is ${latest}`}`,
+      `${backup} is pinned until you run "zonewright etcd unpin ${zone} ${backup}"`,
+    ].join('\n'),
   );
 }

@@ -1,7 +1,7 @@
-/** The product's side of the model: what a backup's run, a health check and the commands `pin` and `unpin` do with the bucket. */
+/** The product's side of the model: what a backup's run, a health check and the commands `pin`, `unpin` and `acknowledge` do with the bucket. */
 import { expireBackups, readAssessment, recordAssessment } from '../../../connections/backups/assessment.ts';
 import { withBackupPinned, withBackupUnpinned } from '../../../domain/etcd/retention-record.ts';
-import { withAcknowledged } from '../../../domain/etcd/tracking.ts';
+import { withAcknowledged, withAcknowledgedByPin } from '../../../domain/etcd/acknowledgement.ts';
 
 /** Returns the problems that the run reports. */
 export async function endRun(bucket, zone, proven, remove) {
@@ -12,14 +12,19 @@ export const assess = (bucket, zone, keyIds) => readAssessment(bucket, { zone, k
 
 export const unpin = (bucket, zone, backup) =>
   recordAssessment(bucket, { zone, now: bucket.now }, ({ record }) =>
-    withBackupUnpinned(withAcknowledged(record, backup), backup),
+    withBackupUnpinned(withAcknowledgedByPin(record, backup), backup),
   );
 
 export const pin = (bucket, zone, backup) =>
   recordAssessment(bucket, { zone, now: bucket.now }, ({ record }) =>
-    withBackupPinned(withAcknowledged(record, backup), backup, {
+    withBackupPinned(withAcknowledgedByPin(record, backup), backup, {
       actor: 'alice',
       reason: '',
       at: new Date(bucket.now).toISOString(),
     }),
+  );
+
+export const acknowledge = (bucket, zone, backup, answer) =>
+  recordAssessment(bucket, { zone, now: bucket.now }, ({ record }) =>
+    withAcknowledged(record, { zone, backup }, answer),
   );

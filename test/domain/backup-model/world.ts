@@ -76,6 +76,16 @@ export class World {
     }
   }
 
+  createNamespace(name, objects, at = this.bucket.now) {
+    this.cluster.objects[name] = { ...objects };
+    this.cluster.namespaceTimes[name] = at;
+  }
+
+  deleteNamespace(name) {
+    delete this.cluster.objects[name];
+    delete this.cluster.namespaceTimes[name];
+  }
+
   /** Returns the cluster that `etcdutl snapshot restore` makes of a backup. */
   restored({ cluster }, { bump = 1e9, isInPlace = false } = {}) {
     const life = ++this.#lives;
@@ -209,6 +219,7 @@ export class World {
   }
 
   assess = () => product.assess(this.bucket, this.zone, this.keyFile);
+  acknowledge = (backup, answer) => product.acknowledge(this.bucket, this.zone, backup, answer);
   pin = (backup) => product.pin(this.bucket, this.zone, backup);
   unpin = (backup) => product.unpin(this.bucket, this.zone, backup);
 }
