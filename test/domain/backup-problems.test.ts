@@ -151,6 +151,138 @@ suite('a loss of content', () => {
   });
 });
 
+suite('a loss beside recent namespaces', () => {
+  async function withoutShop(settings) {
+    const scene = await begin(settings);
+    const { world, run } = scene;
+    for (const name of ['preview-1', 'preview-2']) world.createNamespace(name, SHOP);
+    await run();
+    world.deleteNamespace('shop');
+    const next = async (after) => kindsOf(await world.backUp({ after }));
+    assert.equal(await next(), 'loss b1');
+    return { ...scene, next };
+  }
+
+  test('previews cure nothing, even once they are lasting, but the restored namespace does', async () => {
+    const { world, next } = await withoutShop();
+    assert.deepEqual([await next(), await next(15 * DAY)], ['loss b1', 'loss b1']);
+    world.createNamespace('shop', SHOP);
+    assert.equal(await next(), '');
+  });
+
+  test('previews that the loss has not touched need not stay for its cure', async () => {
+    const { world, run } = await begin();
+    world.createNamespace('preview', { secrets: 30 });
+    await run();
+    world.deleteNamespace('shop');
+    assert.equal(kindsOf(await world.backUp()), 'loss b1');
+    world.deleteNamespace('preview');
+    world.createNamespace('shop', SHOP);
+    assert.equal(await run(), '');
+  });
+
+  test('without counts by namespace, a cure needs the lost names, and starts no false loss', async () => {
+    const { world } = await withoutShop();
+    async function ofOlderBorder() {
+      world.wait(HOUR);
+      const one = world.take();
+      world.edit(one.keys.proof('1'), ({ contents }) => delete contents.byNamespace);
+      return kindsOf(await world.end(one));
+    }
+    assert.equal(await ofOlderBorder(), 'loss b1');
+    world.createNamespace('shop', SHOP);
+    assert.deepEqual([await ofOlderBorder(), await ofOlderBorder()], ['', '']);
+  });
+
+  test('a loss from before the counts by namespace is cured by the restored namespace', async () => {
+    const { world, first, run } = await begin();
+    world.edit(first.keys.proof('1'), ({ contents }) => delete contents.byNamespace);
+    world.bucket.put('zones/prod/backups/retention.json', {});
+    world.deleteNamespace('shop');
+    assert.equal(kindsOf(await world.backUp()), 'loss b0');
+    world.createNamespace('shop', SHOP);
+    assert.equal(await run(), '');
+  });
+
+  test('a recent namespace with nearly everything must come back itself, and is lasting from then on', async () => {
+    const { world, run } = await begin({ shop: { secrets: 10 }, rules: {} });
+    world.createNamespace('new', SHOP);
+    await run();
+    await run({}, { after: 2 * DAY });
+    world.deleteNamespace('new');
+    assert.equal(await run(), 'loss b2');
+    world.createNamespace('preview', SHOP);
+    assert.equal(await run(), 'loss b2');
+    world.createNamespace('new', SHOP);
+    assert.equal(await run(), '');
+    world.deleteNamespace('new');
+    assert.equal(await run(), 'loss b5');
+  });
+
+  test('a name stays lasting through a restore of etcd, until no backup has the namespace', async () => {
+    const { world, run } = await begin({ zone: 'zone03' });
+    const names = async () =>
+      (await world.assess()).record.tracking.histories.at(-1).contentCheck.lastingNamespaces;
+    world.createNamespace('shop', SHOP);
+    await world.restoreZone(await world.backUp());
+    world.createNamespace('old', {}, world.createdAt);
+    await run();
+    world.deleteNamespace('old');
+    await run();
+    assert.deepEqual((await names()).toSorted(), ['kube-system', 'old', 'shop']);
+    await run({}, { after: 2 * DAY });
+    await run({}, { after: 2 * DAY });
+    await run();
+    assert.deepEqual((await names()).toSorted(), ['kube-system', 'shop']);
+  });
+
+  test('the counts by namespace fit into a payload, and are left out if a recent namespace does not fit', () => {
+    function contentsWith(recent) {
+      const world = new World();
+      for (let at = 0; at < 900; at++)
+        world.createNamespace(
+          `namespace-${at}`,
+          { secrets: 1 },
+          world.bucket.now - (at < recent ? 0 : 20 * DAY),
+        );
+      return JSON.parse(world.bucket.objects.get(world.take().keys.proof('1')).text).contents;
+    }
+    const { byNamespace } = contentsWith(100);
+    assert.equal(Object.values(byNamespace).filter(({ isRecent }) => isRecent).length, 100);
+    assert.ok(JSON.stringify(contentsWith(100)).length < 25_000);
+    assert.equal(contentsWith(400).byNamespace, undefined);
+  });
+});
+
+suite('a burst', () => {
+  const lastThree = { ...rules, last: 3 };
+
+  test('its end is no problem and pins nothing, but its last backup is kept for a week', async () => {
+    const { world, run, kept } = await begin({ rules: lastThree });
+    await run({}, { after: DAY });
+    await run({ secrets: 400 });
+    assert.equal(await run({ secrets: 40 }), '');
+    assert.deepEqual((await world.assess()).record.pins, {});
+    for (const after of [2 * DAY, 2 * DAY, 2 * DAY]) await run({}, { after });
+    assert.equal(kept(), 'b2 b4 b5 b6');
+    await run({}, { after: DAY });
+    assert.equal(kept(), 'b5 b6 b7');
+  });
+
+  for (const [what, { quietMs = DAY, riseMs = HOUR, left = 40 }, problem] of [
+    ['between daily backups', { riseMs: 25 * HOUR }, ''],
+    ['that may have lasted for days', { riseMs: 27 * HOUR }, 'loss b2'],
+    ['on the first day', { quietMs: 20 * HOUR }, 'loss b2'],
+    ['that ends below the earlier count', { left: 25 }, 'loss b2'],
+  ] as const)
+    test(`a rise and fall ${what} is ${problem ? 'a' : 'no'} loss`, async () => {
+      const { run } = await begin({ rules: lastThree });
+      await run({}, { after: quietMs });
+      await run({ secrets: 400 }, { after: riseMs });
+      assert.equal(await run({ secrets: left }), problem);
+    });
+});
+
 suite('an acknowledgement', () => {
   test('of a loss takes no answer, and leaves the pin and a restore alone', async () => {
     const { world, run, first, problems } = await begin();

@@ -54,6 +54,32 @@ export class BadMonths {
     return one;
   }
 
+  /** Runs the applications until their counts are the usual level, and leaves no loss open. */
+  async settle() {
+    Object.assign(this.world.cluster.objects.shop, SHOP);
+    await this.run(0);
+    for (const { kind, backup } of (await this.run(8 * DAY)).problems)
+      if (kind === 'loss') await this.world.pin(backup);
+  }
+
+  async expectLoss(isExpected, message, after = HOUR) {
+    const { problems } = await this.run(after);
+    assert.equal(
+      problems.some(({ kind }) => kind === 'loss'),
+      isExpected,
+      message,
+    );
+  }
+
+  /** A restore can bring back the middle of another event. Each event begins with `shop` as the only application. */
+  tidy() {
+    const { world } = this;
+    for (const name of Object.keys(world.cluster.objects))
+      if (name === 'ci' || name.startsWith('preview-')) world.deleteNamespace(name);
+    if (world.cluster.objects.shop === undefined)
+      world.createNamespace('shop', Object.fromEntries(Object.keys(SHOP).map((kind) => [kind, 0])));
+  }
+
   newKey = () => `key-${++this.#keys}`;
   ofCluster = () => this.world.stored.filter((one) => one.cluster?.life === this.world.cluster.life);
   restorable = () => this.world.stored.filter((one) => this.world.isRestorable(one));
@@ -72,7 +98,7 @@ export class BadMonths {
   }
 
   noteLoss(kind) {
-    const countIn = (cluster) => cluster?.objects.shop[kind];
+    const countIn = (cluster) => cluster?.objects.shop?.[kind];
     const { cluster } = this.world;
     const had = countIn(cluster);
     // The manual promises to keep a backup with at least nine tenths.
@@ -163,6 +189,63 @@ const EVENTS = {
       await months.run(gap);
     }
   },
+  async 'a namespace is deleted beside previews, and restored'(months) {
+    const { world, dice } = months;
+    await months.settle();
+    const previews = Array.from(
+      { length: 2 + dice.below(3) },
+      (_, at) => `preview-${world.backups.size}-${at}`,
+    );
+    for (const name of previews) world.createNamespace(name, SHOP);
+    await months.expectLoss(false, 'new previews are reported as a loss');
+    for (const kind of Object.keys(SHOP)) months.noteLoss(kind);
+    world.deleteNamespace('shop');
+    await months.expectLoss(true, 'previews hide a loss');
+    await months.expectLoss(true, 'previews cure a loss', dice.oneOf([HOUR, DAY, 15 * DAY]));
+    const isCleanedUp = dice.oneOf([true, false]);
+    if (isCleanedUp) months.tidy();
+    world.createNamespace('shop', SHOP);
+    const first = (await world.assess()).problems.find(({ kind }) => kind === 'loss');
+    const { problems } = await months.run(HOUR);
+    assert.ok(
+      !problems.some(({ kind, backup }) => kind === 'loss' && backup === first.backup),
+      'a restored namespace does not cure its loss',
+    );
+    months.tidy();
+    await months.run(HOUR);
+  },
+  async 'lost content is repaired, and lost again'(months) {
+    const { world, dice } = months;
+    await months.settle();
+    const kind = dice.oneOf([undefined, 'secrets', 'configmaps']);
+    for (const what of ['a loss', 'the loss of repaired content']) {
+      for (const lost of kind ? [kind] : Object.keys(SHOP)) months.noteLoss(lost);
+      if (kind) world.cluster.objects.shop[kind] = 10;
+      else world.deleteNamespace('shop');
+      await months.expectLoss(true, `${what} is not reported`);
+      if (kind) world.cluster.objects.shop[kind] = SHOP[kind];
+      else world.createNamespace('shop', SHOP);
+      await months.expectLoss(false, 'a repair does not cure the loss');
+      await months.expectLoss(false, 'repaired content is reported as lost', dice.oneOf([HOUR, 3 * DAY]));
+    }
+  },
+  async 'a namespace is deleted and restored between two backups'(months) {
+    await months.settle();
+    months.world.createNamespace('shop', SHOP);
+    await months.expectLoss(false, 'a complete repair is reported as a loss');
+  },
+  async 'a burst of jobs comes and goes'(months) {
+    const { world, dice } = months;
+    await months.settle();
+    const usual = await months.run(HOUR);
+    const burst = dice.oneOf([{ secrets: 200, configmaps: 200 }, { statefulsets: 12 }]);
+    world.createNamespace('ci', burst, dice.oneOf([world.createdAt, world.bucket.now]));
+    await months.run(HOUR);
+    world.cluster.objects.ci = {};
+    // The manual says that a burst is recognized by a backup from before it.
+    if (world.isRestorable(usual)) await months.expectLoss(false, 'the end of a burst is reported as a loss');
+    months.tidy();
+  },
   async 'etcd is restored with etcdutl'(months) {
     const { world, dice } = months;
     const source = dice.oneOf(months.restorable());
@@ -175,6 +258,7 @@ const EVENTS = {
     months.noteChange('a restore', months.ofCluster());
     const isSecondInPlace = how.isInPlace && world.cluster.life > 0;
     world.cluster = world.restored(source, how);
+    months.tidy();
     // Nor can it once it has grown past its earlier length. The manual states this limit.
     if (isSecondInPlace) await months.run(MINUTE);
   },
@@ -290,6 +374,26 @@ const OF_ATTACHED_CLUSTERS = {
     }
     world.copy = undefined;
   },
+  async 'a rehearsal is backed up, and thrown away'(months) {
+    const { world, dice } = months;
+    const source = await months.run(HOUR);
+    if ((await world.assess()).backups[0].ofCopy) return;
+    const aboutHistory = ({ problems }) =>
+      problems
+        .filter(({ kind }) => kind === 'restore' || kind === 'two clusters')
+        .map(({ backup }) => backup);
+    world.copy = world.restored(source, { isInPlace: dice.oneOf([true, false]) });
+    for (let runs = 1 + dice.below(3); runs > 0; runs--)
+      await months.run(dice.oneOf([MINUTE, DAY]), world.copy);
+    world.copy = undefined;
+    await world.acknowledge(source.name, 'copy');
+    assert.equal((await world.assess()).latest.backup, source.name, '"latest" is a backup of the rehearsal');
+    assert.deepEqual(
+      aboutHistory(await months.run()).filter((name) => !aboutHistory(source).includes(name)),
+      [],
+      'a discarded rehearsal is still reported',
+    );
+  },
 };
 
 const OF_ZONES = {
@@ -299,6 +403,7 @@ const OF_ZONES = {
     if (source === undefined) return;
     months.log.push(`  from ${source.name}`);
     await world.restoreZone(source, { hasSafetyBackup: dice.oneOf([true, false]) });
+    months.tidy();
     months.noteChange(
       '"etcd restore"',
       world.stored.filter(({ cluster }) => cluster?.life === life),
