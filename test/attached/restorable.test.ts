@@ -227,7 +227,7 @@ test('a discarded rehearsal is acknowledged as a copy, and the next backup passe
   await colleague.good(...attach(copy));
   await colleague.refused(new RegExp(`acknowledge prod ${real.backup} --restored.*--copy`), ...BACKUP);
   await refused(/specify --restored or --copy/, 'etcd', 'acknowledge', 'prod', real.backup);
-  assert.match(await good('etcd', 'pin', 'prod', real.backup), /warning: .*prod was restored/);
+  assert.match((await user.run('etcd', 'pin', 'prod', real.backup)).stderr, /warning: .*prod was restored/);
   assert.deepEqual(JSON.parse(await good('etcd', 'acknowledge', 'prod', real.backup, '--copy', '--json')), {
     format: 'acknowledged-problem/1',
     zone: 'prod',
