@@ -111,7 +111,9 @@ export class BadMonths {
   noteKeyChange() {
     const hasKey = ({ keyId }) => keyId === key;
     const [key] = this.world.keyFile;
-    this.noteChange(`the change of ${key}`, [...this.world.backups.values()].filter(hasKey), hasKey);
+    const taken = [...this.world.backups.values()].filter(({ record }) => record);
+    // Otherwise the change has been noted already, and a user may have released its backup since.
+    if (hasKey(taken.at(-1))) this.noteChange(`the change of ${key}`, taken.filter(hasKey), hasKey);
   }
 
   coveredBy({ before, replaces, at }) {
