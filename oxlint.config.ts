@@ -9,6 +9,8 @@ interface Layer {
   readonly packages?: readonly string[];
 }
 
+const S3_CLIENT = 'connections/backups/s3-client.ts';
+
 /** The product's folders from top to bottom. A layer imports only layers below it. */
 export const LAYERS: Readonly<Record<string, Layer>> = {
   clients: {
@@ -43,7 +45,7 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
       'domain',
     ],
   },
-  agents: { imports: ['domain'], types: ['machine'] },
+  agents: { imports: [S3_CLIENT, 'domain'], types: ['machine'] },
   toolchain: { imports: ['connections/transfers.ts', 'domain'] },
   connections: { imports: ['domain'] },
   machine: { imports: ['domain'], packages: ['node:fs', 'zod', 'yaml'] },
@@ -113,6 +115,7 @@ const SCOPES: readonly Scope[] = [
       'Agents are separate programs. Shared code belongs in host/, discovery/ or configs/.',
     ],
   },
+  { files: S3_CLIENT },
   { files: 'domain/**', deny: [/^(\.\.?\/)+plans\//, 'The planners are above the rest of domain/.'] },
   { files: 'domain/{plans,compat}/**' },
 ];
@@ -142,6 +145,15 @@ function importRules({ files, allow = [], deny }: Scope): object {
   if (layer === 'workflows' && files !== PATCH_TABLE) {
     const message = `Add the patch to ${PATCH_TABLE}, and call its isPatched().`;
     patterns.push({ regex: '^@temporalio/workflow$', importNames: ['patched', 'deprecatePatch'], message });
+  }
+  if (layer !== 'sandbox' && files !== S3_CLIENT) {
+    const message = `Call createS3Client() of ${S3_CLIENT}.`;
+    patterns.push({
+      regex: '^@aws-sdk/client-s3$',
+      importNames: ['S3Client', 'S3'],
+      allowTypeImports: true,
+      message,
+    });
   }
   // This pattern comes last, because oxlint stops at the first pattern that exempts a path.
   if (packages) {

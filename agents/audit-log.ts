@@ -1,7 +1,8 @@
 /** Runs as `zonewright-audit-log.service` on the directors of a hardened zone. It uploads once more when it is stopped. */
-import { PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
+import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { createS3Client } from '../connections/backups/s3-client.ts';
 import { auditLogPrefix, auditObjectSuffix, auditObjectTime } from '../domain/store/audit-log.ts';
 import { uploadNewAuditEvents } from './audit-log/upload.ts';
 import { machineCredentials } from './host/credentials.ts';
@@ -14,11 +15,7 @@ const REQUEST_TIMEOUT_MS = 60_000;
 const { region, bucket, zone, storePrefix } = readMachineConfig();
 const credentials = machineCredentials();
 const sts = new STSClient({ region, credentials });
-const s3 = new S3Client({
-  region,
-  credentials,
-  forcePathStyle: process.env['AWS_ENDPOINT_URL'] !== undefined,
-});
+const s3 = createS3Client({ region, credentials });
 let userId: string | undefined;
 
 async function put(Body: Buffer): Promise<void> {

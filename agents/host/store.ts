@@ -1,10 +1,4 @@
-import {
-  GetObjectCommand,
-  NoSuchKey,
-  PutObjectCommand,
-  S3Client,
-  S3ServiceException,
-} from '@aws-sdk/client-s3';
+import { GetObjectCommand, NoSuchKey, PutObjectCommand, S3ServiceException } from '@aws-sdk/client-s3';
 import {
   GetCallerIdentityCommand,
   type GetCallerIdentityCommandOutput,
@@ -15,6 +9,7 @@ import { createWriteStream } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { createS3Client } from '../../connections/backups/s3-client.ts';
 import { zoneStoreKeysOfMachine, type MachineConfig } from '../../domain/machine-config.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { refuseNewerObjectFormat } from '../../domain/store/formats.ts';
@@ -51,9 +46,8 @@ export async function openMachineStore({
   const sts = new STSClient({ region, credentials: machineCredentials() });
   const { UserId } = await getCallerIdentity(sts);
   if (!UserId) throw new Error("Cannot determine this machine's zone store prefix: STS returned no user id");
-  const forcePathStyle = process.env['AWS_ENDPOINT_URL'] !== undefined;
   const requestHandler = { socketTimeout: TRANSFER_IDLE_MS };
-  const s3 = new S3Client({ region, forcePathStyle, requestHandler, credentials: sts.config.credentials });
+  const s3 = createS3Client({ region, requestHandler, credentials: sts.config.credentials });
   return {
     keys: zoneStoreKeysOfMachine(UserId, storePrefix),
     async put(key, text, condition) {

@@ -1,4 +1,4 @@
-/** Builds the S3 clients of the CLI and the Temporal workers, for AWS and for other stores. */
+/** Builds the S3 clients of the CLI, the Temporal workers and the agents, for AWS and for other stores. */
 import { S3Client, type S3ClientConfig } from '@aws-sdk/client-s3';
 import { withS3Fallbacks } from './s3-fallbacks.ts';
 

@@ -176,6 +176,17 @@ test('planning may import neither the types of workflows nor exit codes', () => 
   assert.equal(found.filter(({ code }) => code === IMPORTS).length, 2);
 });
 
+test('the product builds S3 clients only in one module, which agents may import', () => {
+  const builds = "import { S3Client } from '@aws-sdk/client-s3';\nexport const s3 = new S3Client();";
+  const found = lint({
+    'agents/builds.ts': builds,
+    'agents/shares.ts': importOf('../connections/backups/s3-client.ts'),
+    'agents/reaches.ts': importOf('../connections/contexts.ts'),
+    'connections/backups/s3-client.ts': builds,
+  }).filter(({ code }) => code === IMPORTS);
+  assert.deepEqual(found.map(({ file }) => file).toSorted(), ['agents/builds.ts', 'agents/reaches.ts']);
+});
+
 test('in domain/, only a planner may wait for a client that it is given', () => {
   const awaits = 'export const read = async (get: () => Promise<string>) => (await get()).trim();';
   const found = lint({
