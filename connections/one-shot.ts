@@ -12,6 +12,7 @@ export interface OneShotOptions {
   readonly cluster?: string;
   /** Awaited before each attempt of an activity. The attempt fails if this does. */
   readonly beforeActivity?: () => Promise<void>;
+  readonly report: (line: string) => void;
 }
 
 /** Returns once operations can start. */

@@ -35,12 +35,15 @@ const pathOf = (interceptors: readonly string[]): string =>
  * process, because the bundler leaves 250 MB allocated in the process that runs it.
  *
  * @param interceptors additional workflow interceptor modules, relative to the checkout
+ * @param onBuild called if the bundle is not cached
  */
 export async function workflowBundle(
   interceptors: readonly string[] = [],
+  onBuild?: () => void,
 ): Promise<{ readonly codePath: string }> {
   const codePath = pathOf(interceptors);
   if (existsSync(codePath)) return { codePath };
+  onBuild?.();
   writableCacheFolder(cacheFolder());
   // The bundler reads settings from its working directory, so that must not be the caller's.
   const { stdout } = await promisify(execFile)(process.execPath, [import.meta.filename, ...interceptors], {

@@ -1,5 +1,6 @@
 /** Runs all Temporal workers in the process of one command. */
 import type { StartOneShotWorkers } from '../connections/one-shot.ts';
+import { workflowBundle } from './bundle.ts';
 import { createClusterWorker, stopWorker } from './cluster-workers.ts';
 import { createWorkers, WORKER_TASK_QUEUE_KINDS, type AnyActivities } from './host.ts';
 import { installQuietTemporalRuntime } from './runtime.ts';
@@ -21,11 +22,14 @@ const precededBy = (check: () => Promise<void>, activities: AnyActivities): AnyA
 
 export const startOneShotWorkers: StartOneShotWorkers = async (
   { context, client },
-  { cluster, beforeActivity },
+  { cluster, beforeActivity, report },
 ) => {
   installQuietTemporalRuntime();
   const { workers, connection, bundle, tracing } = await createWorkers({
     context,
+    bundle: await workflowBundle([], () =>
+      report('bundling the workflows, which only the first run of a version does'),
+    ),
     hosts: WORKER_TASK_QUEUE_KINDS,
     ...(cluster !== undefined && { sweepPauseMs: SWEEP_PAUSE_MS }),
     ...(beforeActivity && { wrap: (activities) => precededBy(beforeActivity, activities) }),

@@ -14,3 +14,9 @@ export function throttledProgress(text: (bytes: number) => string): (bytes: numb
 }
 
 export const formatMegabytes = (bytes: number): string => `${(bytes / 1_000_000).toFixed(1)} MB`;
+
+/** Formats both sizes in the unit that suits the total: `3 kB of 21 kB`. */
+export function formatTransferred(done: number, total: number, of: 'of' | 'of about' = 'of'): string {
+  const format = total < 1_000_000 ? (bytes: number) => `${Math.ceil(bytes / 1_000)} kB` : formatMegabytes;
+  return `${format(done)} ${of} ${format(total)}`;
+}

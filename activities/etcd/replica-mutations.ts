@@ -33,7 +33,7 @@ import { decryptWithKms, explainUnusableKey } from '../cloud/store/sealing.ts';
 import { uploadStream } from '../cloud/store/upload.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { StoreSettings } from '../store/document-handler.ts';
-import { formatMegabytes, throttledProgress } from './progress.ts';
+import { formatTransferred, throttledProgress } from './progress.ts';
 import { withSnapshotObject } from '../../connections/backups/snapshot-object.ts';
 
 /** The replica's settings, and clients for its region and account. */
@@ -185,9 +185,7 @@ async function copySnapshot(
     await assertChecksum(replica, earlier, snapshot.sha256, signal);
     return earlier.versionId;
   }
-  const onBytes = throttledProgress(
-    (done) => `${formatMegabytes(done)} of ${formatMegabytes(snapshot.bytes)} copied`,
-  );
+  const onBytes = throttledProgress((done) => `${formatTransferred(done, snapshot.bytes)} copied`);
   // The upload checks S3's checksum against what it sent, and is completed only if that matched the proven snapshot.
   const found = await withSnapshotObject(store.bucket, snapshot, async (object) => {
     await store.s3.send(new HeadObjectCommand(object), { abortSignal: signal });

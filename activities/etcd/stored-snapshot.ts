@@ -18,7 +18,7 @@ import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { cloudErrorCode } from '../cloud/aws/errors.ts';
 import { readObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
 import type { BackupAccess } from '../zone-access.ts';
-import { formatMegabytes, throttledProgress } from './progress.ts';
+import { formatTransferred, throttledProgress } from './progress.ts';
 import { withScratchFolder } from './scratch.ts';
 import { requireDiskSpace, withDiskFullExplained } from './disk-space.ts';
 
@@ -78,9 +78,7 @@ export function downloadSnapshot(
   signal: AbortSignal,
 ): Promise<FetchedSnapshot | undefined> {
   const { bucket, record } = download;
-  const onBytes = throttledProgress(
-    (done) => `${formatMegabytes(done)} of ${formatMegabytes(record.bytes)} downloaded`,
-  );
+  const onBytes = throttledProgress((done) => `${formatTransferred(done, record.bytes)} downloaded`);
   return orUnlisted(
     s3,
     { bucket, key: record.key },

@@ -10,7 +10,7 @@ import type { ExpectedCluster } from '../../domain/etcd/identity.ts';
 import { uploadStream } from '../cloud/store/upload.ts';
 import type { BackupAccess } from '../zone-access.ts';
 import { requireDiskSpace, withDiskFullExplained } from './disk-space.ts';
-import { formatMegabytes, throttledProgress } from './progress.ts';
+import { formatTransferred, throttledProgress } from './progress.ts';
 import { withScratchFolder } from './scratch.ts';
 import { streamSnapshot } from './snapshot.ts';
 import {
@@ -97,8 +97,8 @@ class SnapshotReader {
   }
 
   async *read(file: string): AsyncGenerator<Buffer, void> {
-    const total = formatMegabytes(this.#member.dbBytes);
-    const onBytes = throttledProgress((bytes) => `${formatMegabytes(bytes)} of about ${total} uploaded`);
+    const { dbBytes } = this.#member;
+    const onBytes = throttledProgress((bytes) => `${formatTransferred(bytes, dbBytes, 'of about')} uploaded`);
     for await (const chunk of throughFile(streamSnapshot(this.#member, this.#signal), file)) {
       if (this.bytes === 0) this.#state.resolve(readEtcdKeyCountAndHash(this.#member, this.#mark.revision));
       this.bytes += chunk.length;

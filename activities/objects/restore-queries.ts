@@ -21,7 +21,7 @@ export const objectRestoreQueries = (kubernetes: KubernetesAccess, backups: Back
       // Fail before the download if the zone's API server is down.
       await api.types();
       const backup = await loadBackupObjects(backups, input, signal);
-      reportProgress(`comparing ${backup.candidates.length} objects with the zone`);
+      reportProgress(`comparing ${backup.candidates.length} objects with ${zone}`);
       return planObjectRestore(api, backup, input.scope, { zone, snapshot: input.snapshot.sha256 });
     },
   ),

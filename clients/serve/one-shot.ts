@@ -60,6 +60,7 @@ export class OneShot {
     keepHeapSmall();
     const onProgress = createProgressEstimator((line) => this.#report(`tools: ${line}`));
     const tools = await obtainAllTools(['temporal', 'etcd', 'etcdutl'], { onProgress });
+    this.#report('starting a temporary Temporal and its workers');
     this.#watch().catch(this.#failed.reject);
     return this.#temporal.start(this.#context, {
       program: tools.temporal,

@@ -16,7 +16,6 @@ interface StartOptions extends OneShotOptions {
   /** The path of the `temporal` CLI. */
   readonly program: string;
   readonly namespace: string;
-  readonly report: (line: string) => void;
   /** Called if Temporal or a worker fails after the start. */
   readonly onFailure: (error: unknown) => void;
 }
@@ -56,7 +55,7 @@ export class TemporaryTemporal {
     }, CHECK_MS);
     this.#session = { context, client: await connectTemporal(context) };
     await setUpTemporalNamespace(this.#session.client);
-    this.#workers = await startOneShotWorkers(this.#session, options);
+    this.#workers = await startOneShotWorkers(this.#session, { ...options, report });
     this.#workers.failed.catch(onFailure);
     return this.#session;
   }

@@ -144,18 +144,19 @@ export async function takeBackup(
     ? await operation.read['backup.cluster']({ bucket, ...origin }, 'reading which cluster to expect')
     : null;
   await applyPlan(operation, [claimStep(operation, { ...origin, ...marks }, bucket)]);
+  const store = attached ? 'the bucket' : 'the zone store';
   const stream = () =>
     operation.waitFor['etcd.snapshot'](
       { bucket, folder, backup, ...(cluster && { cluster, acceptsOtherCluster: marks.safety }) },
       {
-        what: 'etcd to be streamed to the zone store',
+        what: `etcd to be streamed to ${store}`,
         giveUpMs: limitMs,
         attemptMs: limitMs,
         progressMs: limitMs / 2,
         zone,
       },
     );
-  const record = await operation.asStep('snapshot', stream, 'streaming etcd to the zone store');
+  const record = await operation.asStep('snapshot', stream, `streaming etcd to ${store}`);
   // The set follows the snapshot, so that it has every key that the snapshot's Secrets can be encrypted with. It
   // precedes the metadata, so that a backup is not listed as complete without it.
   const { missing } =

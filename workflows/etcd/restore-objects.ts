@@ -62,8 +62,13 @@ export const restoreObjects = (raw: unknown): Promise<RestoreObjectsResult> =>
     },
   });
 
-const onBorder = ({ zone, limitMs }: Input, what: string): OperationWaitOptions => ({
-  what,
+/** An attached cluster has no border: its own Temporal worker does the work. */
+const onBorder = (
+  { zone, limitMs }: Input,
+  { attached }: ObjectSource,
+  task: string,
+): OperationWaitOptions => ({
+  what: `${attached ? 'the Temporal worker' : 'the border'} to ${task}`,
   zone,
   giveUpMs: limitMs,
   attemptMs: limitMs,
@@ -78,7 +83,7 @@ const makePlanOnBorder = (
   withBackupOnBorder(input, source, (backup) =>
     operation.waitOrThrow['objects.plan'](
       { ...backup, zone: input.zone },
-      { ...onBorder(input, 'the border to compare the backup with the zone'), then: 'the operation fails' },
+      { ...onBorder(input, source, `compare the backup with ${input.zone}`), then: 'the operation fails' },
     ),
   );
 
@@ -106,7 +111,7 @@ async function writeUntilAccepted(
     withBackupOnBorder(input, source, (backup) =>
       operation.waitOrThrow['objects.restore'](
         { ...backup, operation: operation.id, writes },
-        onBorder(input, 'the border to restore the objects'),
+        onBorder(input, source, 'restore the objects'),
       ),
     );
   for (let round = 1; ; round++) {

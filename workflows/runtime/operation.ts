@@ -240,7 +240,9 @@ export class Operation<Checkpoint = unknown> extends RunControl {
     const note = {
       what,
       until,
-      then: then ?? 'you are asked what to do, or the default applies',
+      then:
+        then ??
+        (this.onFailure === 'ask' ? 'you are asked what to do, or the default applies' : 'the step fails'),
       progressMs,
       ...(toAdd === undefined ? {} : { toAdd }),
     };

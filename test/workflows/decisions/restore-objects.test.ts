@@ -52,6 +52,13 @@ decisionTable({ type: 'RestoreObjects', world, input }, [
     changes: [],
   },
   {
+    when: 'the comparison never ends in an attached cluster, which has no border',
+    answers: { 'objects.source': { attached: true }, 'objects.plan': fails('NotYet') },
+    input: { limitMs: 60_000 },
+    then: 'GaveUp',
+    message: /waiting for the Temporal worker to compare the backup with zone03/,
+  },
+  {
     when: 'the key cannot be opened',
     answers: { 'backup.deliverKey': fails('CloudRefused') },
     then: 'CloudRefused',
