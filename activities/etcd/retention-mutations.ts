@@ -18,6 +18,7 @@ import {
   recordAssessment,
   type AssessmentRequest,
 } from '../../connections/backups/assessment.ts';
+import { expiryRuleWarnings } from '../../connections/backups/lifecycle.ts';
 import type { BackupAssessment } from '../../domain/etcd/assessment.ts';
 import type { EtcdBackupResult } from '../../domain/operations/etcd.ts';
 
@@ -69,7 +70,7 @@ export const retentionMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) => ({
     'assess the backups',
     async (input: AssessmentInput): Promise<AssessmentOutcome> => {
       const store = s3BackupStore(s3, input.bucket, Context.current().cancellationSignal);
-      return outcomeOf(await recordAssessment(store, requestOf(input)));
+      return outcomeOf(s3, input, await recordAssessment(store, requestOf(input)));
     },
   ),
 
@@ -95,7 +96,13 @@ export type RetentionOutcome = AssessmentOutcome & Pick<EtcdBackupResult, 'remov
 /** The outcome passes through the workflow's history. `etcd backups` lists everything. */
 const MAX_REPORTED = 5;
 
-function outcomeOf({ problems, warnings }: BackupAssessment): AssessmentOutcome {
+async function outcomeOf(
+  s3: WorkerAwsClients['s3'],
+  { bucket, zone }: ZoneBackupsRef,
+  assessment: BackupAssessment,
+): Promise<AssessmentOutcome> {
+  const { problems } = assessment;
+  const warnings = [...(await expiryRuleWarnings(s3, bucket, zone)), ...assessment.warnings];
   const loss = problems.find(({ kind }) => kind === 'loss');
   return {
     ...(problems.length > 0 && { problems: problems.slice(0, MAX_REPORTED) }),
@@ -122,5 +129,9 @@ async function removeOldBackups(
     { ...requestOf(input), alsoKeep },
     ({ folder }) => removeBackup(s3, bucket, folder, signal),
   );
-  return { removed, ...(locked.length > 0 && { locked: locked.length }), ...outcomeOf(assessment) };
+  return {
+    removed,
+    ...(locked.length > 0 && { locked: locked.length }),
+    ...(await outcomeOf(s3, input, assessment)),
+  };
 }

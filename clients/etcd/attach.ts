@@ -24,7 +24,12 @@ import { parse } from '../../domain/input/parse.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { currentUserIdentity } from '../runs/actor.ts';
 import { contextForAttaching } from './attach-context.ts';
-import { assessBackupsWith, listZoneBackups, readKeyIds } from '../../planning/etcd/backups.ts';
+import {
+  assessBackupsWith,
+  listZoneBackups,
+  readExpiryRuleWarnings,
+  readKeyIds,
+} from '../../planning/etcd/backups.ts';
 import { checkKeyFile, type KeyChoice } from './attach-key.ts';
 
 export interface AttachOptions extends StoreOptions {
@@ -99,6 +104,7 @@ export async function attachCluster(
       ...changes,
       ...readableSecretsWarnings(cluster, bucket),
       ...(await readableBackupsWarnings(context, cluster)),
+      ...(await readExpiryRuleWarnings(context, name)),
     ],
   };
 }

@@ -30,13 +30,18 @@ function withKeys(value: Fields, change: (key: string) => string): Fields {
   return changed;
 }
 
+/** `folder` is empty, or ends in a slash. */
+export function splitBucketFolder(bucket: string): { readonly name: string; readonly folder: string } {
+  const [, name = bucket, folder] = /^(?!arn:)([^/]+)\/(.+)$/.exec(bucket) ?? [];
+  return { name, folder: folder === undefined ? '' : `${folder}/` };
+}
+
 export function addBucketFolders(s3: S3Client): void {
   s3.middlewareStack.add(
     (next, context) => async (args) => {
       const given = args.input as Fields;
-      const [, Bucket, name] = /^(?!arn:)([^/]+)\/(.+)$/.exec(String(given['Bucket'])) ?? [];
-      if (name === undefined) return next(args);
-      const folder = `${name}/`;
+      const { name: Bucket, folder } = splitBucketFolder(String(given['Bucket']));
+      if (folder === '') return next(args);
       const whole = context.commandName?.startsWith('ListObject') === true && {
         Prefix: given['Prefix'] ?? '',
       };

@@ -26,6 +26,7 @@ import { isAttachedClusterName } from '../../domain/attached-cluster.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
 import { readAttachment } from '../../connections/attachments.ts';
 import { readAssessment } from '../../connections/backups/assessment.ts';
+import { expiryRuleWarnings } from '../../connections/backups/lifecycle.ts';
 import { readSnapshotKeys } from '../../connections/backups/snapshot-keys.ts';
 import { versionReaders } from '../../connections/backups/versions.ts';
 import type { BackupAssessment } from '../../domain/etcd/assessment.ts';
@@ -75,6 +76,10 @@ export async function assessBackupsWith(
     { zone, createdAt, keyIds, now: Date.now() },
   );
 }
+
+/** Warns of a lifecycle rule that would delete an attached cluster's backups. */
+export const readExpiryRuleWarnings = (context: ZonewrightContext, zone: string): Promise<string[]> =>
+  withAws(context, ({ s3 }) => expiryRuleWarnings(s3, context.store.bucket, zone));
 
 /**
  * Resolves a zone's name or domain, or the name of a cluster that is or was attached. A zone or cluster of which only the

@@ -7,9 +7,12 @@ import { Agent } from 'node:https';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import {
+  CopyObjectCommand,
   CreateBucketCommand,
   DeleteObjectCommand,
   ListObjectVersionsCommand,
+  PutBucketLifecycleConfigurationCommand,
+  PutBucketVersioningCommand,
   PutObjectCommand,
   PutObjectLockConfigurationCommand,
   PutObjectRetentionCommand,
@@ -85,6 +88,7 @@ const STORE = `--store=s3://${Bucket}/teams/etcd/`;
 const ATTACH = [...attachCommand({ etcd: etcd.access }, { endpoint }), STORE];
 const versions = async (Prefix = '') =>
   (await s3.send(new ListObjectVersionsCommand({ Bucket, Prefix }))).Versions ?? [];
+let firstProgress = '';
 const states = async () => (await backups()).map(({ state }) => state);
 
 test("an unknown CA is named as the store's, with the cure", async () => {
@@ -98,8 +102,48 @@ test("the context gets the CA and the region from the AWS CLI's configuration", 
   await good(...ATTACH);
   await user.useFreePorts();
   delete user.env.AWS_CONFIG_FILE;
-  assert.match(await good('etcd', 'backup', 'prod'), /: proven/);
+  const { stdout, stderr } = await user.run('etcd', 'backup', 'prod');
+  assert.match(stdout, /: proven/, stderr);
+  firstProgress = stderr;
 });
+
+test('the progress of a backup speaks only of what an attached cluster without serve has', () => {
+  assert.match(firstProgress, /^starting a temporary Temporal[^]*streaming etcd to the bucket/m);
+  assert.doesNotMatch(firstProgress, /border|\bzone\b|asked|0\.0 MB/);
+});
+
+for (const versioning of ['Enabled', undefined] as const)
+  test(`a copy of the bucket ${versioning ? 'with' : 'without'} versioning works like the original`, async (t) => {
+    const [copy, other] = [versioning ? 'versioned-copy' : 'plain-copy', new ClusterUser()];
+    t.after(() => other.close());
+    await s3.send(new CreateBucketCommand({ Bucket: copy }));
+    if (versioning)
+      await s3.send(
+        new PutBucketVersioningCommand({ Bucket: copy, VersioningConfiguration: { Status: versioning } }),
+      );
+    const keys = (await versions('teams/etcd/')).filter(({ IsLatest }) => IsLatest).map(({ Key }) => Key);
+    for (const Key of keys)
+      await s3.send(new CopyObjectCommand({ Bucket: copy, Key, CopySource: `${Bucket}/${encodeURI(Key)}` }));
+    const flags = [
+      `--store=s3://${copy}/teams/etcd`,
+      `--store-endpoint=${endpoint}`,
+      `--store-cacert=${caFile}`,
+    ];
+    await good('etcd', 'download', 'prod', 'latest', `${copy}.db`);
+    const assertDownloads = async (file: string) => {
+      await other.good('etcd', 'download', 'prod', 'latest', file, ...flags);
+      assert.ok(readFileSync(join(other.folder, file)).equals(readFileSync(join(user.folder, `${copy}.db`))));
+    };
+    await assertDownloads('copied.db');
+
+    if (!versioning) {
+      await other.good(...ATTACH, ...flags);
+      await other.useFreePorts();
+      await other.good('etcd', 'prove', 'prod', 'latest', '--yes');
+      const [{ state, proofs }] = await other.backups();
+      assert.deepEqual([state, proofs.length], ['proven', 2]);
+    }
+  });
 
 test('without any configuration, the region comes from the bucket', async (t) => {
   const other = new ClusterUser();
@@ -146,6 +190,37 @@ test('delete markers hide neither a backup nor its pin', async () => {
   );
   assert.match(await good('etcd', 'download', 'prod', 'latest', 'hidden.db'), new RegExp(backup));
   await good('etcd', 'unpin', 'prod', backup);
+});
+
+test('a rule that expires the backups is reported, and stops no backup', async (t) => {
+  const [Bucket, other] = ['expiring', new ClusterUser()];
+  t.after(() => other.close());
+  await s3.send(new CreateBucketCommand({ Bucket }));
+  await other.good(...ATTACH, `--store=s3://${Bucket}/teams/etcd`, `--store-cacert=${caFile}`);
+  await other.useFreePorts();
+  const setRules = (...Rules) =>
+    s3.send(new PutBucketLifecycleConfigurationCommand({ Bucket, LifecycleConfiguration: { Rules } }));
+  const rule = (ID: string, Filter: object) => ({ ID, Status: 'Enabled', Filter, Expiration: { Days: 30 } });
+  const harmless = [
+    rule('beside the folder', { Prefix: 'zones/' }),
+    rule('another cluster', { Prefix: 'teams/etcd/zones/prod-2/' }),
+    rule('tagged', { And: { Prefix: 'teams/', Tags: [{ Key: 'temporary', Value: 'yes' }] } }),
+    { ...rule('disabled', { Prefix: '' }), Status: 'Disabled' },
+    {
+      ...rule('old versions', { Prefix: '' }),
+      Expiration: { ExpiredObjectDeleteMarker: true },
+      NoncurrentVersionExpiration: { NoncurrentDays: 30 },
+    },
+  ];
+  await setRules(...harmless);
+  assert.doesNotMatch(await other.good('etcd', 'backups', 'prod'), /rule that expires/);
+
+  await setRules(...harmless, rule('tidy', { Prefix: 'teams/' }));
+  for (const command of [['attach'], ['backups'], ['backup', '--strict']])
+    assert.match(
+      await other.good('etcd', ...command, 'prod'),
+      /warning: .* rule that expires the backups of prod.*"tidy", after 30 days\. Exclude "teams\/etcd\/zones\/prod\/backups\/"/,
+    );
 });
 
 test('a failed backup reports its own error, although its folder cannot be deleted', async () => {

@@ -127,17 +127,20 @@ async function list(
   const { withSnapshotHashes } = await import('../../../planning/compat/json-fields.ts');
   const { isProven } = await import('../../../domain/etcd/catalogue.ts');
   const { retentionRulesText } = await import('../../../domain/etcd/retention.ts');
-  const { findZoneOfBackups, assessZoneBackups } = await import('../../../planning/etcd/backups.ts');
+  const { findZoneOfBackups, assessZoneBackups, readExpiryRuleWarnings } =
+    await import('../../../planning/etcd/backups.ts');
   const { previewRetentionAfterNextBackup } =
     await import('../../../planning/requests/etcd-backup-restore.ts');
   const { drillLines, readLatestDrills } = await import('../../etcd/drills.ts');
   const context = await contextOfStoreOptions(options);
   const zone = await findZoneOfBackups(name, context);
-  const [assessment, drills] = await Promise.all([
+  const [assessment, drills, ruleWarnings] = await Promise.all([
     assessZoneBackups(context, { zone }),
     readLatestDrills(context, zone),
+    readExpiryRuleWarnings(context, zone),
   ]);
-  const { backups, problems, warnings } = assessment;
+  const { backups, problems } = assessment;
+  const warnings = [...ruleWarnings, ...assessment.warnings];
   const retention = shownRetention(assessment.record);
   const { keep } = previewRetentionAfterNextBackup(assessment, retention.rules);
   const keptBy = new Map(keep.map(({ backup, because }) => [backup, because.join(', ')]));
