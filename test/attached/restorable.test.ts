@@ -132,6 +132,7 @@ test('an overwritten key file is refused and reported, and a backup for the save
   await good('etcd', 'unpin', 'prod', first);
 });
 
+// Scripts of earlier releases change the key by naming a new file, so without a terminal that only warns.
 test('a key is rotated by a new first line, or replaced by naming a new file, without an alarm', async () => {
   const [last] = await names();
   writeFileSync(keyFile, `${randomBytes(32).toString('base64')}\n${readFileSync(keyFile).toString()}`);
