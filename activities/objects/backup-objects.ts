@@ -7,6 +7,7 @@ import { apiGroupOf, kindOf, nameOf, valueAt, type ClusterObject } from '../../d
 import { inRestoreOrder } from '../../domain/objects/order.ts';
 import type { RestoreScope } from '../../domain/plans/etcd/restore-objects.ts';
 import { portableFormOf } from '../../domain/objects/portable.ts';
+import { isActiveReplicaSet, needsItsReplicaSets } from '../../domain/objects/selection.ts';
 import { objectListOf, objectListText } from '../../domain/objects/summary.ts';
 import {
   createCollectionClient,
@@ -63,17 +64,7 @@ export const loadBackupObjects = (
 /** @throws {ZonewrightError} `InvalidInput` if the backup does not have the namespace */
 export async function readBackupObjects(api: CollectionClient, scope: RestoreScope): Promise<BackupObjects> {
   const { namespace, isolated } = scope;
-  const objects: ClusterObject[] = [];
-  const skipped: { name: string; reason: string }[] = [];
-  const { types, namespaces, unreadable } = await visitObjects(api, {
-    namespace,
-    visit: (object, whyNot) => {
-      if (isVolumeOfOtherNamespace(object, scope)) return;
-      const reason = whyNot ?? whyNotInScope(object, scope);
-      if (reason === undefined) objects.push(object);
-      else skipped.push({ name: nameOf(object), reason });
-    },
-  });
+  const { objects, skipped, types, namespaces, unreadable } = await selectObjects(api, scope);
   if (namespace !== undefined && !namespaces.includes(namespace))
     throw new ZonewrightError(
       'InvalidInput',
@@ -94,6 +85,28 @@ export async function readBackupObjects(api: CollectionClient, scope: RestoreSco
   );
   const listing = hash('sha256', candidates.map(({ name }) => name).join('\n'));
   return { candidates, listing, skipped, unreadable };
+}
+
+async function selectObjects(api: CollectionClient, scope: RestoreScope) {
+  const objects: ClusterObject[] = [];
+  const skipped: { name: string; reason: string }[] = [];
+  const replicaSets: { object: ClusterObject; whyNot: string }[] = [];
+  const select = (object: ClusterObject, whyNot: string | undefined): void => {
+    const reason = whyNot ?? whyNotInScope(object, scope);
+    if (reason === undefined) objects.push(object);
+    else skipped.push({ name: nameOf(object), reason });
+  };
+  const inventory = await visitObjects(api, {
+    namespace: scope.namespace,
+    visit: (object, whyNot) => {
+      if (whyNot !== undefined && isActiveReplicaSet(object)) replicaSets.push({ object, whyNot });
+      else if (!isVolumeOfOtherNamespace(object, scope)) select(object, whyNot);
+    },
+  });
+  const paused = new Set(objects.filter(needsItsReplicaSets).map(({ metadata }) => metadata.uid));
+  for (const { object, whyNot } of replicaSets)
+    select(object, object.metadata.ownerReferences?.some(({ uid }) => paused.has(uid)) ? undefined : whyNot);
+  return { ...inventory, objects, skipped };
 }
 
 const isVolumeOfOtherNamespace = (object: ClusterObject, { namespace }: RestoreScope): boolean =>

@@ -6,15 +6,17 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import {
   kindOf,
   managersOf,
+  valueAt,
   withAnnotations,
   withMetadata,
   type ClusterObject,
   type OwnerReference,
 } from '../../domain/objects/object.ts';
-import { ownersToRestore } from '../../domain/objects/order.ts';
+import { isPodQuota, ownersToRestore } from '../../domain/objects/order.ts';
 import { ACTIONS, type Action, type ApprovedWrites } from '../../domain/plans/etcd/restore-objects.ts';
 import {
   asUpdateOf,
+  isServiceAccountToken,
   portableFormOf,
   RESTORE_FIELD_MANAGER,
   RESTORED_BY_ANNOTATION,
@@ -75,7 +77,7 @@ export async function writeObjects(
   const writer: Writer = { api, operation, byUid, pending, types: await api.types() };
   const refusals = new Map<string, Refusal>();
   const tryWrite = async (write: Write): Promise<void> => {
-    const refusal = await writeOne(writer, write).catch(refusalOf);
+    const refusal = await writeDespiteRace(writer, write);
     if (refusal === undefined) pending.delete(write.name);
     else refusals.set(write.name, refusal);
     onProgress?.(writes.length - pending.size);
@@ -86,8 +88,14 @@ export async function writeObjects(
     );
     if (open.length === 0) break;
     await sleep(delayMs, undefined, { signal });
-    for (const batch of Map.groupBy(open, (write) => write.batch).values())
+    for (const batch of Map.groupBy(open, (write) => write.batch).values()) {
       await pMap(batch, tryWrite, BOUNDED_CONCURRENCY);
+      await waitForQuotas(
+        api,
+        batch.filter(({ name, original }) => isPodQuota(original) && !pending.has(name)),
+        signal,
+      );
+    }
   }
   const written = writes.filter(({ name }) => !pending.has(name));
   const created = written.filter(({ action }) => isCreation(action)).length;
@@ -117,6 +125,54 @@ function approvedWrites({ candidates, listing }: BackupObjects, approved: Approv
       return { ...candidate, wanted, action };
     })
     .filter(({ action }) => action !== 'none');
+}
+
+const QUOTA_WAIT_MS = 10_000;
+
+/** The API server enforces a quota only once that has a status. Without a controller manager, no pods are created either. */
+async function waitForQuotas(
+  api: CollectionClient,
+  quotas: readonly Write[],
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { type, wanted } of quotas) {
+    const deadline = Date.now() + QUOTA_WAIT_MS;
+    const isCounted = async (): Promise<boolean> => {
+      const live = await api.read(type, wanted.metadata);
+      return live === undefined || valueAt(live, 'status', 'hard') !== undefined;
+    };
+    while (!(await isCounted())) {
+      if (Date.now() > deadline) return;
+      await sleep(50, undefined, { signal });
+    }
+  }
+}
+
+/**
+ * Repeats a write at once if the controller manager has created the `default` ServiceAccount in between. The next round would
+ * be too late: the workloads' pods would have been admitted without the account's settings.
+ */
+async function writeDespiteRace(writer: Writer, write: Write): Promise<Refusal | undefined> {
+  const attempt = (): Promise<Refusal | undefined> => writeOne(writer, write).catch(refusalOf);
+  const refusal = await attempt();
+  return refusal?.status === 409 && kindOf(write.type) === 'ServiceAccount' ? attempt() : refusal;
+}
+
+const SERVICE_ACCOUNTS = {
+  apiVersion: 'v1',
+  kind: 'ServiceAccount',
+  plural: 'serviceaccounts',
+  namespaced: true,
+};
+
+/** Kubernetes deletes a token whose account does not exist, and adds `default` to a new namespace only after a moment. */
+async function lacksDefaultAccount(api: CollectionClient, object: ClusterObject): Promise<boolean> {
+  const { namespace, annotations } = object.metadata;
+  return (
+    isServiceAccountToken(object) &&
+    annotations?.['kubernetes.io/service-account.name'] === 'default' &&
+    (await api.read(SERVICE_ACCOUNTS, { name: 'default', namespace })) === undefined
+  );
 }
 
 const unforeseen = (text: string): Refusal => ({ status: 412, text });
@@ -150,6 +206,8 @@ async function writeOne(writer: Writer, write: Write): Promise<Refusal | undefin
 
 async function create(writer: Writer, write: Write, wanted: ClusterObject): Promise<Refusal | undefined> {
   const { api, byUid, pending, types } = writer;
+  if (await lacksDefaultAccount(api, wanted))
+    return { status: 404, text: 'its ServiceAccount "default" does not exist' };
   const ownerReferences: OwnerReference[] = [];
   for (const reference of ownersToRestore(write.original)) {
     const owner = byUid.get(reference.uid);

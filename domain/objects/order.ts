@@ -1,10 +1,19 @@
 /** The order in which objects are restored. */
-import { isCustomResource, kindOf, nameOf, type ClusterObject, type OwnerReference } from './object.ts';
+import { quantityValue } from '../quantities.ts';
+import {
+  fieldsAt,
+  isCustomResource,
+  kindOf,
+  nameOf,
+  type ClusterObject,
+  type OwnerReference,
+} from './object.ts';
 
+const POD_QUOTA = '(quotas that limit pods)';
 const OTHER_BUILT_IN = '(other built-in kinds)';
 const CUSTOM = '(custom resources)';
 
-/** Each kind comes after those that it needs. Whatever can refuse other objects comes last. */
+/** Each kind comes after those that it needs. Whatever can refuse other objects comes last, unless a controller's pods need it. */
 const ORDER: readonly string[] = [
   'CustomResourceDefinition',
   'Namespace',
@@ -23,6 +32,8 @@ const ORDER: readonly string[] = [
   'LimitRange',
   'NetworkPolicy',
   'Service',
+  'Pod',
+  POD_QUOTA,
   OTHER_BUILT_IN,
   CUSTOM,
   'ResourceQuota',
@@ -35,8 +46,30 @@ const ORDER: readonly string[] = [
   'MutatingWebhookConfiguration',
 ];
 
+const POD_RESOURCE =
+  /^((count\/)?pods|cpu|memory|ephemeral-storage|(hugepages-|limits\.|requests\.(?!storage$)).+)$/;
+/** The counts of objects that are restored after the quotas of pods. */
+const LATER_COUNT = /^(replicationcontrollers|count\/.+\..+|count\/replicationcontrollers)$/;
+const WORKLOAD_COUNT = /^((count\/)?replicationcontrollers|count\/\w+\.(apps|batch))$/;
+
+/**
+ * True for a quota that must be in force before controllers create pods, and that refuses none of the later objects. It would
+ * refuse workloads that were over their count already, and a custom kind until its controller has discovered that kind.
+ */
+export function isPodQuota(object: ClusterObject): boolean {
+  if (kindOf(object) !== 'ResourceQuota') return false;
+  const [hard, used] = [fieldsAt(object, 'spec', 'hard'), fieldsAt(object, 'status', 'used')];
+  const names = Object.keys(hard);
+  const hasRoom = (name: string): boolean =>
+    quantityValue(String(used[name] ?? 0)) <= quantityValue(String(hard[name]));
+  return (
+    names.some((name) => POD_RESOURCE.test(name)) &&
+    names.filter((name) => LATER_COUNT.test(name)).every((name) => WORKLOAD_COUNT.test(name) && hasRoom(name))
+  );
+}
+
 function rankOfKind(object: ClusterObject): number {
-  const rank = ORDER.indexOf(kindOf(object));
+  const rank = ORDER.indexOf(isPodQuota(object) ? POD_QUOTA : kindOf(object));
   return rank >= 0 ? rank : ORDER.indexOf(isCustomResource(object) ? CUSTOM : OTHER_BUILT_IN);
 }
 

@@ -100,16 +100,31 @@ function isRecreatedByController(object: ClusterObject): boolean {
   );
 }
 
+/** True for a ReplicaSet with pods. It is skipped, unless `needsItsReplicaSets` holds for its Deployment. */
+export const isActiveReplicaSet = (object: ClusterObject): boolean =>
+  kindOf(object) === 'ReplicaSet' &&
+  object.metadata.deletionTimestamp === undefined &&
+  valueAt(object, 'spec', 'replicas') !== 0;
+
+/** A paused Deployment creates no ReplicaSet, and so no pods, but it adopts those that exist. */
+export const needsItsReplicaSets = (object: ClusterObject): boolean =>
+  kindOf(object) === 'Deployment' && valueAt(object, 'spec', 'paused') === true && !isFromZoneFile(object);
+
 const KUBERNETES_MANAGER =
   /^(kube-(apiserver|controller-manager|scheduler)|kubelet|api-priority-and-fairness-.*)$/;
 
 /** An object that was created with only a name has no field managers, and `kubectl patch` or `edit` adds none. */
 export function isEmptyServiceAccount(object: ClusterObject): boolean {
-  const { labels = {}, annotations = {} } = object.metadata;
+  const { name, labels = {}, annotations = {} } = object.metadata;
+  // Before 1.24, Kubernetes added a token to each account.
+  const secrets = listAt(object, 'secrets').filter(
+    (one) => !String(one['name']).startsWith(`${name}-token-`),
+  );
   return (
     kindOf(object) === 'ServiceAccount' &&
     [
       managersOf(object),
+      secrets,
       listAt(object, 'imagePullSecrets'),
       Object.keys({ ...labels, ...annotations }),
     ].flat().length === 0 &&
@@ -122,6 +137,8 @@ function isCreatedByKubernetes(object: ClusterObject, { controllerAccounts }: Cl
   const kind = kindOf(object);
   const managers = managersOf(object);
   if (kind === 'PersistentVolume' || kind === 'PersistentVolumeClaim') return false;
+  // These have no controller any more, as after `kubectl delete --cascade=orphan`.
+  if (kind === 'ReplicaSet' || kind === 'Pod') return false;
   if (isEmptyServiceAccount(object))
     return name === 'default' || (namespace === 'kube-system' && controllerAccounts.has(name));
   return (

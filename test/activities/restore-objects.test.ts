@@ -420,6 +420,39 @@ test('a default ServiceAccount that was patched comes back with its settings', a
   assert.partialDeepStrictEqual(await source.get('ServiceAccount patched/default'), settings);
 });
 
+test('a default ServiceAccount has its settings before any workload, although Kubernetes creates it at the same time', async () => {
+  const account = yamlOf('ServiceAccount', 'default', 'imagePullSecrets: [{ name: registry }]');
+  await fill('overtaken', account, workload('Deployment', 'web'));
+  const backup = await backUp({ namespace: 'overtaken', isOtherZone: true });
+  const plan = await planOf(backup);
+  const { core } = connectKubernetes(other.access.kubernetes, signal);
+  const namespace = 'overtaken';
+  let seenByPods: unknown;
+  const beforeRequest = async (request: string) => {
+    if (request.endsWith('/serviceaccounts'))
+      await withMutationGuard(
+        async () => {},
+        () => core.createNamespacedServiceAccount({ namespace, body: { metadata: { name: 'default' } } }),
+      );
+    if (request.endsWith('/deployments'))
+      seenByPods = (await other.get('ServiceAccount overtaken/default'))['imagePullSecrets'];
+  };
+  await withMutationGuard(beforeRequest, () => write(backup, plan));
+  assert.deepEqual(seenByPods, [{ name: 'registry' }]);
+});
+
+test('a token waits for the default ServiceAccount, because Kubernetes would delete it', async () => {
+  const ofDefault = 'annotations: { kubernetes.io/service-account.name: default }';
+  await fill('early', yamlOf('Secret', 'token', 'type: kubernetes.io/service-account-token', ofDefault));
+  const backup = await backUp({ namespace: 'early', isOtherZone: true });
+  const plan = await planOf(backup);
+  assert.deepEqual((await write(backup, plan)).failed.first, [
+    'Secret early/token (its ServiceAccount "default" does not exist)',
+  ]);
+  await other.create(yamlOf('ServiceAccount', 'default'), 'early');
+  assert.deepEqual((await restore(backup)).created.first, ['Secret early/token']);
+});
+
 test('only the approved writes are made, and the hash changes with them', async () => {
   await fill(
     'racing',

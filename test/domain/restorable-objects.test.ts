@@ -28,6 +28,37 @@ test('what an operator generated comes back before its owner, and its pods do no
   );
 });
 
+for (const [comesFirst, hard, used] of [
+  [true, { pods: '2' }, { pods: '5' }],
+  [true, { 'requests.cpu': '1', 'count/secrets': '0' }, { 'count/secrets': '1' }],
+  [true, { 'limits.memory': '1Gi', 'count/deployments.apps': '1k' }, { 'count/deployments.apps': '2' }],
+  [false, { pods: '2', 'count/deployments.apps': '1' }, { 'count/deployments.apps': '2' }],
+  [false, { pods: '2', 'count/databases.db.example.com': '5' }, {}],
+  [false, { 'requests.storage': '1Gi' }, {}],
+])
+  test(`the quota ${JSON.stringify(hard)} comes ${comesFirst ? 'before' : 'after'} the workloads`, () => {
+    const quota = { ...owned('ResourceQuota'), spec: { hard }, status: { used } };
+    const order = inRestoreOrder([quota, owned('Deployment'), owned('Pod')]).map(([{ kind }]) => kind);
+    assert.deepEqual(
+      order,
+      comesFirst ? ['Pod', 'ResourceQuota', 'Deployment'] : ['Pod', 'Deployment', 'ResourceQuota'],
+    );
+  });
+
+for (const [name, expected] of [
+  ['default-token-x7k2p', false],
+  ['git', true],
+])
+  test(`a default ServiceAccount that lists the Secret ${name} is ${expected ? 'restored' : 'skipped'}`, () => {
+    const account = {
+      apiVersion: 'v1',
+      kind: 'ServiceAccount',
+      metadata: { name: 'default' },
+      secrets: [{ name }],
+    };
+    assert.equal(isRestored(account), expected);
+  });
+
 const COMPLETE = { conditions: [{ type: 'Complete', status: 'True' }] };
 for (const [expected, ...object] of [
   [false, 'MySQLRestore', { state: 'ready' }],
