@@ -247,6 +247,7 @@ inOwnNetwork(
         problems.map(({ kind }) => kind),
         ['restore'],
       );
+      await cp.good(/zonewright etcd acknowledge [^"]* --restored/.exec(problems[0].text)[0]);
     });
 
     test('a blank machine at the old address needs no command on another machine', async () => {
