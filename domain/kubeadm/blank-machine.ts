@@ -7,6 +7,7 @@ import {
   flagOf,
   hostInUrl,
   hostPathOf,
+  memberOfPod,
   staticPodSchema,
   type EtcdMember,
   type StaticPod,
@@ -36,6 +37,13 @@ const clusterConfigurationSchema = z.object({
 export const controlPlaneAddresses = ({ controlPlane }: BackedUpCluster): string[] =>
   controlPlane.flatMap(({ pods }) => flagOf(pods['kube-apiserver'], 'advertise-address') ?? []);
 
+/** etcd can have a network interface of its own. */
+const etcdAddresses = ({ controlPlane }: BackedUpCluster): string[] =>
+  controlPlane.flatMap(({ pods }) => {
+    const { peerUrl = '', clientUrl = '' } = memberOfPod(pods.etcd) ?? {};
+    return [peerUrl, clientUrl].flatMap((url) => /(?<=\/\/)[\d.]+(?=:)|(?<=\[).+(?=\])/.exec(url)?.[0] ?? []);
+  });
+
 export const withNewAddress = (
   text: string,
   { address, formerAddresses }: Pick<BlankMachine, 'address' | 'formerAddresses'>,
@@ -64,7 +72,9 @@ export function planBlankMachine(
     parse(cluster.clusterConfiguration),
   );
   if (etcd.local === undefined) return undefined;
-  const formerAddresses = controlPlaneAddresses(cluster).filter((one) => one !== address);
+  const formerAddresses = [...new Set([...controlPlaneAddresses(cluster), ...etcdAddresses(cluster)])].filter(
+    (one) => one !== address,
+  );
   const moved = (text: string): string => withNewAddress(text, { address, formerAddresses });
   const { pods = {} } =
     cluster.controlPlane.find((one) => one.name === name) ?? cluster.controlPlane[0] ?? {};

@@ -148,6 +148,7 @@ export function resultText(result: RestoredCluster, { blank }: RestoreJournal, n
       ? [
           `${zone} is restored from ${backup}, and a new pod has answered through a Service.`,
           ...lossLines(result, now),
+          `Take a backup now, and acknowledge the restore as it says. Until then, "latest" is a backup from before the restore.`,
         ]
       : [
           `The restore of ${zone} is undone: this ${blank ? 'machine is blank' : 'node has its previous data'} again.`,

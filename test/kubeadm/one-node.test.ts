@@ -16,7 +16,7 @@ const withYes = (line) => line.replace(/zonewright etcd restore .*/, '$& --yes')
 
 inOwnNetwork(
   'a backup brings back a kubeadm cluster with one control-plane node',
-  { file: import.meta.filename, count: 9, seconds: 2_400, tools: KUBEADM_TOOLS, ...AS_ROOT },
+  { file: import.meta.filename, count: 10, seconds: 2_400, tools: KUBEADM_TOOLS, ...AS_ROOT },
   () => {
     const cluster = new KubeadmCluster();
     const { kubectl } = cluster;
@@ -126,6 +126,8 @@ inOwnNetwork(
 
     test('an abort brings the previous data back, and the nodes follow it', async () => {
       await assertServesNewSite('later');
+      // Hardened clusters give etcd's data to a user of its own.
+      await cp.good('chown -R 990:990 /var/lib/etcd');
       const restore = await startUntil(cp, RESTORE, /waiting for a new pod/);
       await cluster.untilAnswers('later', worker, false);
       // The check may have been faster than the worker's kube-proxy.
@@ -134,6 +136,7 @@ inOwnNetwork(
       assert.match(code === 0 ? await cp.good(`${RESTORE} --undo`) : output, /has its previous data again/);
       await cluster.untilAnswers('later', worker);
       await assertServesNewSite('newer');
+      assert.equal(await cp.good('stat --format=%u /var/lib/etcd/member/snap/db'), '990');
     });
 
     test('the same command continues after a kill or a power cut at each step', async () => {
@@ -182,9 +185,22 @@ inOwnNetwork(
       await kubectl('delete node worker2');
     });
 
+    test('an abort starts no empty etcd on a node that had no data', async () => {
+      await cp.good('systemctl stop kubelet; pkill -9 -x etcd; mv /var/lib/etcd/member lost');
+      const restore = await startUntil(cp, RESTORE, /stopping the API/);
+      await signalRestore(cp, 'INT');
+      assert.match(await endOf(restore, 1), /its control plane stays stopped/);
+      assert.equal(
+        await cp.good(
+          'find /etc/kubernetes/manifests /var/lib/etcd -maxdepth 1 -name "*.yaml" -o -name member',
+        ),
+        '',
+      );
+    });
+
     test('a failed last check keeps the restored data, and the same command checks again', async () => {
       const rule = 'OUTPUT --protocol tcp --dport 18080 --jump REJECT';
-      await cp.good(`iptables --insert ${rule}; rm -r /var/lib/etcd/member`);
+      await cp.good(`iptables --insert ${rule}`);
       assert.match(await endOf(cp.start(RESTORE), 1), /does not answer on this node[^]*--undo/);
       await kubectl('get namespace shop');
       await cp.good(`iptables --delete ${rule}`);

@@ -23,6 +23,7 @@ import {
   MANIFESTS,
   manifestsIn,
   OWN_FOLDER,
+  startKubelet,
   stopEtcd,
   stopKubeletAndApiServer,
 } from './surviving-node.ts';
@@ -74,7 +75,7 @@ export class BlankControlPlane implements ControlPlane {
     ].filter((file) => existsSync(file));
 
   async startRestored(): Promise<void> {
-    if (existsSync(this.#marks.isSetUp)) return void (await runProgram('systemctl', 'start', 'kubelet'));
+    if (existsSync(this.#marks.isSetUp)) return startKubelet();
     await this.stopApiServer();
     await this.stopEtcd();
     if (!existsSync(this.#marks.isSaved)) {

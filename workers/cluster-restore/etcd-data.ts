@@ -8,8 +8,17 @@
  *     zonewright-restore-<id>/copy/           the previous data with a higher revision, until an undo uses it
  *     zonewright-restore-<id>/undone/         the restored data, after an undo
  */
-import { existsSync, globSync, mkdirSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import {
+  chownSync,
+  statSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  readdirSync,
+  rmdirSync,
+  rmSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
 import type { RestoreRecord } from '../../domain/kubeadm/restore-record.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
@@ -73,12 +82,20 @@ export class DataDirectory implements EtcdData {
         // Only a snapshot ends in a checksum.
         ...(version === 'copy' ? ['--skip-hash-check'] : []),
       );
-      for (const path of globSync(`${this.#unfinished}/**`)) syncToDisk(path);
+      // etcd need not run as root.
+      const model = [this.#inUse, dirname(this.#inUse)].find((path) => existsSync(path)) ?? '';
+      const { uid, gid } = statSync(model);
+      for (const path of globSync(`${this.#unfinished}/**`)) {
+        chownSync(path, uid, gid);
+        syncToDisk(path);
+      }
     } catch (error) {
       rmSync(this.#unfinished, { recursive: true, force: true });
       throw error;
     }
   }
+
+  hasDataInUse = (): boolean => existsSync(this.#inUse);
 
   isRestoredInPlace(): boolean {
     return !this.kept('restored') && !existsSync(this.#undoMark);

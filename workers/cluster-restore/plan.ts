@@ -10,13 +10,19 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { plainSnapshotBytes } from '../../domain/etcd/backup.ts';
 import { isProven } from '../../domain/etcd/catalogue.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
 import type { BackedUpCluster } from '../../domain/kubeadm/backed-up-cluster.ts';
 import type {
   ClusterRestoreRequest,
   ClusterRestoreTerminal,
   RestoreJournal,
 } from '../../domain/kubeadm/cluster-restore.ts';
-import { revisionAfter, unfinishedNodes, type RestoreRecord } from '../../domain/kubeadm/restore-record.ts';
+import {
+  clusterRestoreKey,
+  revisionAfter,
+  unfinishedNodes,
+  type RestoreRecord,
+} from '../../domain/kubeadm/restore-record.ts';
 import { restorePlanText, summaryOf } from '../../domain/kubeadm/restore-text.ts';
 import type { EtcdMember } from '../../domain/kubeadm/static-pods.ts';
 import { chooseBackupToRead, findZoneOfBackups } from '../../planning/etcd/backups.ts';
@@ -25,6 +31,7 @@ import { assertSilent, backedUpMembers, findPresentCluster, membersLeftOut } fro
 import { proveOnNode, WAL_BYTES } from './read-backup.ts';
 import {
   assertKubeadmBackup,
+  assertNoApiServer,
   checkAuthority,
   checkVersions,
   planForBlankMachine,
@@ -108,11 +115,30 @@ export async function planAndPrepare(
       ...journal,
       record: isShared(record) ? await agreeOn(context, record, plan.member) : record,
     };
+    if (plan.blank) await giveUpEarlierRestore(context, cluster, report);
     report('preparing the restored data');
     const source = { file: proven.file, revision: proven.cluster.revision };
     await dataOf(agreed, report).prepare(source, agreed.record, () => writeJournal(agreed));
     return agreed;
   });
+}
+
+/** The nodes that a blank machine replaces will never finish, and would block every later restore. */
+async function giveUpEarlierRestore(
+  context: ZonewrightContext,
+  cluster: string,
+  report: (line: string) => void,
+): Promise<void> {
+  const withoutNodes = (stored: RestoreRecord | undefined): RestoreRecord | undefined =>
+    stored && unfinishedNodes(stored, Date.now()).length > 0
+      ? { ...stored, absent: stored.members.map(({ name }) => name) }
+      : stored;
+  // A blank machine needs no permission to write.
+  await updateSharedRecord(context, cluster, withoutNodes).catch((error: unknown) =>
+    report(
+      `warning: delete "${clusterRestoreKey(cluster)}" from the bucket, or it can block the next restore: ${reasonOf(error)}`,
+    ),
+  );
 }
 
 /** Of the nodes that begin at the same time, the first to write its record decides. */
@@ -217,6 +243,7 @@ async function planBlank(
     [...backedUpMembers(backup), member],
     'the command on the control-plane nodes that survive, with --without for the others. A blank machine replaces a control plane that is switched off',
   );
+  await assertNoApiServer(machine);
   if (hostOfEndpoint(machine.server) !== machine.address)
     warnings.push(
       `the nodes reach the API at ${machine.server}, which must lead to ${machine.address} before the last check can pass`,

@@ -34,7 +34,7 @@ export async function assertCanUndo(journal: RestoreJournal): Promise<void> {
   const { record, blank, hadData } = journal;
   if (record.undo) return;
   const data = dataOf(journal, () => undefined);
-  // The other members would give their data to a node that had none.
+  // A node that had no data does not keep the other nodes from returning to theirs.
   const needsOwnData = !blank && (hadData || !isShared(record));
   if (needsOwnData && data.isRestoredInPlace() && !data.kept('previous'))
     throw new ClientError('refused', `Cannot undo the restore: "${data.folder}/previous" has no data`, {
@@ -58,7 +58,7 @@ export class RestoreRun {
       node: member.name,
       controlPlane: blank
         ? new BlankControlPlane(blank, member, record.id, report)
-        : survivingControlPlane(member),
+        : survivingControlPlane(member, () => this.#data.hasDataInUse()),
       data: this.#data,
       update: progress.update,
       report,
@@ -188,7 +188,9 @@ export class RestoreRun {
     const { undo } = await undoOnNode(this.#steps, leave).catch(this.#unlessLeft);
     const hasRestarted = hasReached(begun, this.#steps.node, 'stopping') && !this.#progress.journal.blank;
     let problem: string | undefined;
-    if (hasRestarted) {
+    if (hasRestarted && !this.#data.hasDataInUse())
+      problem = 'this node had none, so its control plane stays stopped until the next restore';
+    else if (hasRestarted) {
       const { assertApiServerReady, waitsUntil, withApi } = await loadApi();
       const wait = waitsUntil(Date.now() + 2 * MINUTE, leave, report);
       await withApi(leave, (api) => wait('the API server', () => assertApiServerReady(api, leave)))

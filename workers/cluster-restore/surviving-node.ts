@@ -58,12 +58,16 @@ export async function stopEtcd({ peerUrl }: EtcdMember): Promise<void> {
     throw new ClientError('failed', `Cannot stop etcd: another program still listens at ${peerUrl}`);
 }
 
-async function start(): Promise<void> {
-  for (const { file } of manifestsIn(STOPPED)) moveDurably(file, join(MANIFESTS, basename(file)));
+export async function startKubelet(): Promise<void> {
   await runProgram('systemctl', 'start', 'kubelet');
 }
 
-export const survivingControlPlane = (member: EtcdMember): ControlPlane => ({
+async function start(): Promise<void> {
+  for (const { file } of manifestsIn(STOPPED)) moveDurably(file, join(MANIFESTS, basename(file)));
+  await startKubelet();
+}
+
+export const survivingControlPlane = (member: EtcdMember, hasData: () => boolean): ControlPlane => ({
   async stopApiServer() {
     await stopKubeletAndApiServer();
     // Only now, because a running kubelet would stop etcd at once.
@@ -71,5 +75,6 @@ export const survivingControlPlane = (member: EtcdMember): ControlPlane => ({
   },
   stopEtcd: () => stopEtcd(member),
   startRestored: start,
-  startPrevious: start,
+  // Without data, the first node's etcd would form an empty cluster, and the kubelets would stop all pods.
+  startPrevious: () => (hasData() ? start() : startKubelet()),
 });

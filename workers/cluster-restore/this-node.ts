@@ -1,14 +1,18 @@
 /** Finds out what kind of machine this is, and refuses one on which a backup would not bring the cluster back. */
 import { createHash, X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
+import { connect } from 'node:tls';
+import { hostOfEndpoint } from '../../connections/backups/etcd-check.ts';
 import { ClientError } from '../../connections/errors.ts';
 import type { BackedUpCluster } from '../../domain/kubeadm/backed-up-cluster.ts';
 import {
   controlPlaneAddresses,
   neededFiles,
   planBlankMachine,
+  type BlankMachine,
   type BlankMachinePlan,
 } from '../../domain/kubeadm/blank-machine.ts';
 import {
@@ -149,4 +153,20 @@ export async function planForBlankMachine(
       `kubeadm and the kubelet of Kubernetes ${kubernetesVersion}`,
     );
   return plan;
+}
+
+/** The control-plane nodes can have been replaced since the backup. A load balancer alone completes no handshake. */
+export async function assertNoApiServer({ formerServer, pkiFolder }: BlankMachine): Promise<void> {
+  const [host, port] = [hostOfEndpoint(formerServer), Number(new URL(formerServer).port || 443)];
+  const socket = connect({ host, port, ca: readFileSync(`${pkiFolder}/ca.crt`) });
+  const answers = await once(socket, 'secureConnect', { signal: AbortSignal.timeout(3_000) }).then(
+    () => true,
+    () => false,
+  );
+  socket.on('error', () => undefined).destroy();
+  if (answers)
+    throw refusal(
+      `the cluster's API still answers at ${formerServer}`,
+      'the command on its control-plane nodes, or those nodes to be switched off',
+    );
 }
