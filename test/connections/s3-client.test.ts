@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { Agent, createServer } from 'node:http';
 import { test } from 'node:test';
-import { PutObjectCommand } from '@aws-sdk/client-s3';
+import { HeadObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { createS3Client } from '../../connections/backups/s3-client.ts';
 
 /** Writes two objects to a store that answers a bucket in the path with `code`. Returns the URLs that it has seen. */
-async function writeTwice(t, code) {
+async function writeTwice(t, code, Command = PutObjectCommand) {
   const seen = [];
   const server = createServer((request, response) => {
     const host = request.headers.host.split(':')[0];
@@ -26,7 +26,7 @@ async function writeTwice(t, code) {
     requestHandler: { httpAgent: new Agent({ lookup }) },
   });
   for (const Key of ['a', 'b'])
-    await s3.send(new PutObjectCommand({ Bucket: 'backups/team', Key, Body: 'x' })).catch(() => undefined);
+    await s3.send(new Command({ Bucket: 'backups/team', Key, Body: 'x' })).catch(() => undefined);
   return seen;
 }
 
@@ -43,3 +43,10 @@ for (const code of ['PathStyleRequestNotAllowed', 'SecondLevelDomainForbidden'])
       'backups.store.test/team/b',
     ]);
   });
+
+test('the bucket moves to the host name although the first request is a HEAD, whose refusal has no code', async (t) => {
+  assert.deepEqual((await writeTwice(t, 'PathStyleRequestNotAllowed', HeadObjectCommand)).slice(-2), [
+    'backups.store.test/team/a',
+    'backups.store.test/team/b',
+  ]);
+});
