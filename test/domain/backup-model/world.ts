@@ -208,7 +208,6 @@ export class World {
     return (
       Boolean(object) &&
       !object.isArchived &&
-      (object.isCurrent || object.versionId === record.versionId) &&
       object.bytes === record.bytes &&
       this.bucket.objects.has(keys.record)
     );
