@@ -67,6 +67,13 @@ function stepsAfterUndo(journal: RestoreJournal): NextStep[] {
   ];
 }
 
+const warningsOfUndo = ({ record, blank }: RestoreJournal): string[] =>
+  record.hasServed && !blank && record.undo?.usesCopies === false
+    ? [
+        'the previous data has its old revision, because it was damaged or differed between the nodes. Kubelets, kube-proxy and controllers ignore all changes until you run the commands below',
+      ]
+    : [];
+
 export const summaryOf = (journal: RestoreJournal, isUndo: boolean): ClusterRestoreSummary => ({
   zone: journal.record.cluster,
   backup: journal.record.backup,
@@ -74,7 +81,7 @@ export const summaryOf = (journal: RestoreJournal, isUndo: boolean): ClusterRest
   members: presentNodes(journal.record),
   ...(journal.changes && { changes: journal.changes }),
   nextSteps: isUndo ? stepsAfterUndo(journal) : stepsAfterRestore(journal),
-  warnings: isUndo ? [] : journal.warnings,
+  warnings: isUndo ? warningsOfUndo(journal) : journal.warnings,
 });
 
 function lossLines({ takenAt, changes }: ClusterRestoreSummary, now: number): string[] {

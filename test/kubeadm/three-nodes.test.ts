@@ -6,7 +6,7 @@ import { Agent, fetch } from 'undici';
 import { AS_ROOT } from '../as-root.ts';
 import { inOwnNetwork } from '../ingress/own-network.ts';
 import { KUBEADM_TOOLS, KubeadmCluster } from './cluster.ts';
-import { commandsOfGuide, endOf, RESTORE, signalRestore, startUntil } from './restores.ts';
+import { commandsOfGuide, endOf, followNextSteps, RESTORE, signalRestore, startUntil } from './restores.ts';
 
 const COMMAND = `${RESTORE} --store s3://acme-etcd --key-file backup.key`;
 
@@ -106,8 +106,9 @@ inOwnNetwork(
       const seen = await observeDuring(async () => {
         const first = await startUntil(nodes[0], `${COMMAND} --undo`, /waiting for cp2 and cp3/);
         await kubectl('get namespace shop');
-        for (const one of [first, ...nodes.slice(1).map((node) => node.start(`${COMMAND} --undo`))])
-          await endOf(one, 0);
+        for (const one of nodes.slice(1).map((node) => node.start(`${COMMAND} --undo`))) await endOf(one, 0);
+        // cp2's etcd may have had no time to catch up after the power cut. The result then has commands.
+        await followNextSteps(await endOf(first, 0), nodes);
         await cluster.untilAnswers('later', nodes[0]);
       });
       assert.deepEqual(seen, ['restored', 'previous']);

@@ -21,7 +21,7 @@ class Story {
     this.nodes = Array.from({ length: count }, (_, at) => ({
       name: `cp${at}`,
       data: 'previous',
-      hasManifests: true,
+      manifests: { api: true, etcd: true },
       runs: { api: true, etcd: 'previous' },
     }));
     this.record = {
@@ -40,7 +40,8 @@ class Story {
     const draw = this.draws.pop() ?? 99;
     if (draw === 0) this.record = withUndo(this.record, 'aborted', Date.now());
     for (let turns = draw % 5; turns >= 0; turns--) await nextTurn();
-    if (draw === 1 || draw === 2) node.runs = node.hasManifests ? { api: true, etcd: node.data } : {};
+    if (draw === 1 || draw === 2)
+      node.runs = { api: node.manifests.api, etcd: node.manifests.etcd && node.data };
     if (draw >= 1 && draw <= 5) throw new Killed();
   }
 
@@ -58,11 +59,11 @@ class Story {
   stepsOf(node) {
     const effect = (change) => this.effect(node, change);
     const start = effect(() =>
-      Object.assign(node, { hasManifests: true, runs: { api: true, etcd: node.data } }),
+      Object.assign(node, { manifests: { api: true, etcd: true }, runs: { api: true, etcd: node.data } }),
     );
     const replaceData = (data) => {
       assert.ok(
-        node.data === data || !(node.runs.etcd || node.hasManifests),
+        node.data === data || !(node.runs.etcd || node.manifests.etcd),
         'etcd can run while its data is replaced',
       );
       node.data = data;
@@ -71,12 +72,12 @@ class Story {
       node: node.name,
       controlPlane: {
         stopApiServer: effect(() =>
-          Object.assign(node, { hasManifests: false, runs: { etcd: node.runs.etcd } }),
+          Object.assign(node, { manifests: { etcd: node.manifests.etcd }, runs: { etcd: node.runs.etcd } }),
         ),
         stopEtcd: effect(() => {
           const isQuiet = !node.runs.etcd || this.record.undo || this.nodes.every(({ runs }) => !runs.api);
           assert.ok(isQuiet, 'an etcd stops while an API server can write');
-          node.runs = {};
+          Object.assign(node, { manifests: {}, runs: {} });
         }),
         startRestored: start,
         startPrevious: start,

@@ -16,7 +16,7 @@ import {
 } from '../../domain/kubeadm/restore-record.ts';
 
 export interface ControlPlane {
-  /** Also stops the controllers. Neither they nor etcd start after a reboot. */
+  /** Also stops the controllers. What these two methods have stopped does not start after a reboot. */
   stopApiServer(): Promise<void>;
   stopEtcd(): Promise<void>;
   startRestored(): Promise<void>;

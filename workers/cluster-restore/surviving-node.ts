@@ -67,13 +67,21 @@ async function start(): Promise<void> {
   await startKubelet();
 }
 
+function hideManifests(isHidden: (component: Component) => boolean): void {
+  for (const { file, component } of manifestsIn(MANIFESTS))
+    if (isHidden(component)) moveDurably(file, join(STOPPED, basename(file)));
+}
+
 export const survivingControlPlane = (member: EtcdMember, hasData: () => boolean): ControlPlane => ({
   async stopApiServer() {
     await stopKubeletAndApiServer();
-    // Only now, because a running kubelet would stop etcd at once.
-    for (const { file } of manifestsIn(MANIFESTS)) moveDurably(file, join(STOPPED, basename(file)));
+    // After a reboot, etcd must still catch up with the other members.
+    hideManifests((component) => component !== 'etcd');
   },
-  stopEtcd: () => stopEtcd(member),
+  stopEtcd() {
+    hideManifests((component) => component === 'etcd');
+    return stopEtcd(member);
+  },
   startRestored: start,
   // Without data, the first node's etcd would form an empty cluster, and the kubelets would stop all pods.
   startPrevious: () => (hasData() ? start() : startKubelet()),
