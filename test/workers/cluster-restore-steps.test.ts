@@ -133,6 +133,6 @@ test(
       }),
       { seed: Number(seed), numRuns: 1_000, endOnFailure: true },
     );
-    assert.deepEqual([...outcomes].toSorted(), ['copy', 'previous', 'restored']);
+    assert.deepEqual(outcomes, new Set(['copy', 'previous', 'restored']));
   },
 );
