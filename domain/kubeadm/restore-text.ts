@@ -118,7 +118,7 @@ export function restorePlanText(journal: RestoreJournal, isContinued: boolean, n
     ...(blank
       ? [`Make this blank machine the only control-plane node, as ${member.name} at ${blank.address}.`]
       : [
-          `Stop the control plane of ${member.name}. The API is down for about a minute, and pods keep running.`,
+          `Stop the control plane of ${member.name}. The API is down for about a minute, and pods keep running. A Service whose pods have changed since the backup fails until the controllers have caught up.`,
           `Keep the present data in ${dataDir}, put the backup in its place, and start the control plane.`,
         ]),
     ...(replacedNodes.length > 0 ? [`Delete the Node objects of ${replacedNodes.join(', ')}.`] : []),

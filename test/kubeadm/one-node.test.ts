@@ -121,6 +121,9 @@ inOwnNetwork(
         3,
         /another cluster/,
       );
+      const withCopy =
+        'cp -r /etc/kubernetes/manifests copy; cp copy/etcd.yaml copy/etcd.yaml.bak; mount --bind copy /etc/kubernetes/manifests';
+      await refused(cp, hiding(withCopy, RESTORE), 3, /several manifests .*etcd\.yaml\.bak/);
       assert.equal(await state(), before);
     });
 

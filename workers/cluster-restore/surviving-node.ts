@@ -37,13 +37,16 @@ export const manifestsIn = (folder: string): Manifest[] =>
       return found ? { file, ...found } : [];
     });
 
-export function readStaticPods(): StaticPods {
-  const isUsual = ({ file, component }: Manifest): number => Number(basename(file) === `${component}.yaml`);
-  const all = [...manifestsIn(STOPPED), ...manifestsIn(MANIFESTS)].toSorted(
-    (a, b) => isUsual(a) - isUsual(b),
-  );
-  return Object.fromEntries(all.map(({ component, pod }) => [component, pod]));
-}
+const allManifests = (): Manifest[] => [...manifestsIn(STOPPED), ...manifestsIn(MANIFESTS)];
+
+export const readStaticPods = (): StaticPods =>
+  Object.fromEntries(allManifests().map(({ component, pod }) => [component, pod]));
+
+/** The files that define the same pod. Which of them the kubelet uses can change when it starts. */
+export const competingManifests = (): string[] =>
+  [...Map.groupBy(allManifests(), ({ component }) => component).values()]
+    .filter((ofComponent) => ofComponent.length > 1)
+    .flatMap((ofComponent) => ofComponent.map(({ file }) => file));
 
 /** The pods of the node keep running without their kubelet. */
 export async function stopKubeletAndApiServer(): Promise<void> {
@@ -84,5 +87,9 @@ export const survivingControlPlane = (member: EtcdMember, hasData: () => boolean
   },
   startRestored: start,
   // Without data, the first node's etcd would form an empty cluster, and the kubelets would stop all pods.
-  startPrevious: () => (hasData() ? start() : startKubelet()),
+  startPrevious() {
+    if (hasData()) return start();
+    hideManifests(() => true);
+    return startKubelet();
+  },
 });

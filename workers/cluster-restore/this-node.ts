@@ -28,7 +28,7 @@ import { minorVersionOf } from '../../domain/zone/spec/versions.ts';
 import { executablesOnPath } from '../../toolchain/on-path.ts';
 import { KUBELET_FILES, localAddressTowards } from './blank-machine.ts';
 import { runProgram } from './programs.ts';
-import { KUBERNETES, MANIFESTS, readStaticPods } from './surviving-node.ts';
+import { competingManifests, KUBERNETES, MANIFESTS, readStaticPods } from './surviving-node.ts';
 
 const OTHER_DISTRIBUTIONS: Readonly<Record<string, string>> = {
   '/var/lib/rancher/k3s': 'k3s',
@@ -70,6 +70,12 @@ export function readSurvivingNode(cluster: string): SurvivingNode | undefined {
     throw refusal(
       `this node has no kube-apiserver in ${MANIFESTS}`,
       'a control-plane node of kubeadm with its manifests in place, or a blank machine. For other distributions, see "zonewright etcd download"',
+    );
+  const competing = competingManifests();
+  if (competing.length > 0)
+    throw refusal(
+      `several manifests define the same static pod: ${competing.join(', ')}`,
+      'one for each pod; move the copies to another folder',
     );
   const [{ etcd }, member] = [pods, memberOfPod(pods.etcd)];
   if (etcd === undefined || member === undefined)
