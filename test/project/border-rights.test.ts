@@ -82,6 +82,8 @@ const VERBS: Readonly<Record<string, string>> = {
 };
 
 const sources = globSync(['activities/**/*.ts', 'workers/**/*.ts'], { cwd: root })
+  // It runs on a kubeadm node, as that cluster's administrator.
+  .filter((file) => !file.startsWith('workers/cluster-restore/'))
   .map((file) => ({ file, text: readFileSync(join(root, file), 'utf8') }))
   .filter(({ text }) => {
     const declared = [...text.matchAll(/'([\w.]+)': asActivity\(/g)].map(([, name = '']) => name);

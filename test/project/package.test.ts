@@ -218,6 +218,7 @@ test('only commands that run unbundled load a module by its path', () => {
     path.endsWith('.js') && /import\(\s*pathToFileURL/.test(readFileSync(join(LOCAL, path), 'utf8'));
   const commandsByModule = {
     'dist/clients/cli/etcd/open-snapshot.js': ['etcd'],
+    'dist/clients/cli/etcd/restore-cluster.js': ['etcd'],
     'dist/clients/cli/servers/servers.js': ['worker', 'zone-proxy'],
     'dist/clients/doctor/attached-clusters.js': ['doctor'],
     'dist/clients/etcd/attach.js': ['etcd'],
