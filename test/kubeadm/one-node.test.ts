@@ -259,6 +259,8 @@ inOwnNetwork(
       await cluster.join(joining);
       await cluster.untilAnswers('shop', joining);
       await joining.destroy();
+      // Otherwise the backup has it as ready, and the next restore's scheduler gives it pods.
+      await kubectl('delete node worker3');
       await cp.good(attach);
       await cp.good('zonewright etcd backup prod');
       const { problems } = JSON.parse(await cp.good('zonewright etcd backups prod --json'));
