@@ -138,7 +138,7 @@ export const snapshotCopyHandler = (
     const to = { bucket, key: keyOf(plan) };
     if (bytes > partBytes) await abortUploads(s3, bucket, to.key, signal);
     const metadata = { ...tagsToMetadata(tags), [REVISION_BUMP_METADATA_KEY]: String(bumpRevision) };
-    const { versionId, ...copy } = await withSnapshotObject(s3, bucket, from, ({ VersionId = 'null' }) =>
+    const { versionId, ...copy } = await withSnapshotObject(bucket, from, ({ VersionId = 'null' }) =>
       copyS3ObjectVersion(s3, { bucket, key: from.key, versionId: VersionId, bytes }, to, {
         metadata,
         signal,

@@ -187,7 +187,7 @@ async function copySnapshot(
   }
   const onBytes = throttledProgress((done) => `${formatTransferred(done, snapshot.bytes)} copied`);
   // The upload checks S3's checksum against what it sent, and is completed only if that matched the proven snapshot.
-  const found = await withSnapshotObject(store.s3, store.bucket, snapshot, async (object) => {
+  const found = await withSnapshotObject(store.bucket, snapshot, async (object) => {
     await store.s3.send(new HeadObjectCommand(object), { abortSignal: signal });
     return object.VersionId ?? 'null';
   });

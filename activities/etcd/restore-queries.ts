@@ -28,7 +28,7 @@ export const restoreQueries = ({ s3, ec2 }: Pick<WorkerAwsClients, 's3' | 'ec2'>
     const { manifest } = await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal);
     const backup = await describeBackup(s3, name, signal);
     const snapshot = requireProvenSnapshot(manifest, backup);
-    const damage = await withSnapshotObject(s3, bucket, snapshot, (object) =>
+    const damage = await withSnapshotObject(bucket, snapshot, (object) =>
       snapshotDamage(s3, object, snapshot, signal),
     ).catch(asMissing);
     if (damage !== undefined) throw restoreRefusal(name, damage);

@@ -54,7 +54,7 @@ export const borrowedBackupMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) =>
       const options = { metadata: {}, signal, partBytes: COPY_PART_BYTES };
       const { versionId } =
         earlier ??
-        (await withSnapshotObject(s3, bucket, source.snapshot, ({ VersionId = 'null' }) =>
+        (await withSnapshotObject(bucket, source.snapshot, ({ VersionId = 'null' }) =>
           copyS3ObjectVersion(
             s3,
             { ...source.snapshot, bucket, versionId: VersionId },

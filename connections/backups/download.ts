@@ -79,7 +79,7 @@ export async function fetchSnapshot(
   const keys = keyFile === undefined ? [] : await readSnapshotKeys(keyFile);
   if (record.encryption && !keys.some(({ id }) => id === record.encryption?.keyId)) throw wrongKey(download);
   const { Body: body } =
-    (await withSnapshotObject(s3, bucket, record, (object) => downloadObject(s3, object, { signal })).catch(
+    (await withSnapshotObject(bucket, record, (object) => downloadObject(s3, object, { signal })).catch(
       undefinedIfMissing,
     )) ?? {};
   if (body === undefined) return undefined;

@@ -107,7 +107,6 @@ export interface BackupDocuments extends BackupDates {
   readonly hasRecoverySet: boolean;
   readonly isRolledBack: boolean;
   readonly isHidden: boolean;
-  /** The newest first. */
   readonly snapshotVersions: readonly StoredVersion[];
   readonly proofs: readonly StoredProof[];
   readonly unreadable: readonly string[];
@@ -144,8 +143,7 @@ function snapshotProblem(
   // A copy of the bucket has other version ids, and some stores report the id only for the upload or only in the listing.
   const stored =
     versions.find((one) => versionId !== 'null' && one.versionId === versionId) ??
-    versions.find(({ isCurrent }) => isCurrent) ??
-    versions[0];
+    versions.find(({ isCurrent }) => isCurrent);
   if (stored === undefined) return { state: 'missing', unavailable: 'its snapshot is not in the bucket' };
   if ((stored.bytes ?? bytes) !== bytes)
     return { state: 'missing', unavailable: `its snapshot has ${stored.bytes} bytes, expected ${bytes}` };

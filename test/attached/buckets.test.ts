@@ -136,12 +136,7 @@ for (const versioning of ['Enabled', undefined] as const)
     };
     await assertDownloads('copied.db');
 
-    if (versioning) {
-      for (const Key of keys.filter((key) => key.includes('/backups/')))
-        await s3.send(new DeleteObjectCommand({ Bucket: copy, Key }));
-      assert.partialDeepStrictEqual(await other.backups(...flags), [{ state: 'proven', hidden: true }]);
-      await assertDownloads('hidden.db');
-    } else {
+    if (!versioning) {
       await other.good(...ATTACH, ...flags);
       await other.useFreePorts();
       await other.good('etcd', 'prove', 'prod', 'latest', '--yes');

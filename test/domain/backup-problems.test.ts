@@ -576,17 +576,9 @@ suite('keys', () => {
 });
 
 suite('the bucket', () => {
-  for (const versionId of ['other', 'null'])
-    test(`a copied snapshot with the version id "${versionId}" is found below a delete marker`, async () => {
-      const { world, run, latest, problems } = await begin();
-      await run();
-      const object = world.bucket.objects.get(world.backups.get('b1').record.key);
-      Object.assign(object, { versionId, isCurrent: false });
-      assert.partialDeepStrictEqual((await world.assess()).backups[0], { state: 'proven', hidden: true });
-      assert.deepEqual([await latest(), await problems()], ['b1', '']);
-    });
-
   for (const [state, damage] of [
+    ['missing', { versionId: 'other', isCurrent: false }],
+    ['missing', { versionId: 'null', isCurrent: false }],
     ['missing', { bytes: 7 }],
     ['archived', { isArchived: true }],
   ] as const)

@@ -208,6 +208,7 @@ export class World {
     return (
       Boolean(object) &&
       !object.isArchived &&
+      (object.isCurrent || object.versionId === record.versionId) &&
       object.bytes === record.bytes &&
       this.bucket.objects.has(keys.record)
     );
