@@ -102,7 +102,8 @@ test("the context gets the CA and the region from the AWS CLI's configuration", 
   await good(...ATTACH);
   await user.useFreePorts();
   delete user.env.AWS_CONFIG_FILE;
-  const { stdout, stderr } = await user.run('etcd', 'backup', 'prod');
+  const { code, stdout, stderr } = await user.run('etcd', 'backup', 'prod');
+  assert.equal(code, 0, stderr);
   assert.match(stdout, /: proven/, stderr);
   firstProgress = stderr;
 });
