@@ -78,7 +78,7 @@ for (const [kind, Kind] of Object.entries(KINDS))
         underLoad(t, service);
         const handle = await service.roll(tag, { onFailure: 'ask', with: { drain_seconds: 1 } });
         const question = await waitForQuestion({ handle });
-        assert.match(question.text, message);
+        assert.match(question.text, message, question.text);
         assert.deepEqual(await service.answers(10), { 1: 10 });
         await decide(handle, question, 'roll-back');
         assert.match(await failure(handle), /everything was undone/);
