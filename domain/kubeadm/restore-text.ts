@@ -18,7 +18,7 @@ function stepsToRejoin({ record, member, replacedNodes }: RestoreJournal): NextS
   if (leftOut.length === 0 && replacedNodes.length < 2) return [];
   return step(
     [member.name],
-    `to print the command that joins a control-plane node in place of ${[...leftOut, ...replacedNodes].join(' or ')}. Run "kubeadm reset" on a machine that returns, because it has the old data`,
+    `to print the command that joins a control-plane node in place of ${[...leftOut, ...replacedNodes].join(' or ')}. A machine that returns serves the old data as soon as it has a quorum, so let one return at a time, and run "kubeadm reset" on it`,
     ...deleteNodes(leftOut),
     'kubeadm token create --print-join-command --certificate-key "$(kubeadm init phase upload-certs --upload-certs | tail -n 1)"',
   );

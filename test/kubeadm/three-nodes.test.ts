@@ -12,7 +12,7 @@ const COMMAND = `${RESTORE} --store s3://acme-etcd --key-file backup.key`;
 
 inOwnNetwork(
   'a backup brings back a kubeadm cluster with three control-plane nodes',
-  { file: import.meta.filename, count: 5, seconds: 1_800, tools: KUBEADM_TOOLS, ...AS_ROOT },
+  { file: import.meta.filename, count: 6, seconds: 1_800, tools: KUBEADM_TOOLS, ...AS_ROOT },
   () => {
     const cluster = new KubeadmCluster();
     const { kubectl } = cluster;
@@ -25,6 +25,9 @@ inOwnNetwork(
       for (const node of nodes.slice(1)) await cluster.join(node);
       await kubectl('taint nodes --all node-role.kubernetes.io/control-plane-');
       await cluster.deploySite('shop');
+      await cluster.deploySite('pinned');
+      await kubectl(`patch -n pinned deployment web -p '{"spec":{"template":{"spec":{"nodeName":"cp3"}}}}'`);
+      await kubectl('rollout status -n pinned deployment web');
       await cluster.untilAnswers('shop', nodes[2]);
       for (const line of commandsOfGuide('The first backup')) await nodes[0].good(line);
       const key = await nodes[0].good('cat backup.key');
@@ -130,6 +133,24 @@ inOwnNetwork(
         await assertServesNewSite('rejoined', nodes);
       });
       assert.deepEqual(seen, ['previous', 'restored']);
+    });
+
+    test('a node that dies during a restore does not block the next, which names the Services that were on it', async () => {
+      const [others, dead] = [nodes.slice(0, 2), nodes[2]];
+      const first = others.map((node) => node.start(COMMAND));
+      await startUntil(dead, COMMAND, /stopping the API server/);
+      await dead.cutPower();
+      await signalRestore(others[0], 'INT');
+      await Promise.all(first.map((one) => endOf(one, 1)));
+      assert.match(
+        (await others[0].run(`${COMMAND} --plan --without cp2,cp3`)).output,
+        /Cannot restore without cp2/,
+      );
+      const outputs = await Promise.all(
+        others.map((node) => endOf(node.start(`${COMMAND} --without cp3`), 0)),
+      );
+      for (const output of outputs)
+        assert.match(output, /these Services have all their pods there.* pinned\/web/);
     });
   },
 );

@@ -5,8 +5,11 @@
 import { randomBytes } from 'node:crypto';
 import type { V1Deployment, V1Pod } from '@kubernetes/client-node';
 import { Agent, fetch } from 'undici';
+import { listAs, summarizePod } from '../../activities/cloud/kubernetes/pods.ts';
 import type { RestoreJournal } from '../../domain/kubeadm/cluster-restore.ts';
 import { hostInUrl } from '../../domain/kubeadm/static-pods.ts';
+import { selectorMatches } from '../../domain/zone/kubernetes/disruption-budgets.ts';
+import { isPodServing } from '../../domain/zone/kubernetes/pods.ts';
 import { adoptNode, needsAdoption } from './adopt-node.ts';
 import { assertApiServerReady, unless, withApi, type Api, type Await } from './api.ts';
 import { clearRestoredAlarms } from './members.ts';
@@ -17,7 +20,7 @@ const namespace = 'kube-system';
 const LABEL = 'zonewright.dev/restore-check';
 const PORT = 18_080;
 
-/** Returns the nodes that have not reported since the restore. @throws {CheckFailed} */
+/** Returns warnings about the nodes that have not reported since the restore. @throws {CheckFailed} */
 export const checkCluster = (journal: RestoreJournal, wait: Await, signal: AbortSignal): Promise<string[]> =>
   withApi(signal, async (api) => {
     await wait('etcd', () => clearRestoredAlarms(journal));
@@ -36,9 +39,37 @@ export const checkCluster = (journal: RestoreJournal, wait: Await, signal: Abort
     }
     return wait('the list of nodes', async () => {
       const [live, { items }] = [await liveNodes(api, journal), await api.core.listNode()];
-      return items.map(({ metadata }) => metadata?.name ?? '').filter((name) => !live.includes(name));
+      const silent = items.map(({ metadata }) => metadata?.name ?? '').filter((name) => !live.includes(name));
+      return silent.length === 0 ? [] : warningsOfSilentNodes(api, silent);
     });
   });
+
+async function warningsOfSilentNodes({ core }: Api, silent: readonly string[]): Promise<string[]> {
+  const pods = await listAs(
+    (page) => core.listPodForAllNamespaces(page),
+    (pod) =>
+      isPodServing(summarizePod(pod))
+        ? [{ ...pod.metadata, isSilent: silent.includes(pod.spec?.nodeName ?? '') }]
+        : [],
+  );
+  const byNamespace = Map.groupBy(pods, (pod) => pod.namespace);
+  const down = await listAs(
+    (page) => core.listServiceForAllNamespaces(page),
+    ({ metadata, spec }) => {
+      const own = (byNamespace.get(metadata?.namespace) ?? []).filter(
+        ({ labels = {} }) => spec?.selector && selectorMatches({ matchLabels: spec.selector }, labels),
+      );
+      return own.length > 0 && own.every(({ isSilent }) => isSilent)
+        ? [`${metadata?.namespace}/${metadata?.name}`]
+        : [];
+    },
+  );
+  const ofServices = `these Services have all their pods there, and do not answer if those nodes are dead: ${down.join(', ')}. Kubernetes moves the pods after five minutes, or at once if you delete the Nodes`;
+  return [
+    `these nodes have not reported since the restore, whatever their status says: ${silent.join(', ')}`,
+    ...(down.length > 0 ? [ofServices] : []),
+  ];
+}
 
 async function renewedLeases(
   { coordination }: Api,

@@ -52,14 +52,20 @@ interface NodePlan extends Pick<
 export const namesBackup = (selector: string, record: RestoreRecord): boolean =>
   selector === record.selector || record.backup.includes(selector);
 
-/** The restore that another node has begun, if this node can join it. @throws {ClientError} if it is in the way */
+/**
+ * The restore that another node has begun, if this node can join it.
+ *
+ * @param dead the nodes of `--without`. A restore that only they have left unfinished is not in the way.
+ * @throws {ClientError} if it is in the way
+ */
 export function restoreToJoin(
   stored: RestoreRecord | undefined,
   selector: string,
   node: string | undefined,
+  dead: readonly string[],
 ): RestoreRecord | undefined {
   const unfinished = stored ? unfinishedNodes(stored, Date.now()) : [];
-  if (stored === undefined || unfinished.length === 0) return undefined;
+  if (stored === undefined || unfinished.every((one) => dead.includes(one))) return undefined;
   const isNeeded = node !== undefined && unfinished.includes(node);
   if (isNeeded && !stored.undo && namesBackup(selector, stored)) return stored;
   const command = `zonewright etcd restore ${stored.cluster} ${stored.backup} --whole-cluster`;
@@ -67,7 +73,7 @@ export function restoreToJoin(
     'refused',
     `The ${stored.undo ? 'undo of the ' : ''}restore that ${stored.actor} began at ${stored.startedAt} is unfinished on ${unfinished.join(', ')}`,
     {
-      expectation: stored.undo ? `"${command} --undo" there` : `"${command}" there, or the same with --undo`,
+      expectation: `${stored.undo ? `"${command} --undo" there` : `"${command}" there, or the same with --undo`}; or --without for a node that is dead`,
     },
   );
 }
@@ -85,7 +91,13 @@ export async function planAndPrepare(
   const keyFile = request.keyFile ?? attachment?.snapshotKeyFile;
   // A blank machine replaces all nodes, whatever they had begun.
   const joined =
-    node && restoreToJoin(await readSharedRecord(context, cluster), request.selector, node.members[0].name);
+    node &&
+    restoreToJoin(
+      await readSharedRecord(context, cluster),
+      request.selector,
+      node.members[0].name,
+      request.without ?? [],
+    );
   const chosen = await chooseBackupToRead(context, cluster, joined?.backup ?? request.selector, {
     orElse: isProven,
     keyFile,
@@ -149,7 +161,7 @@ const agreeOn = (
 ): Promise<RestoreRecord> =>
   updateSharedRecord(context, own.cluster, (stored) => {
     if (stored?.id === own.id) return stored;
-    const other = restoreToJoin(stored, own.backup, name);
+    const other = restoreToJoin(stored, own.backup, name, own.leftOut);
     const membership = ({ members }: RestoreRecord): string => members.map((one) => one.name).join(', ');
     if (other === undefined || membership(other) === membership(own)) return other ?? own;
     throw new ClientError('refused', `Another node has just begun a restore on ${membership(other)}`, {
@@ -219,6 +231,12 @@ async function planSurvivingNode(
       "no etcd with the cluster's data answers, so the control-plane nodes are those that the backup and this node's manifest name. If another has joined since, run the command there first",
     );
   const leftOut = await membersLeftOut(joined ? [] : without, members, member.name);
+  warnings.push(
+    ...warningsOfLostEndpoint(
+      backup.server,
+      members.filter(({ name }) => without.includes(name)),
+    ),
+  );
   return {
     member,
     dataDir: node.dataDir,
@@ -231,6 +249,16 @@ async function planSurvivingNode(
     },
     warnings,
   };
+}
+
+function warningsOfLostEndpoint(server: string | undefined, dead: readonly EtcdMember[]): string[] {
+  const host = server && hostOfEndpoint(server);
+  return dead
+    .filter(({ peerUrl }) => hostOfEndpoint(peerUrl) === host)
+    .map(
+      ({ name }) =>
+        `the kubelets, kube-proxy and kubectl reach the API at ${server}, which is the address of ${name}. No Service works, and the last check fails, until you give ${host} to another control-plane node`,
+    );
 }
 
 async function planBlank(

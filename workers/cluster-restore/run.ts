@@ -148,19 +148,12 @@ export class RestoreRun {
     const watching = this.#watchForUndo(signal).catch((error: unknown) => ended.abort(error));
     try {
       const wait = waitsUntil(Date.now() + CHECK_MS, signal, report);
-      const silent = await checkCluster(journal, wait, signal);
+      const warnings = await checkCluster(journal, wait, signal);
       if (journal.blank) await runKubeadmPhase('kubelet-finalize', 'all');
       await removeAbsentMembers(this.#progress.journal);
       const { undo } = await update((record) => withState(record, this.#steps.node, 'checked'));
       if (undo) throw new UndoBegun(undo.why);
-      return this.#end(
-        'restored',
-        silent.length === 0
-          ? []
-          : [
-              `these nodes have not reported since the restore, whatever their status says: ${silent.join(', ')}`,
-            ],
-      );
+      return this.#end('restored', warnings);
     } catch (error) {
       throw ended.signal.aborted ? ended.signal.reason : error;
     } finally {

@@ -61,7 +61,7 @@ async function waitForAll(
   for (let said = ''; ; await pause()) {
     const late = nodesBefore(await read(), state).filter((one) => one !== node);
     if (late.length === 0) return;
-    const line = `waiting for ${late.join(' and ')} ${WAITS[state]}. The same command must be running there`;
+    const line = `waiting for ${late.join(' and ')} ${WAITS[state]}. The same command must be running there${state === 'withdrawn' ? '' : '. If a node is dead, abort, and add --without'}`;
     if (line !== said) report(line);
     said = line;
   }
