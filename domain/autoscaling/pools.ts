@@ -56,6 +56,9 @@ function shapeOfNewNode(spec: ZoneSpec, pool: number, facts: InstanceTypeFacts):
       [HOSTNAME_LABEL]: 'new',
       'kubernetes.io/os': 'linux',
       'kubernetes.io/arch': facts.architecture,
+      // The kubelet still sets these two, and older charts select them.
+      'beta.kubernetes.io/os': 'linux',
+      'beta.kubernetes.io/arch': facts.architecture,
       'node.kubernetes.io/instance-type': instanceType,
     },
     allocatable: {
