@@ -2,15 +2,13 @@
 import { Context } from '@temporalio/activity';
 import type { Attachment } from '../domain/attached-cluster.ts';
 import { ZonewrightError } from '../domain/errors.ts';
-import { closeApiServerConnectionPool } from './cloud/kubernetes/client.ts';
-import { withScratchFolder } from './etcd/scratch.ts';
 import type { BackupObjectsInput } from './objects/backup-objects.ts';
 import { objectRestoreMutations } from './objects/restore-mutations.ts';
 import { objectRestoreQueries } from './objects/restore-queries.ts';
 import { asActivity } from './runtime/failures.ts';
 import { readEncryptionConfiguration } from './snapshot/encryption-configuration.ts';
 import type { BackupAccess } from './zone-access.ts';
-import { connectWithKubeconfig } from './attached/kubeconfig.ts';
+import { connectWithKubeconfig } from './kubeconfig/connect.ts';
 
 export interface ClusterWithApiServer {
   readonly name: string;
@@ -20,18 +18,13 @@ export interface ClusterWithApiServer {
 
 const prepareApiServers = asActivity(
   'connect to the API server',
-  async ({
-    cluster,
-    kubeconfig,
-    encryptionConfig,
-    workDir,
-  }: Attachment & { cluster: ClusterWithApiServer; workDir: string }) => {
+  async ({ cluster, kubeconfig, encryptionConfig }: Attachment & { cluster: ClusterWithApiServer }) => {
     if (kubeconfig === undefined)
       throw new ZonewrightError(
         'InvalidInput',
         `Cannot restore objects: cluster "${cluster.name}" was attached without --kubeconfig`,
       );
-    const { access: kubernetes, version } = await connectWithKubeconfig(kubeconfig, workDir);
+    const { access: kubernetes, version } = await connectWithKubeconfig(kubeconfig);
     const key =
       encryptionConfig &&
       (await readEncryptionConfiguration(encryptionConfig, (line) => Context.current().log.warn(line)));
@@ -41,7 +34,7 @@ const prepareApiServers = asActivity(
 );
 
 /** Runs an activity with access to the cluster's API server, and with the binary and key to start an API server on the backup. */
-export const runObjectActivity = (
+export async function runObjectActivity(
   name: 'objects.plan' | 'objects.restore',
   input: BackupObjectsInput,
   {
@@ -49,15 +42,14 @@ export const runObjectActivity = (
     attachment,
     access,
   }: { cluster: ClusterWithApiServer; attachment: Attachment; access: BackupAccess },
-): Promise<unknown> =>
-  withScratchFolder(access.scratch, async (workDir) => {
-    const { kubernetes, apiServer, settings } = await prepareApiServers({ ...attachment, cluster, workDir });
-    const backups = { ...access, apiServer };
-    const activities = {
-      ...objectRestoreQueries(kubernetes, backups),
-      ...objectRestoreMutations(kubernetes, backups),
-    };
-    return activities[name]({ ...input, settings } as never).finally(() =>
-      closeApiServerConnectionPool(kubernetes),
-    );
-  });
+): Promise<unknown> {
+  const { kubernetes, apiServer, settings } = await prepareApiServers({ ...attachment, cluster });
+  const backups = { ...access, apiServer };
+  const activities = {
+    ...objectRestoreQueries(kubernetes, backups),
+    ...objectRestoreMutations(kubernetes, backups),
+  };
+  return activities[name]({ ...input, settings } as never).finally(() =>
+    kubernetes.dispatcher.closeConnections(),
+  );
+}

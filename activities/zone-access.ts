@@ -1,13 +1,13 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import type { EtcdAccess } from './cloud/etcd/client.ts';
-import type { KubernetesAccess } from './cloud/kubernetes/client.ts';
+import type { CertificateAccess } from './cloud/kubernetes/client.ts';
 import type { ScratchEtcdSettings } from './etcd/scratch.ts';
 import type { ServicesAccess } from './service/access.ts';
 import type { IngressSettings } from '../domain/machines/ingress.ts';
 
 /** Connection settings of a zone's Temporal worker, which runs on the border. */
 export interface ZoneConnectionSettings {
-  readonly kubernetes: KubernetesAccess;
+  readonly kubernetes: CertificateAccess;
   readonly etcd: EtcdAccess;
   /** The discovery etcd, accessed as root. It stores service definitions and registrations. */
   readonly discovery: EtcdAccess;

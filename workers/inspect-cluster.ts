@@ -1,6 +1,7 @@
 /** The checks of `etcd attach`. They use every file and tool as the cluster's Temporal worker will, but in the CLI's process. */
 import { readEtcdFacts } from '../activities/attached/etcd-facts.ts';
-import { connectWithKubeconfig, kubeconfigRefusal } from '../activities/attached/kubeconfig.ts';
+import { connectWithKubeconfig } from '../activities/kubeconfig/connect.ts';
+import { kubeconfigRefusal } from '../activities/kubeconfig/files.ts';
 import { withScratchFolder } from '../activities/etcd/scratch.ts';
 import { readEncryptionConfiguration } from '../activities/snapshot/encryption-configuration.ts';
 import { assertEtcdUsable } from '../connections/backups/etcd-check.ts';
@@ -26,10 +27,10 @@ export const inspectCluster: InspectCluster = async (
   if (encryptionConfig !== undefined) await readEncryptionConfiguration(encryptionConfig, report);
   const { expiresAt, unreachable } = await assertEtcdUsable(etcd);
   const { secrets, members, ...facts } = await readEtcdFacts(etcd);
-  const api = await withScratchFolder(
-    { folder: scratchFolder },
-    async (workDir) => kubeconfig && connectWithKubeconfig(kubeconfig, workDir),
-  );
+  // Fails now if no proof could use the folder.
+  await withScratchFolder({ folder: scratchFolder }, async () => undefined);
+  const api = kubeconfig && (await connectWithKubeconfig(kubeconfig));
+  await api?.access.dispatcher.closeConnections();
   if (kubeconfig && facts.uid !== undefined && api?.uid !== facts.uid)
     throw kubeconfigRefusal(
       kubeconfig.file,

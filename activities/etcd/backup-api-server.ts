@@ -12,7 +12,7 @@ import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.
 import {
   closeApiServerConnectionPool,
   sendApiServerGetRequest,
-  type KubernetesAccess,
+  type CertificateAccess,
 } from '../cloud/kubernetes/client.ts';
 import { newSerial } from '../pki/authority.ts';
 import { backdatedNotBefore, validity } from '../pki/certificate.ts';
@@ -44,7 +44,7 @@ export async function withBackupApiServer<T>(
   access: BackupAccess,
   { bucket, snapshot, settings }: BackupToServe,
   signal: AbortSignal,
-  use: (kubernetes: KubernetesAccess) => Promise<T>,
+  use: (kubernetes: CertificateAccess) => Promise<T>,
 ): Promise<T> {
   const launch = await prepareApiServer(access, settings);
   const refuse = (why: string, cause?: unknown): ZonewrightError =>
@@ -112,13 +112,13 @@ interface Launch extends PreparedApiServer {
 export async function withScratchApiServer<T>(
   launch: Launch,
   signal: AbortSignal,
-  use: (kubernetes: KubernetesAccess) => Promise<T>,
+  use: (kubernetes: CertificateAccess) => Promise<T>,
 ): Promise<T> {
   (launch.onProgress ?? reportProgress)('starting an API server on the restored data');
   await clearAlarms(launch.etcd);
   const files = await writeFiles(launch);
   const port = await findFreeLocalPort();
-  const kubernetes: KubernetesAccess = {
+  const kubernetes: CertificateAccess = {
     server: `https://127.0.0.1:${port}`,
     caFile: files.certificate,
     certFile: files.certificate,
@@ -225,7 +225,7 @@ function selfSignedCertificate(key: KeyObject): string {
 /** Its failures say nothing certain about the backup, so none of them is a `SnapshotRejected`. */
 async function waitUntilServing(
   server: Program,
-  kubernetes: KubernetesAccess,
+  kubernetes: CertificateAccess,
   { waitFor: path, startTimeoutMs = START_TIMEOUT_MS }: Launch,
   signal: AbortSignal,
 ): Promise<void> {

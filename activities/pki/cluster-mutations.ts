@@ -4,7 +4,7 @@ import type { V1ListMeta, V1ObjectMeta, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { NotYet } from '../../domain/errors.ts';
 import { certificatesOfBundle } from '../../domain/pki/keyset.ts';
-import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
+import { connectKubernetes, type CertificateAccess } from '../cloud/kubernetes/client.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { asActivity } from '../runtime/failures.ts';
 
@@ -18,10 +18,10 @@ const CLIENT_CAS = { namespace: 'kube-system', name: 'extension-apiserver-authen
 const DELAY_MS = 2_000;
 const PAGE_SIZE = 250;
 
-const connect = (access: KubernetesAccess): Api =>
+const connect = (access: CertificateAccess): Api =>
   connectKubernetes(access, Context.current().cancellationSignal);
 
-export const clusterKeyQueries = (access: KubernetesAccess) => ({
+export const clusterKeyQueries = (access: CertificateAccess) => ({
   /** Waits until every namespace offers its pods all Kubernetes CAs that this border trusts. */
   'pki.published': asActivity("read the cluster's CA bundles", async (_input: object): Promise<void> => {
     const { core } = connect(access);
@@ -42,7 +42,7 @@ export interface RestartPodsInput {
   readonly wait?: boolean;
 }
 
-export const clusterKeyMutations = (access: KubernetesAccess) => ({
+export const clusterKeyMutations = (access: CertificateAccess) => ({
   /** Restarts the workloads of older pods that mount the cluster's CA, and waits until no such pod is left. */
   'pki.restartPods': asActivity(
     'restart the pods that know only the old CA',

@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MINUTE } from '../../domain/durations.ts';
 import type { ServedSnapshot, SnapshotRun } from '../../domain/objects/opened-snapshot.ts';
-import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
+import type { CertificateAccess } from '../cloud/kubernetes/client.ts';
 import { createCollectionClient } from '../cloud/kubernetes/collections.ts';
 import { ALL_APIS_SERVED, withScratchApiServer } from '../etcd/backup-api-server.ts';
 import { SnapshotRejected } from '../etcd/scratch.ts';
@@ -70,7 +70,7 @@ async function whyStartNeedsKey(
 
 async function writeKubeconfig(
   workDir: string,
-  { server, caFile, certFile, keyFile }: KubernetesAccess,
+  { server, caFile, certFile, keyFile }: CertificateAccess,
 ): Promise<string> {
   const name = 'snapshot';
   const kubeconfig = {

@@ -10,7 +10,7 @@ import {
   BORDER_ADMIN_BINDING,
   type InputWithAdminCertificates,
 } from '../../domain/zone/kubernetes/border-rights.ts';
-import { sendApiServerGetRequest, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
+import { sendApiServerGetRequest, type CertificateAccess } from '../cloud/kubernetes/client.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ZoneConnectionSettings } from '../zone-access.ts';
 import type { ZoneLockCheckFactory } from '../cloud/fences.ts';
@@ -41,7 +41,7 @@ export function withAdminAccess<A extends object>(
   const asAdmin =
     (name: string) =>
     async ({ adminCertificates = [], ...input }: InputWithAdminCertificates = {}) => {
-      const connect = (): Promise<KubernetesAccess> => accessFor(adminCertificates);
+      const connect = (): Promise<CertificateAccess> => accessFor(adminCertificates);
       const kubernetes = await (permits
         ? withMutationGuard(permits((input as InputWithZoneLockLease).lease), connect)
         : connect());
@@ -57,7 +57,7 @@ export function withAdminAccess<A extends object>(
 async function adminAccess(
   { kubernetes, backups }: ZoneConnectionSettings,
   certificates: readonly string[],
-): Promise<KubernetesAccess> {
+): Promise<CertificateAccess> {
   const { info, cancellationSignal } = Context.current();
   const until = info.currentAttemptScheduledTimestampMs + MIN_REMAINING_MS;
   const usable = certificates.find((pem) => isUsable(new X509Certificate(pem), kubernetes, until));
@@ -81,7 +81,7 @@ async function adminAccess(
 /** Checks the key and the CA too, because the certificate may be another border's, or older than a rotation. */
 function isUsable(
   certificate: X509Certificate,
-  { keyFile, caFile }: KubernetesAccess,
+  { keyFile, caFile }: CertificateAccess,
   until: number,
 ): boolean {
   const authorities = readFileSync(caFile, 'utf8').split(/(?=-----BEGIN)/);

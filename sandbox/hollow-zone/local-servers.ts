@@ -6,14 +6,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
-import type { KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
+import type { CertificateAccess } from '../../activities/cloud/kubernetes/client.ts';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
 import { signCsr } from '../../activities/pki/sign-request.ts';
 import { createSigningRequest, generateKey } from '../../agents/host/key-pairs.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { obtainToolByName, type ToolName } from '../../toolchain/index.ts';
 
-export type TlsFiles = Pick<KubernetesAccess, 'caFile' | 'certFile' | 'keyFile'>;
+export type TlsFiles = Pick<CertificateAccess, 'caFile' | 'certFile' | 'keyFile'>;
 /** Writes `<name>.crt` and `<name>.key`. The common name defaults to `name`. */
 export type IssueCertificate = (
   name: string,
@@ -119,7 +119,7 @@ export class LocalServers {
     return { endpoints: [client], ...this.#administrator };
   }
 
-  async startApiServer(etcd: EtcdAccess): Promise<KubernetesAccess> {
+  async startApiServer(etcd: EtcdAccess): Promise<CertificateAccess> {
     const port = await findFreeLocalPort();
     const { caFile, certFile, keyFile } = this.#server;
     const flags = asFlags({

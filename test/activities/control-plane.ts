@@ -1,11 +1,11 @@
-import type { KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
+import type { CertificateAccess } from '../../activities/cloud/kubernetes/client.ts';
 import type { ZoneConnectionSettings } from '../../activities/zone-access.ts';
 import { ADMINISTRATOR, createLocalCa, LocalServers } from '../../sandbox/hollow-zone/local-servers.ts';
 
 export interface ControlPlane {
   readonly access: Omit<ZoneConnectionSettings, 'backups'>;
   /** The same API server, as the user "unprivileged", who is in no group and has no permissions or priority. */
-  readonly asUnprivileged: KubernetesAccess;
+  readonly asUnprivileged: CertificateAccess;
   stop(): Promise<void>;
 }
 

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { request } from 'node:https';
 import {
   AppsV1Api,
+  AuthorizationV1Api,
   AutoscalingV2Api,
   CoordinationV1Api,
   CoreV1Api,
@@ -11,17 +12,25 @@ import {
   ServerConfiguration,
   type RequestContext,
 } from '@kubernetes/client-node';
-import { Agent, fetch } from 'undici';
+import { Agent, fetch, type Dispatcher } from 'undici';
 import { assertMayMutate } from '../mutation-guard.ts';
 
 /** Connection settings for a zone's API server. The Temporal worker uses its machine's certificate. */
-export interface KubernetesAccess {
+export interface CertificateAccess {
   /** `https://<address>:6443` */
   readonly server: string;
   readonly caFile: string;
   readonly certFile: string;
   readonly keyFile: string;
 }
+
+/** A connection that a kubeconfig describes. Its dispatcher adds the credentials. */
+export interface KubeconfigAccess {
+  readonly server: string;
+  readonly dispatcher: Dispatcher;
+}
+
+export type KubernetesAccess = CertificateAccess | KubeconfigAccess;
 
 /** Creates the API clients that activities use. `signal` aborts all their requests. */
 export function connectKubernetes(access: KubernetesAccess, signal: AbortSignal) {
@@ -45,6 +54,7 @@ export function connectKubernetes(access: KubernetesAccess, signal: AbortSignal)
     core: new CoreV1Api(configuration),
     coordination: new CoordinationV1Api(configuration),
     apps: new AppsV1Api(configuration),
+    authorization: new AuthorizationV1Api(configuration),
     policy: new PolicyV1Api(configuration),
     autoscaling: new AutoscalingV2Api(configuration),
   };
@@ -78,11 +88,20 @@ export interface RawResponse {
 }
 
 /** Sends an authenticated GET for a non-resource path such as `/readyz?verbose`. */
-export function sendApiServerGetRequest(
+export async function sendApiServerGetRequest(
   access: KubernetesAccess,
   path: string,
   signal: AbortSignal,
 ): Promise<RawResponse> {
+  if ('dispatcher' in access) {
+    const { statusCode, body } = await access.dispatcher.request({
+      method: 'GET',
+      origin: access.server,
+      path,
+      signal,
+    });
+    return { status: statusCode, body: await body.text() };
+  }
   const options = {
     ca: readFileSync(access.caFile),
     cert: readFileSync(access.certFile),
@@ -109,7 +128,7 @@ export function sendApiServerGetRequest(
 }
 
 /** Timeout for response headers. A streamed body may be idle for longer. */
-const HEADERS_TIMEOUT_MS = 15_000;
+export const HEADERS_TIMEOUT_MS = 15_000;
 
 interface Pool {
   readonly agent: Agent;
@@ -122,7 +141,9 @@ const pools = new Map<string, Pool>();
  * Returns a shared connection pool for an API server, because a TLS handshake takes longer than most requests. Rereads
  * the certificate files on each call, so a renewed certificate takes effect without a restart.
  */
-export function apiServerConnectionPool({ server, caFile, certFile, keyFile }: KubernetesAccess): Agent {
+export function apiServerConnectionPool(access: KubernetesAccess): Dispatcher {
+  if ('dispatcher' in access) return access.dispatcher;
+  const { server, caFile, certFile, keyFile } = access;
   const [ca, cert, key] = [readFileSync(caFile), readFileSync(certFile), readFileSync(keyFile)];
   const certificates = `${cert.toString()}${ca.toString()}`;
   const name = `${server} ${certFile}`;
@@ -134,7 +155,7 @@ export function apiServerConnectionPool({ server, caFile, certFile, keyFile }: K
 }
 
 /** Closes the connections to an API server that has stopped for good. */
-export async function closeApiServerConnectionPool({ server, certFile }: KubernetesAccess): Promise<void> {
+export async function closeApiServerConnectionPool({ server, certFile }: CertificateAccess): Promise<void> {
   const name = `${server} ${certFile}`;
   await pools.get(name)?.agent.destroy();
   pools.delete(name);

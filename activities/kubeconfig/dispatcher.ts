@@ -1,0 +1,78 @@
+/** Sends requests to the API server of a kubeconfig, with credentials that are renewed when they expire. */
+import { isIP } from 'node:net';
+import { Agent, Dispatcher, EnvHttpProxyAgent, ProxyAgent } from 'undici';
+import { HEADERS_TIMEOUT_MS } from '../cloud/kubernetes/client.ts';
+import { caOf, obtainCredentials, type Credentials } from './credentials.ts';
+import type { Kubeconfig } from './files.ts';
+
+export class KubeconfigDispatcher extends Dispatcher {
+  readonly #kubeconfig: Kubeconfig;
+  readonly #usesProxyVariables: boolean;
+  #credentials: Promise<Credentials> | undefined;
+  #staleAt = 0;
+  #pool: { readonly cert: string | undefined; readonly agent: Dispatcher } | undefined;
+
+  /** @param usesProxyVariables whether `HTTPS_PROXY` and `NO_PROXY` apply, as they do for kubectl */
+  constructor(kubeconfig: Kubeconfig, usesProxyVariables: boolean) {
+    super();
+    this.#kubeconfig = kubeconfig;
+    this.#usesProxyVariables = usesProxyVariables;
+  }
+
+  /** Concurrent requests share one run of a plugin. */
+  credentials(): Promise<Credentials> {
+    if (this.#credentials !== undefined && Date.now() < this.#staleAt) return this.#credentials;
+    this.#staleAt = Infinity;
+    this.#credentials = obtainCredentials(this.#kubeconfig);
+    this.#credentials.then(
+      ({ staleAt }) => (this.#staleAt = staleAt),
+      () => (this.#staleAt = 0),
+    );
+    return this.#credentials;
+  }
+
+  /** Call it after the API server has rejected the credentials. */
+  forgetCredentials(): void {
+    this.#staleAt = 0;
+  }
+
+  override dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
+    const { server, user } = this.#kubeconfig;
+    this.credentials()
+      .then((credentials) => {
+        const headers = {
+          ...(options.headers as Record<string, string>),
+          ...(credentials.token && { authorization: `Bearer ${credentials.token}` }),
+          ...(user.as && { 'impersonate-user': user.as }),
+          ...(user['as-groups'] && { 'impersonate-group': user['as-groups'] }),
+        };
+        // A proxy such as Rancher serves each cluster below a path.
+        const path = server.pathname.replace(/\/$/, '') + options.path;
+        this.#agentFor(credentials).dispatch({ ...options, path, headers }, handler);
+      })
+      .catch((error: Error) => handler.onResponseError?.(null as never, error));
+    return true;
+  }
+
+  #agentFor({ cert, key }: Credentials): Dispatcher {
+    if (this.#pool !== undefined && this.#pool.cert === cert) return this.#pool.agent;
+    void this.#pool?.agent.close();
+    const { cluster, server } = this.#kubeconfig;
+    const [ca, servername, uri] = [caOf(cluster), cluster['tls-server-name'], cluster['proxy-url']];
+    const tls = {
+      ...(ca && { ca }),
+      ...(cert && key && { cert, key }),
+      ...(servername && !isIP(servername) && { servername }),
+      ...(cluster['insecure-skip-tls-verify'] && { rejectUnauthorized: false }),
+    };
+    const options = { connect: tls, requestTls: tls, headersTimeout: HEADERS_TIMEOUT_MS };
+    const isLoopback = /^(localhost|127\.[\d.]+|\[::1\])$/.test(server.hostname);
+    const direct = this.#usesProxyVariables && !isLoopback ? EnvHttpProxyAgent : Agent;
+    this.#pool = { cert, agent: uri ? new ProxyAgent({ ...options, uri }) : new direct(options) };
+    return this.#pool.agent;
+  }
+
+  async closeConnections(): Promise<void> {
+    await this.#pool?.agent.destroy();
+  }
+}
