@@ -1,82 +1,161 @@
-/** Compares the health of the cluster's workloads before and after worker nodes are replaced. */
-import type {
-  V1DaemonSet,
-  V1Deployment,
-  V1ObjectMeta,
-  V1Pod,
-  V1ReplicaSet,
-  V1StatefulSet,
-} from '@kubernetes/client-node';
-import { Context } from '@temporalio/activity';
-import pMap from 'p-map';
+/** Compares the health of the cluster's workloads before and after nodes are drained. */
+import type { V1Pod } from '@kubernetes/client-node';
+import { ApplicationFailure, Context } from '@temporalio/activity';
+import { MINUTE } from '../../domain/durations.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { sha256Hex } from '../../domain/hash.ts';
-import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
+import type { WorkloadBaseline } from '../../domain/zone/kubernetes/workload-baseline.ts';
 import { isExpendable } from '../autoscaling/snapshot.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { httpStatusOfKubernetesError, undefinedIf404 } from '../cloud/kubernetes/errors.ts';
+import { listRawAs } from '../cloud/kubernetes/raw-lists.ts';
+import { workloadName, workloadNameOfPod, type WorkloadRef } from '../cloud/kubernetes/workloads.ts';
+import { activityAgeMs, temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { listAs } from '../cloud/kubernetes/pods.ts';
+import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { assertNewPodsFindNodes, type ScaleDownOptions } from './scale-down-guard.ts';
+import {
+  newestVersion,
+  readNodeLeases,
+  readOwner,
+  readWorkloads,
+  type Workload,
+} from './workload-readings.ts';
 
-/** Lists only the unhealthy workloads, because a list of all workloads could exceed Temporal's payload limit. */
-export interface WorkloadBaseline {
-  /** When the newest workload was created, by the API server's clock. */
-  readonly newestMs: number;
-  /** The pods of each unhealthy workload, by a short hash of its name. */
-  readonly unhealthy: Readonly<Record<string, readonly [ready: number, wanted: number]>>;
-  /** Names the first unhealthy workloads for the user. */
-  readonly unhealthyText: string;
+export interface WorkloadCheck extends WorkloadBaseline, ScaleDownOptions {
+  /** How long the workloads must be healthy without a break. Default: one reading is enough. */
+  readonly steadyMs?: number | undefined;
 }
 
-interface Workload {
-  /** For example `Deployment shop/cart`. */
-  readonly name: string;
-  readonly createdMs: number;
-  readonly ready: number;
-  readonly wanted: number;
-}
-
-type Cluster = ReturnType<typeof connectKubernetes>;
-
-const MAX_EXEMPT = 1_200;
+/** Together they keep a baseline below Temporal's payload limit. */
+const [MAX_EXEMPT, MAX_CUSTOM] = [1_000, 60];
 const MAX_NAMED = 5;
 const POLL_MS = 2_000;
+/** A longer break between two readings is no time of health. */
+const UNWATCHED_MS = 90_000;
 
 export const workloadQueries = (access: KubernetesAccess) => ({
   /** Notes which workloads have all their pods ready. */
-  'workloads.look': asActivity('list the workloads', async (_input: object): Promise<WorkloadBaseline> => {
-    const all = await readWorkloads(access);
-    const unhealthy = all.filter(isUnhealthy);
-    return {
-      newestMs: all.reduce((newest, { createdMs }) => Math.max(newest, createdMs), 0),
-      unhealthy: Object.fromEntries(
-        unhealthy.slice(0, MAX_EXEMPT).map((one) => [keyOf(one), [one.ready, one.wanted] as const]),
-      ),
-      unhealthyText: describeWorkloads(unhealthy),
-    };
-  }),
+  'workloads.look': asActivity('list the workloads', async (_input: object): Promise<WorkloadBaseline> =>
+    baselineOf(await readWorkloads(access, Context.current().cancellationSignal)),
+  ),
 
   /** Waits until every workload is as healthy as it was, or has been deleted. */
-  'workloads.healthy': asActivity(
-    'check the workloads',
-    async ({ newestMs, unhealthy, scaleDownSince }: WorkloadBaseline & ScaleDownOptions) => {
-      const cluster = connectKubernetes(access, Context.current().cancellationSignal);
-      if (scaleDownSince) await assertNewPodsFindNodes(cluster, scaleDownSince);
-      const expendable = scaleDownSince ? await listExpendableWorkloads(cluster) : [];
-      const broken = (await readWorkloads(access))
-        .filter(({ name, createdMs }) => createdMs <= newestMs && !expendable.includes(name))
-        .filter((one) => isUnhealthy(one) && isWorse(one, unhealthy[keyOf(one)]));
-      if (broken.length > 0) throw new NotYet(describeWorkloads(broken), POLL_MS);
-    },
-  ),
+  'workloads.healthy': asActivity('check the workloads', async (check: WorkloadCheck) => {
+    await requireHealthyWorkloads(access, check);
+  }),
 });
 
+export function baselineOf(all: readonly Workload[]): WorkloadBaseline {
+  const unhealthy = all.filter(isUnhealthy);
+  const custom = all
+    .flatMap(({ custom: owner, ready }) => (owner && ready > 0 ? [{ ...owner, ready }] : []))
+    .toSorted((a, b) => b.ready - a.ready)
+    .slice(0, MAX_CUSTOM);
+  return {
+    newestMs: all.reduce((newest, { createdMs }) => Math.max(newest, createdMs), 0),
+    unhealthy: Object.fromEntries(
+      unhealthy.slice(0, MAX_EXEMPT).map((one) => [keyOf(one), [one.ready, one.wanted] as const]),
+    ),
+    unhealthyText: describeWorkloads(unhealthy),
+    ...(custom.length > 0 && { custom }),
+  };
+}
+
+/** Passed from one attempt to the next in the heartbeat details. */
+interface HealthyPeriod {
+  readonly since?: number;
+  readonly readAt?: number;
+  /** The newest resource version of a node's Lease when the period began. */
+  readonly leaseVersion?: string;
+}
+
+/**
+ * @param alsoRequire another check that must pass throughout the period
+ * @returns the last reading
+ * @throws {NotYet} until the workloads have been healthy for the period, and the nodes of their pods have reported during it
+ */
+export async function requireHealthyWorkloads(
+  access: KubernetesAccess,
+  check: WorkloadCheck,
+  alsoRequire?: () => Promise<void>,
+): Promise<Workload[]> {
+  const [{ steadyMs = 0 }, signal] = [check, Context.current().cancellationSignal];
+  const saved = (lastHeartbeatDetails() ?? {}) as HealthyPeriod;
+  const before = temporalNow() - (saved.readAt ?? 0) < UNWATCHED_MS ? saved : {};
+  const readings = Promise.all([readHealthyWorkloads(access, check), alsoRequire?.()]);
+  const [workloads] = await readings.catch((error: unknown) => {
+    sendHeartbeat({});
+    throw error;
+  });
+  if (steadyMs === 0) return workloads;
+  const leases = await readNodeLeases(access, signal);
+  const { since = temporalNow(), leaseVersion = String(newestVersion(leases)) } = before;
+  sendHeartbeat({ since, leaseVersion, readAt: temporalNow() });
+  const leftMs = since + steadyMs - temporalNow();
+  if (leftMs > 0)
+    throw readAgainIn(
+      Math.min(leftMs, Math.max(POLL_MS, Math.min(steadyMs, 10 * MINUTE) / 30)),
+      `the workloads are healthy, and must stay so for ${Math.round(steadyMs / 1_000)} seconds`,
+    );
+  const isSilent = (node: string): boolean => leases.has(node) && leases.get(node)! <= BigInt(leaseVersion);
+  const [silent] = workloads.flatMap(({ nodes }) => nodes.filter(isSilent));
+  if (silent === undefined) return workloads;
+  throw readAgainIn(
+    1_000,
+    `waiting for node "${silent}" to report, because the status of its pods may be stale`,
+  );
+}
+
+/** Unlike `NotYet`, its delay does not grow with the activity's age, which would break the period. */
+const readAgainIn = (nextRetryDelay: number, message: string): ApplicationFailure =>
+  ApplicationFailure.create({ type: 'NotYet', message, nextRetryDelay, category: 'BENIGN' });
+
+async function readHealthyWorkloads(access: KubernetesAccess, check: WorkloadCheck): Promise<Workload[]> {
+  const [{ newestMs, unhealthy, scaleDownSince }, signal] = [check, Context.current().cancellationSignal];
+  if (scaleDownSince) await assertNewPodsFindNodes(connectKubernetes(access, signal), scaleDownSince);
+  const expendable = scaleDownSince ? await listExpendableWorkloads(access, signal) : [];
+  const all = await withEarlierSizes(access, await readWorkloads(access, signal), check);
+  const broken = all
+    .filter(({ name, createdMs }) => createdMs <= newestMs && !expendable.includes(name))
+    .filter((one) => isUnhealthy(one) && isWorse(one, unhealthy[keyOf(one)]));
+  if (broken.length > 0) throw new NotYet(describeWorkloads(broken), POLL_MS);
+  return all;
+}
+
+/** An operator's workload wants the ready pods that it had, because an evicted pod may not have been created again. */
+async function withEarlierSizes(
+  access: KubernetesAccess,
+  all: readonly Workload[],
+  { custom = [] }: WorkloadBaseline,
+): Promise<Workload[]> {
+  const byName = new Map(all.map((one) => [one.name, one]));
+  for (const { ready: had, ...owner } of custom) {
+    const name = workloadName(owner);
+    const now = byName.get(name) ?? { name, ready: 0, wanted: 0, nodes: [], custom: owner };
+    const wanted = now.wanted < had ? Math.min(had, await wantedByOwner(access, owner)) : 0;
+    byName.set(name, { ...now, createdMs: 0, wanted: Math.max(now.wanted, wanted) });
+  }
+  return [...byName.values()];
+}
+
+/** How long an operator gets to create a pod again, if its object does not say how many it wants. */
+const RECREATION_MS = MINUTE;
+
+async function wantedByOwner(access: KubernetesAccess, owner: WorkloadRef): Promise<number> {
+  const found = await readOwner(access, Context.current().cancellationSignal, owner);
+  if (found === 'deleted') return 0;
+  const { replicas, instances } = (found === 'forbidden' ? {} : (found.spec ?? {})) as Record<
+    string,
+    unknown
+  >;
+  const declared = replicas ?? instances;
+  return typeof declared === 'number' ? declared : activityAgeMs() < RECREATION_MS ? Infinity : 0;
+}
+
 /** The workloads whose pending pods get no node, so that a pool may shrink without a place for them. */
-const listExpendableWorkloads = ({ core }: Cluster): Promise<string[]> =>
-  listAs(
-    (page) => core.listPodForAllNamespaces({ ...page, fieldSelector: 'spec.nodeName=' }),
-    (pod) => (isExpendable(pod) ? ownerOf(pod).map((owner) => owner.replace('/', ' ')) : []),
+const listExpendableWorkloads = (access: KubernetesAccess, signal: AbortSignal): Promise<string[]> =>
+  listRawAs(access, '/api/v1/pods?fieldSelector=spec.nodeName=', signal, (pod: V1Pod) =>
+    isExpendable(pod) ? [workloadNameOfPod(pod) ?? ''] : [],
   );
 
 const isUnhealthy = ({ ready, wanted }: Workload): boolean => ready < wanted;
@@ -95,60 +174,3 @@ const describeWorkloads = (all: readonly Workload[]): string =>
       .map(({ name, ready, wanted }) => `${name} has ${ready} of ${wanted} pods ready`),
     ...(all.length > MAX_NAMED ? [`and ${all.length - MAX_NAMED} more`] : []),
   ].join(', ');
-
-async function readWorkloads(access: KubernetesAccess): Promise<Workload[]> {
-  const cluster = connectKubernetes(access, Context.current().cancellationSignal);
-  try {
-    return await listWorkloads(cluster);
-  } catch (error) {
-    if (httpStatusOfKubernetesError(error) !== 403) throw error;
-    return readOwnersOfPods(cluster);
-  }
-}
-
-const listWorkloads = async ({ apps }: Cluster): Promise<Workload[]> => [
-  ...(await listAs((page) => apps.listDeploymentForAllNamespaces(page), replicated('Deployment'))),
-  ...(await listAs((page) => apps.listStatefulSetForAllNamespaces(page), replicated('StatefulSet'))),
-  ...(await listAs((page) => apps.listDaemonSetForAllNamespaces(page), daemonSet)),
-  // The selector leaves out the ReplicaSets of Deployments.
-  ...(await listAs(
-    (page) => apps.listReplicaSetForAllNamespaces({ ...page, labelSelector: '!pod-template-hash' }),
-    replicated('ReplicaSet'),
-  )),
-];
-
-/** The roles that directors of 0.3.0 install let a border get a workload, but not list them. */
-async function readOwnersOfPods({ core, apps }: Cluster): Promise<Workload[]> {
-  const owners = new Set(await listAs((page) => core.listPodForAllNamespaces(page), ownerOf));
-  const read = async (owner: string): Promise<Workload[]> => {
-    const [kind, namespace = '', name = ''] = owner.split('/');
-    if (kind === 'Deployment')
-      return replicated(kind)(await apps.readNamespacedDeployment({ namespace, name }));
-    if (kind === 'StatefulSet')
-      return replicated(kind)(await apps.readNamespacedStatefulSet({ namespace, name }));
-    return kind === 'DaemonSet' ? daemonSet(await apps.readNamespacedDaemonSet({ namespace, name })) : [];
-  };
-  const found = await pMap(owners, (owner) => undefinedIf404(read(owner)), BOUNDED_CONCURRENCY);
-  return found.flatMap((one) => one ?? []);
-}
-
-const ownerOf = ({ metadata: { namespace, ownerReferences = [] } = {} }: V1Pod): string[] =>
-  ownerReferences.map(({ kind, name }) =>
-    kind === 'ReplicaSet'
-      ? `Deployment/${namespace}/${name.replace(/-[^-]+$/, '')}`
-      : `${kind}/${namespace}/${name}`,
-  );
-
-const replicated =
-  (kind: string) =>
-  ({ metadata = {}, spec, status }: V1Deployment | V1StatefulSet | V1ReplicaSet): Workload[] =>
-    unlessDeleted(kind, metadata, status?.readyReplicas, spec?.replicas);
-
-const daemonSet = ({ metadata = {}, status }: V1DaemonSet): Workload[] =>
-  unlessDeleted('DaemonSet', metadata, status?.numberReady, status?.desiredNumberScheduled);
-
-function unlessDeleted(kind: string, metadata: V1ObjectMeta, ready = 0, wanted = 0): Workload[] {
-  const { namespace, name, creationTimestamp, deletionTimestamp } = metadata;
-  const createdMs = creationTimestamp?.getTime() ?? 0;
-  return deletionTimestamp ? [] : [{ name: `${kind} ${namespace}/${name}`, createdMs, ready, wanted }];
-}

@@ -1,4 +1,4 @@
-/** The API server is real. No controller runs, so the tests write the status of workloads. */
+/** The API server is real. No controller runs, so the tests create the pods of workloads. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -22,12 +22,31 @@ before(async () => {
 });
 after(() => plane.stop());
 
-function setReady(kind, name, ready) {
+/** Gives the workload this many ready pods. Its status says that all is well, as a stale status would. */
+async function setReady(kind, name, ready, nodeName = 'node') {
+  const labelSelector = `owner=${kind}-${name}`;
+  await api.core.deleteCollectionNamespacedPod({ namespace, labelSelector, gracePeriodSeconds: 0 });
+  const isCustom = kind === 'Database';
+  const owner = kind === 'Deployment' ? { kind: 'ReplicaSet', name: `${name}-5d4f` } : { kind, name };
+  const metadata = {
+    generateName: `${name}-`,
+    labels: { owner: `${kind}-${name}`, ...(kind === 'Deployment' && { 'pod-template-hash': '5d4f' }) },
+    ownerReferences: [
+      { apiVersion: isCustom ? 'example.com/v1' : 'apps/v1', ...owner, uid: '1', controller: true },
+    ],
+  };
+  for (let count = 0; count < ready; count++) {
+    const pod = await api.core.createNamespacedPod({
+      namespace,
+      body: { metadata, spec: { containers, nodeName } },
+    });
+    const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] };
+    await api.core.patchNamespacedPodStatus({ namespace, name: pod.metadata.name, body: { status } });
+  }
+  if (isCustom) return;
   const status =
-    kind === 'DaemonSet'
-      ? { desiredNumberScheduled: 1, numberReady: ready }
-      : { replicas: Math.max(1, ready), readyReplicas: ready };
-  return api.apps[`patchNamespaced${kind}Status`]({ namespace, name, body: { status } });
+    kind === 'DaemonSet' ? { desiredNumberScheduled: 1, numberReady: 1 } : { replicas: 3, readyReplicas: 3 };
+  await api.apps[`patchNamespaced${kind}Status`]({ namespace, name, body: { status } });
 }
 
 async function create(kind, name, ready) {
@@ -81,7 +100,9 @@ test('a scale-down does not wait for a workload whose pods have too low a priori
   await create('StatefulSet', 'filler', 1);
   const baseline = await look();
   await setReady('StatefulSet', 'filler', 0);
-  const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'filler', uid: 'filler' }];
+  const ownerReferences = [
+    { apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'filler', uid: 'filler', controller: true },
+  ];
   const body = {
     metadata: { name: 'filler-0', ownerReferences },
     spec: { containers, priorityClassName: 'spare' },
@@ -102,7 +123,7 @@ test('finds workloads through their pods if it may not list them', async () => {
     });
   await post('clusterroles', {
     rules: [
-      { apiGroups: [''], resources: ['pods'], verbs: ['list'] },
+      { apiGroups: [''], resources: ['pods', 'nodes'], verbs: ['list'] },
       { apiGroups: ['apps'], resources: ['deployments'], verbs: ['get'] },
     ],
   });
@@ -111,15 +132,66 @@ test('finds workloads through their pods if it may not list them', async () => {
     subjects: [{ kind: 'User', name: 'unprivileged' }],
   });
   await create('Deployment', 'my-shop', 1);
-  await api.core.createNamespacedServiceAccount({ namespace, body: { metadata: { name: 'shop' } } });
-  const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'ReplicaSet', name: 'my-shop-5d4f', uid: '1' }];
-  await api.core.createNamespacedPod({
-    namespace,
-    body: { metadata: { name: 'shop', ownerReferences }, spec: { containers, serviceAccountName: 'shop' } },
-  });
   const baseline = await until('the role to apply', 10, () => look(plane.asUnprivileged));
-  await setReady('Deployment', 'my-shop', 0);
+  await api.apps.patchNamespacedDeployment({ namespace, name: 'my-shop', body: { spec: { replicas: 2 } } });
   await assert.rejects(check(baseline, plane.asUnprivileged), /Deployment default\/my-shop/);
+});
+
+test("counts the pods of an operator's workload, until its object is deleted", async () => {
+  const objects = createKubernetesObjectClient(access, new AbortController().signal);
+  const versions = [
+    { name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: { type: 'object' } } },
+  ];
+  const spec = {
+    group: 'example.com',
+    scope: 'Namespaced',
+    names: { kind: 'Database', plural: 'databases' },
+    versions,
+  };
+  await objects.create(
+    {
+      apiVersion: 'apiextensions.k8s.io/v1',
+      kind: 'CustomResourceDefinition',
+      metadata: { name: 'databases.example.com' },
+      spec,
+    },
+    '',
+  );
+  const database = { apiVersion: 'example.com/v1', kind: 'Database', metadata: { name: 'orders' } };
+  const ref = await until('the kind', 30, () =>
+    createKubernetesObjectClient(access, new AbortController().signal).create(database, namespace),
+  );
+  await setReady('Database', 'orders', 3);
+  const baseline = await look();
+  for (const ready of [2, 0]) {
+    await setReady('Database', 'orders', ready);
+    await assert.rejects(check(baseline), new RegExp(`Database default/orders has ${ready} of 3 pods ready`));
+  }
+  await objects.remove(ref);
+  await check(baseline);
+});
+
+test('the workloads must stay healthy for the period, on nodes that still report', async () => {
+  const lease = { namespace: 'kube-node-lease', name: 'node' };
+  await api.coordination.createNamespacedLease({ ...lease, body: { metadata: lease } });
+  await create('Deployment', 'steady', 1);
+  const input = { ...(await look()), steadyMs: 1_000 };
+  let heartbeatDetails;
+  const attempt = () =>
+    inActivity(() => workloadQueries(access)['workloads.healthy'](input), {
+      heartbeatDetails,
+      onHeartbeat: (details) => (heartbeatDetails = details),
+    });
+  await assert.rejects(attempt(), /must stay so/);
+  await sleep(1_100);
+  await setReady('Deployment', 'steady', 0);
+  await assert.rejects(attempt(), /steady has 0 of 1/);
+  await setReady('Deployment', 'steady', 1);
+  await assert.rejects(attempt(), /must stay so/);
+  await sleep(1_100);
+  await assert.rejects(attempt(), /waiting for node "node" to report/);
+  await api.coordination.patchNamespacedLease({ ...lease, body: { spec: { holderIdentity: 'kubelet' } } });
+  await attempt();
 });
 
 test('taints exactly the outdated nodes, and keeps their other taints', async () => {

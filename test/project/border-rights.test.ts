@@ -23,8 +23,17 @@ const HAND_WRITTEN_REQUESTS: Readonly<Record<string, readonly Permission[]>> = {
   'activities/cloud/kubernetes/client.ts': [],
   'activities/cloud/kubernetes/collections.ts': [],
   'activities/cloud/kubernetes/objects-api.ts': [],
+  'activities/cloud/kubernetes/raw-lists.ts': [],
   // Requests to an attached cluster, which has no border.
-  'activities/attached/kubeconfig.ts': [],
+  'activities/kubeconfig/connect.ts': [],
+  // The check of workloads.
+  'activities/node/workload-queries.ts': ['list pods *'],
+  'activities/node/workload-readings.ts': [
+    ...['nodes', 'pods', 'daemonsets', 'deployments', 'replicasets', 'statefulsets'].map(
+      (resource) => `list ${resource} *`,
+    ),
+    'list leases kube-node-lease',
+  ],
   // Requests to the API server of a backup.
   'activities/etcd/backup-api-server.ts': [],
   'activities/etcd/backup-canary.ts': [],
@@ -59,7 +68,7 @@ const HAND_WRITTEN_REQUESTS: Readonly<Record<string, readonly Permission[]>> = {
   ].map((resource) => `get ${resource} *`),
 };
 const HAND_WRITTEN =
-  /\b(apiServerConnectionPool|sendApiServerGetRequest|watchKubernetesCollection|createKubernetesObjectClient|createCollectionClient)\(/;
+  /\b(apiServerConnectionPool|sendApiServerGetRequest|watchKubernetesCollection|createKubernetesObjectClient|createCollectionClient|listRawAs)\(/;
 
 /** The files whose calls do not name their namespace, but use only one. `service` is that of any service. */
 const NAMESPACE_OF_FILE: Readonly<Record<string, string>> = {
@@ -82,8 +91,8 @@ const VERBS: Readonly<Record<string, string>> = {
 };
 
 const sources = globSync(['activities/**/*.ts', 'workers/**/*.ts'], { cwd: root })
-  // It runs on a kubeadm node, as that cluster's administrator.
-  .filter((file) => !file.startsWith('workers/cluster-restore/'))
+  // These run with the user's own credentials, in a cluster that has no border.
+  .filter((file) => !/^\w+\/(cluster-restore|node-roll)\//.test(file))
   .map((file) => ({ file, text: readFileSync(join(root, file), 'utf8') }))
   .filter(({ text }) => {
     const declared = [...text.matchAll(/'([\w.]+)': asActivity\(/g)].map(([, name = '']) => name);

@@ -1,12 +1,13 @@
 /** Protects the cluster's workloads while an update replaces worker nodes: taints the old nodes, and checks health. */
 import { ActivityFailure, ApplicationFailure } from '@temporalio/workflow';
-import type { WorkloadBaseline } from '../../activities/node/workload-queries.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
 import type { InputOf } from '../../domain/operations.ts';
+import type { WorkloadBaseline } from '../../domain/zone/kubernetes/workload-baseline.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
+import { steadily } from '../shared/steady-workloads.ts';
 import { unlessFailing } from './drain.ts';
 
 /** Notes which workloads are healthy. Returns `undefined` if the zone's border is too old for that. */
@@ -65,7 +66,10 @@ export async function areWorkloadsHealthySoon(
     ...waiting(zone, Math.min(healthTimeoutMs, FIRST_WAIT_MS)),
     then: 'it goes on waiting without the zone lock, so that pools can grow',
   };
-  const healthy = operation.waitOrThrow['workloads.healthy'](baseline, options).then(() => true);
+  const healthy = operation.waitOrThrow['workloads.healthy'](
+    steadily(baseline, options.giveUpMs),
+    options,
+  ).then(() => true);
   return (await unlessFailing(healthy)) ?? false;
 }
 
@@ -76,7 +80,10 @@ export async function waitForWorkloads(
   baseline: WorkloadBaseline,
 ): Promise<void> {
   await operation.skippable('these workloads', () =>
-    operation.waitFor['workloads.healthy'](baseline, waiting(zone, healthTimeoutMs)),
+    operation.waitFor['workloads.healthy'](
+      steadily(baseline, healthTimeoutMs),
+      waiting(zone, healthTimeoutMs),
+    ),
   );
 }
 

@@ -3,12 +3,15 @@ import { MINUTE } from '../../domain/durations.ts';
 import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
+import { steadily } from '../shared/steady-workloads.ts';
 import {
   countInstances,
   emptyMachine,
   type RemoveMachineInput,
   type StateOfMachineToRemove,
 } from './remove-machine.ts';
+
+const RECOVERY_MS = 5 * MINUTE;
 
 /** Drains an underused node, and fails unless every workload is then as healthy as it was. */
 export async function emptyUnderusedMachine(
@@ -27,11 +30,11 @@ export async function emptyUnderusedMachine(
   const scaleDownSince = new Date().toISOString();
   await emptyMachine(operation, input, plan, { ...state, seen: { ...seen, scaleDownSince } });
   await operation.waitFor['workloads.healthy'](
-    { ...baseline, scaleDownSince },
+    { ...steadily(baseline, RECOVERY_MS), scaleDownSince },
     {
       what: `the pods of ${machine} to be ready on other nodes`,
       then: 'the node stays',
-      giveUpMs: 5 * MINUTE,
+      giveUpMs: RECOVERY_MS,
       cancelsAtOnce: true,
       zone,
     },

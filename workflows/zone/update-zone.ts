@@ -49,7 +49,7 @@ import { finishEncryptingSecrets, startEncryptingSecrets } from '../shared/encry
 import { setWayBackAfterUpgrade, upgradeFirstDirector } from './upgrade-kubernetes.ts';
 import { applyBackupsChange } from '../shared/backup-settings.ts';
 import { updateOutsideAccess } from './outside-access.ts';
-import type { WorkloadBaseline } from '../../activities/node/workload-queries.ts';
+import type { WorkloadBaseline } from '../../domain/zone/kubernetes/workload-baseline.ts';
 import {
   areWorkloadsHealthySoon,
   readWorkloadBaseline,

@@ -50,6 +50,7 @@ export const BORDER_RULES: readonly BorderRule[] = [
   { group: 'apps', resource: 'deployments', verbs: ['list'] },
   { group: 'apps', resource: 'replicasets', verbs: ['list'] },
   { group: 'apps', resource: 'statefulsets', verbs: ['list'] },
+  { namespace: 'kube-node-lease', group: 'coordination.k8s.io', resource: 'leases', verbs: ['list'] },
   // Running services and test pods.
   { namespace: SERVICES, group: '', resource: 'pods', verbs: ['get', 'watch', 'create', 'patch'] },
   { namespace: SERVICES, group: '', resource: 'events', verbs: ['list'] },
