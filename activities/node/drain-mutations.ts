@@ -9,13 +9,8 @@ import {
   type BlockedPod,
 } from '../../domain/zone/kubernetes/drain.ts';
 import { wasPodCreatedAfterCordon, isPodFinished, needsEviction } from '../../domain/zone/kubernetes/pods.ts';
-import { connectKubernetes } from '../cloud/kubernetes/client.ts';
-import {
-  readNodeOfInstance,
-  nodeUid,
-  nodeNotReadyReason,
-  type PlannedNodeIdentity,
-} from '../cloud/kubernetes/nodes.ts';
+import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
+import { instanceIdOfNode, readNode, nodeUid, nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
 import { listPodsOnNode, summarizePod } from '../cloud/kubernetes/pods.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -23,13 +18,19 @@ import type { ServicesAccess } from '../service/access.ts';
 import { retryWithinAttempt, type RetryOptions } from '../runtime/polling.ts';
 import { addMissingTakeoverNodes } from './drain-handlers.ts';
 import { advanceEvictions } from './evictions.ts';
+import { holdLastPods, type LastPodOptions } from './last-pods.ts';
 import { leaveLoadBalancers } from './load-balancers.ts';
 import { advanceSurgePods, type SurgePodOptions } from './surge-pods.ts';
 import type { EvictionStatus } from '../service/pod-draining.ts';
 import { assertNewPodsFindNodes, assertNodeMayGo } from './scale-down-guard.ts';
 import { waitForReplacements, type RestartOptions } from './restarted-pods.ts';
 
-export interface DrainInput extends PlannedNodeIdentity, SurgePodOptions, RestartOptions {
+/** Only a zone has a discovery etcd, and the services whose instances need it. */
+export type DrainAccess = ServicesAccess | { readonly kubernetes: KubernetesAccess };
+
+export interface DrainInput extends SurgePodOptions, RestartOptions, LastPodOptions {
+  /** The EC2 instance of a zone's node. Borders before 0.7.0 identify the node by it. */
+  readonly instanceId?: string | undefined;
   /** UID of the Node object when the operation first read it. */
   readonly uid: string;
   /** When the node was cordoned, ISO 8601. */
@@ -87,7 +88,7 @@ const FAST_POLLING: RetryOptions = {
   youngMs: 30_000,
 };
 
-export const drainMutations = (access: ServicesAccess) => ({
+export const drainMutations = (access: DrainAccess) => ({
   /**
    * Takes a node out of load balancers and evicts its pods, respecting disruption budgets, router connection draining and
    * grace periods. Returns when the node is gone, when it is empty and its surge pods have stopped, when its readiness
@@ -95,23 +96,36 @@ export const drainMutations = (access: ServicesAccess) => ({
    */
   'node.drain': asActivity('drain the node', async (drain: DrainInput): Promise<DrainResult> => {
     const signal = Context.current().cancellationSignal;
-    const node = drain.terminatesAt && (await readNodeOfInstance(access.kubernetes, drain, signal));
-    if (node) await addMissingTakeoverNodes(access, node, signal);
+    const node = drain.terminatesAt && (await readDrainedNode(access, drain, signal));
+    if (node && 'discovery' in access) await addMissingTakeoverNodes(access, node, signal);
     return retryWithinAttempt(() => advanceDrain(access, drain, signal), FAST_POLLING);
   }),
 });
 
+async function readDrainedNode(
+  { kubernetes }: DrainAccess,
+  { node: name, uid, instanceId }: DrainInput,
+  signal: AbortSignal,
+): Promise<V1Node | undefined> {
+  const node = await readNode(kubernetes, name, signal);
+  const isOtherInstance = node && instanceId !== undefined && instanceIdOfNode(node) !== instanceId;
+  return node && nodeUid(node) === uid && !isOtherInstance ? node : undefined;
+}
+
+const withoutHeld = (pods: readonly V1Pod[], waits: readonly EvictionStatus[]): V1Pod[] =>
+  pods.filter((pod) => !waits.some(({ blocked }) => blocked?.pod === summarizePod(pod).pod));
+
 async function advanceDrain(
-  access: ServicesAccess,
+  access: DrainAccess,
   drain: DrainInput,
   signal: AbortSignal,
 ): Promise<DrainResult> {
   const cluster = connectKubernetes(access.kubernetes, signal);
   const [node, all] = await Promise.all([
-    readNodeOfInstance(access.kubernetes, drain, signal),
+    readDrainedNode(access, drain, signal),
     listPodsOnNode(cluster, drain.node),
   ]);
-  if (!node || nodeUid(node) !== drain.uid) return { state: 'gone', ready: false, blocked: [] };
+  if (!node) return { state: 'gone', ready: false, blocked: [] };
   const ready = nodeNotReadyReason(node) === undefined;
   const pods = all.filter((pod) => {
     const view = summarizePod(pod);
@@ -124,10 +138,11 @@ async function advanceDrain(
     ]);
   const found = await leaveLoadBalancers(cluster, node);
   const waits = [
-    ...(await advanceSurgePods({ ...drain, cluster, access }, pods)),
+    ...('discovery' in access ? await advanceSurgePods({ ...drain, cluster, access }, pods) : []),
     ...(await waitForReplacements(cluster, drain, pods)),
   ];
-  const free = pods.filter((pod) => !waits.some(({ blocked }) => blocked?.pod === summarizePod(pod).pod));
+  if (ready) waits.push(...(await holdLastPods(cluster, drain, withoutHeld(pods, waits))));
+  const free = withoutHeld(pods, waits);
   const isEmpty = pods.length + waits.length === 0;
   // The repair of a node that is not ready does not wait for its connections.
   if (drain.reportsLoadBalancers && ready && found?.dnsNames.length && (found.needsPods || isEmpty))

@@ -19,7 +19,7 @@ import {
   kubernetesErrorReason,
   retryAfterMs,
 } from '../cloud/kubernetes/errors.ts';
-import { connectKubernetes } from '../cloud/kubernetes/client.ts';
+import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import {
   listDisruptionBudgets,
   listServicePods,
@@ -48,7 +48,7 @@ const REQUEST_TIMEOUT_MS = 40_000;
 
 /** Advances every pod by one step towards eviction, in parallel. A blocked pod does not hold up the others. */
 export async function advanceEvictions(
-  access: ServicesAccess,
+  access: ServicesAccess | { readonly kubernetes: KubernetesAccess },
   pods: readonly V1Pod[],
   options: EvictionOptions,
   signal: AbortSignal,
@@ -59,7 +59,10 @@ export async function advanceEvictions(
   );
   const budgets = await listDisruptionBudgets(cluster);
   const isOutOfTime = msUntilTermination(options) < BEFORE_TERMINATION_MS.skipRouters;
-  const deregister = isOutOfTime ? undefined : prepareDeregistration(cluster, access, pods, budgets, options);
+  const deregister =
+    isOutOfTime || !('discovery' in access)
+      ? undefined
+      : prepareDeregistration(cluster, access, pods, budgets, options);
   return Promise.all(
     pods.map(async (pod) => {
       const view = summarizePod(pod);

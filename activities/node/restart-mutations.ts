@@ -5,10 +5,17 @@ import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/cl
 import { httpStatusOfKubernetesError } from '../cloud/kubernetes/errors.ts';
 import type { KubernetesApis } from '../cloud/kubernetes/pods.ts';
 import { asActivity } from '../runtime/failures.ts';
-import { readDeployment, readyPodsIfRestartable, splitName } from '../cloud/kubernetes/sole-pods.ts';
+import {
+  isQuotaRefusal,
+  podCreationRefusal,
+  readDeployment,
+  readyPodsIfRestartable,
+  splitName,
+} from '../cloud/kubernetes/sole-pods.ts';
+import { listPodsOfWorkload } from './last-pods.ts';
 
 export const restartMutations = (access: KubernetesAccess) => ({
-  /** Leaves out the Deployments that have changed since the node was described, or whose change a policy refuses. */
+  /** Leaves out the Deployments that have changed since the node was described, whose change a policy refuses, or whose quota has no room for another pod. */
   'deployments.restart': asActivity(
     'restart the Deployments',
     async ({ deployments, at }: Restarts): Promise<Restarts> => {
@@ -21,8 +28,20 @@ export const restartMutations = (access: KubernetesAccess) => ({
 
 async function restart(cluster: KubernetesApis, path: string, at: string): Promise<boolean> {
   const deployment = await readDeployment(cluster, path);
-  if (deployment?.spec?.template.metadata?.annotations?.[RESTARTED_AT] === at) return true;
-  if (deployment === undefined || readyPodsIfRestartable(deployment) === undefined) return false;
+  if (deployment === undefined) return false;
+  if (deployment.spec?.template.metadata?.annotations?.[RESTARTED_AT] !== at) {
+    if (readyPodsIfRestartable(deployment) === undefined) return false;
+    if (!(await setRestartTime(cluster, path, at))) return false;
+  }
+  if (!(await isRefusedByQuota(cluster, path))) return true;
+  // The restart could never finish. With the template that its pods have, the Deployment is complete again.
+  const [pod] = await listPodsOfWorkload(cluster, { kind: 'Deployment', ...splitName(path) }, deployment);
+  await setRestartTime(cluster, path, pod?.metadata?.annotations?.[RESTARTED_AT] ?? null);
+  return false;
+}
+
+/** Returns false if the API server refuses the change. */
+async function setRestartTime(cluster: KubernetesApis, path: string, at: string | null): Promise<boolean> {
   const body = { spec: { template: { metadata: { annotations: { [RESTARTED_AT]: at } } } } };
   try {
     await cluster.apps.patchNamespacedDeployment({
@@ -35,4 +54,19 @@ async function restart(cluster: KubernetesApis, path: string, at: string): Promi
     if (![400, 403, 404, 422].includes(httpStatusOfKubernetesError(error) ?? 0)) throw error;
     return false;
   }
+}
+
+/** How long the controllers get to create the first new pod, or to report why they cannot. */
+const FIRST_POD_MS = 10_000;
+
+async function isRefusedByQuota(cluster: KubernetesApis, path: string): Promise<boolean> {
+  for (const end = performance.now() + FIRST_POD_MS; performance.now() < end;) {
+    const deployment = await readDeployment(cluster, path);
+    if (deployment === undefined) return false;
+    const [{ metadata, status }, refusal] = [deployment, podCreationRefusal(deployment)];
+    if (status?.observedGeneration === metadata?.generation && (status?.updatedReplicas || refusal))
+      return !status?.updatedReplicas && isQuotaRefusal(refusal);
+    await Context.current().sleep(100);
+  }
+  return false;
 }

@@ -6,23 +6,40 @@ import {
   type BlockedPod,
   BEFORE_TERMINATION_MS,
 } from '../../domain/zone/kubernetes/drain.ts';
-import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
-import { createDeclinedFailure } from '../runtime/questions.ts';
-import { waitForLoadBalancers } from './load-balancers.ts';
-import { isMachineRunning } from './machine.ts';
-import { askWhetherToTerminate } from './terminate-fallback.ts';
 
 type Known = Pick<DrainResult, 'ready' | 'blocked'>;
-type DrainedNode = RemovePlan &
-  Known &
-  Pick<DrainInput, 'uid' | 'withoutSurge' | 'scaleDownSince' | 'restarted'>;
+
+export interface DrainedNode
+  extends
+    Known,
+    Pick<DrainInput, 'uid' | 'instanceId' | 'withoutSurge' | 'scaleDownSince' | 'restarted' | 'mayStop'> {
+  /** Names the task queue of the Temporal worker that can reach the cluster. */
+  readonly zone: string;
+  /** What the user calls the node. */
+  readonly machine: string;
+  readonly node?: string | undefined;
+  /** When its newest pod was created. The clock of a user's computer can be behind that. */
+  readonly newestPodMs?: number;
+}
+
+/** What a drain needs to know from outside Kubernetes, and what the user can do about a blocked one. */
+export interface DrainedMachine {
+  isRunning(): Promise<boolean>;
+  /** Absent if the load balancers cannot be asked. The drain then gives them a fixed time. */
+  readonly waitForLoadBalancers?: (dnsNames: readonly string[], deadlineMs: number) => Promise<void>;
+  /** Completes the sentence "At the deadline, …". */
+  readonly atDeadline: string;
+  /** @param canDelete false if deleting the pods would not help */
+  ask(because: string, round: number, canDelete: boolean): Promise<'wait' | 'skip-budgets' | 'leave-pods'>;
+}
+
 type DrainRequest = Omit<DrainInput, 'known'>;
 
 /**
  * How a node drain ended. `empty`: all pods are gone. `dead`: the machine stopped, so its pods cannot terminate.
- * `left`: pods remain, and the user chose to terminate the machine anyway.
+ * `left`: pods remain, and the user chose to go on anyway.
  */
 export type DrainOutcome = 'empty' | 'dead' | 'left';
 
@@ -36,14 +53,16 @@ const RECHECK_MS = 10_000;
 export async function drainNode(
   operation: Operation,
   plan: DrainedNode,
+  outside: DrainedMachine,
   deadlineMs: number,
 ): Promise<DrainOutcome> {
   const { machine, zone } = plan;
-  let order: DrainRequest = { ...drainRequest(operation, plan), reportsLoadBalancers: true };
+  const reportsLoadBalancers = outside.waitForLoadBalancers !== undefined;
+  let order: DrainRequest = { ...drainRequest(operation, plan), reportsLoadBalancers };
   let until = Date.now() + deadlineMs;
   let known: Known = plan;
   for (let round = 1; ;) {
-    const end = await drainUntil(operation, plan, { order, until, known });
+    const end = await drainUntil(operation, plan, outside, { order, until, known });
     if (end === 'empty' || end === 'dead') return end;
     const left =
       end === 'late'
@@ -53,7 +72,7 @@ export async function drainNode(
     known = left;
     // Needs no patch: only a border that got `reportsLoadBalancers` returns this field.
     if (left.loadBalancers) {
-      await waitForLoadBalancers(operation, plan, left.loadBalancers, deadlineMs);
+      await outside.waitForLoadBalancers?.(left.loadBalancers, deadlineMs);
       order = { ...order, reportsLoadBalancers: false };
       until = Date.now() + deadlineMs;
       continue;
@@ -62,9 +81,11 @@ export async function drainNode(
       until = Math.max(Date.now() + RECHECK_MS, Date.parse(left.until ?? '') || 0);
       continue;
     }
-    const choice = await askAboutBlockedPods(operation, machine, left.blocked, { round, order });
-    if (choice === 'abort') throw createDeclinedFailure(`${machine} was not drained in time`);
-    if (choice === 'terminate') return 'left';
+    const because = `${machine} was not drained in time: ${blockedPodsText(left.blocked, 3)}`;
+    // Deleting a pod that is already terminating does not help.
+    const canDelete = order.skipBudgets !== true && left.blocked.some(({ by }) => by === 'eviction');
+    const choice = await outside.ask(because, round, canDelete);
+    if (choice === 'leave-pods') return 'left';
     if (choice === 'skip-budgets') order = { ...order, skipBudgets: true };
     until = Date.now() + deadlineMs;
     round += 1;
@@ -73,7 +94,16 @@ export async function drainNode(
 
 const drainRequest = (
   operation: Operation,
-  { node = '', instanceId, uid, withoutSurge, scaleDownSince, restarted }: DrainedNode,
+  {
+    node = '',
+    instanceId,
+    uid,
+    withoutSurge,
+    scaleDownSince,
+    restarted,
+    mayStop,
+    newestPodMs = 0,
+  }: DrainedNode,
 ): DrainRequest => ({
   node,
   instanceId,
@@ -81,22 +111,24 @@ const drainRequest = (
   withoutSurge,
   scaleDownSince,
   restarted,
+  mayStop,
   operation: operation.id,
   skipBudgets: false,
-  cordonedAt: new Date().toISOString(),
+  cordonedAt: new Date(Math.max(Date.now(), newestPodMs)).toISOString(),
 });
 
 /** Drains a node that AWS is about to terminate, without a question: within disruption budgets at first, then despite them. */
 export async function drainBeforeTermination(
   operation: Operation,
   plan: DrainedNode,
+  outside: DrainedMachine,
   terminatesAt: string,
 ): Promise<void> {
   const request = { ...drainRequest(operation, plan), terminatesAt };
   for (const skipBudgets of [false, true]) {
     const until = Date.parse(terminatesAt) - BEFORE_TERMINATION_MS[skipBudgets ? 'end' : 'skipBudgets'];
     const order = { ...request, skipBudgets };
-    const end = await unlessFailing(drainUntil(operation, plan, { order, until, known: plan }));
+    const end = await unlessFailing(drainUntil(operation, plan, outside, { order, until, known: plan }));
     if (end === 'empty' || end === 'dead') return;
   }
 }
@@ -135,31 +167,11 @@ export async function unlessFailing<T>(step: Promise<T>): Promise<T | undefined>
   }
 }
 
-/**
- * Asks the user what to do about pods that block a drain. `skip-budgets` is offered only if an eviction is blocked,
- * because deleting a pod that is already terminating does not help.
- */
-function askAboutBlockedPods(
-  operation: Operation,
-  machine: string,
-  blocked: readonly BlockedPod[],
-  { round, order }: { readonly round: number; readonly order: DrainRequest },
-): Promise<string> {
-  const because = `${machine} was not drained in time: ${blockedPodsText(blocked, 3)}`;
-  const canDelete = order.skipBudgets !== true && blocked.some(({ by }) => by === 'eviction');
-  if (!canDelete) return askWhetherToTerminate(operation, machine, because);
-  return operation.ask({
-    id: `drain-${round}`,
-    text: `${because}. Wait again, delete the pods ignoring disruption budgets, terminate the machine with its remaining pods, or abort?`,
-    choices: ['wait', 'skip-budgets', 'terminate', 'abort'],
-    default: 'abort',
-  });
-}
-
 /** Returns the drain's result if it names load balancers to wait for. */
 async function drainUntil(
   operation: Operation,
-  plan: RemovePlan,
+  plan: DrainedNode,
+  outside: DrainedMachine,
   {
     order,
     until,
@@ -177,9 +189,7 @@ async function drainUntil(
       what: waitText(machine, known.blocked),
       giveUpMs: left,
       zone,
-      then: asks
-        ? 'you are asked to wait, ignore the disruption budgets, terminate the machine, or abort'
-        : 'the remaining pods are deleted',
+      then: asks ? outside.atDeadline : 'the remaining pods are deleted',
       summary: `draining ${machine}`,
     };
     const wait = () => operation.waitOrThrow['node.drain'](drain, waiting);
@@ -191,7 +201,7 @@ async function drainUntil(
     if (status.state !== 'left') return 'empty';
     if (status.loadBalancers) return status;
     known = status;
-    if (!status.ready && !(await isMachineRunning(operation, plan))) return 'dead';
+    if (!status.ready && !(await outside.isRunning())) return 'dead';
   }
 }
 

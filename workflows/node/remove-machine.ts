@@ -20,6 +20,7 @@ import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { drainNode, drainBeforeTermination, handOverServices, unlessFailing } from './drain.ts';
 import { isMachineRunning, releasePodsOfStoppedMachine } from './machine.ts';
+import { drainedInstance } from './drained-instance.ts';
 import { restartDeployments } from './restart-deployments.ts';
 import { waitOrAskToTerminateMachine } from './terminate-fallback.ts';
 import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
@@ -164,12 +165,13 @@ async function emptyNode(
     ...seen,
     restarted: alive ? await restartDeployments(operation, plan, seen) : undefined,
   };
+  const instance = drainedInstance(operation, plan);
   if (terminatesAt !== undefined) {
-    if (alive) await drainBeforeTermination(operation, drained, terminatesAt);
+    if (alive) await drainBeforeTermination(operation, drained, instance, terminatesAt);
     await handOverServices(operation, { ...plan, ...seen }, terminatesAt);
     return seen.services.length === 0 ? undefined : counts;
   }
-  const end = alive ? await drainNode(operation, drained, drainDeadlineMs) : 'dead';
+  const end = alive ? await drainNode(operation, drained, instance, drainDeadlineMs) : 'dead';
   const isEmpty = end === 'dead' ? await releasePodsOfStoppedMachine(operation, plan) : end === 'empty';
   if (repair === undefined) await confirmVolumeLoss(operation, plan, seen);
   if (seen.services.length === 0) return undefined;

@@ -1,10 +1,9 @@
 import { MINUTE } from '../../domain/durations.ts';
-import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import type { Restarts } from '../../domain/zone/kubernetes/drain.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
-import { unlessFailing } from './drain.ts';
+import { unlessFailing, type DrainedNode } from './drain.ts';
 
 /**
  * Restarts the Deployments whose only pods are on a cordoned node, so that their replacements start first. If that fails,
@@ -12,7 +11,7 @@ import { unlessFailing } from './drain.ts';
  */
 export async function restartDeployments(
   operation: Operation,
-  { zone, machine }: RemovePlan,
+  { zone, machine }: Pick<DrainedNode, 'zone' | 'machine'>,
   {
     restarts: deployments,
     scaleDownSince,

@@ -65,6 +65,12 @@ export function readyPodsIfRestartable({ metadata, spec, status }: V1Deployment)
   return isRestartable ? status?.readyReplicas : undefined;
 }
 
+/** Why the API server refuses to create the pods of a Deployment, if it does. */
+export const podCreationRefusal = ({ status }: Pick<V1Deployment, 'status'>): string | undefined =>
+  status?.conditions?.find((one) => one.type === 'ReplicaFailure' && one.reason === 'FailedCreate')?.message;
+
+export const isQuotaRefusal = (refusal = ''): boolean => refusal.includes('exceeded quota');
+
 /** @param owners `deploymentOfCopyablePod` of each pod on a node */
 export const deploymentsToRestart = (
   owners: readonly (string | undefined)[],

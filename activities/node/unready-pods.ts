@@ -1,0 +1,19 @@
+import type { V1Pod } from '@kubernetes/client-node';
+import { whyPodIsNotReady } from '../../domain/failures/pod.ts';
+import { truncate } from '../../domain/text/truncate.ts';
+import { listEvents, podNameOf, type KubernetesApis } from '../cloud/kubernetes/pods.ts';
+
+/** Explains why another team's pod does not serve. It leaves out what the pod has printed, which can hold a secret. */
+export async function whyNotReady({ core }: KubernetesApis, pod: V1Pod | undefined): Promise<string> {
+  if (pod === undefined) return 'Kubernetes has not created the pod';
+  const [{ namespace, uid }, status] = [podNameOf(pod), structuredClone(pod.status ?? {})];
+  for (const { state, lastState } of [
+    ...(status.initContainerStatuses ?? []),
+    ...(status.containerStatuses ?? []),
+  ])
+    for (const ended of [state?.terminated, lastState?.terminated]) delete ended?.message;
+  return truncate(
+    whyPodIsNotReady(status, await listEvents(core, namespace, `involvedObject.uid=${uid}`)),
+    160,
+  );
+}
