@@ -1,3 +1,6 @@
+import type { rolledNodeMutations } from './node-roll/node-mutations.ts';
+import type { rollMutations } from './node-roll/roll-mutations.ts';
+import type { rollQueries } from './node-roll/roll-queries.ts';
 import type { Client } from '@temporalio/client';
 import { controllerTagMutations } from './zone/controller-tag-mutations.ts';
 import { resourceUpdateMutations, tagMutations } from './zone/update-mutations.ts';
@@ -229,6 +232,7 @@ export type QueryActivities = ReturnType<typeof createAwsQueries> &
   ReturnType<typeof policyQueries> &
   ReturnType<typeof poolQueries> &
   ReturnType<typeof recoveryKeyQueries> &
+  ReturnType<typeof rollQueries> &
   ReturnType<typeof storedResourceQueries>;
 /** Signatures of the mutations, without the lease that the operation runtime adds to their input. */
 export type MutationActivities = ReturnType<typeof createMutations> &
@@ -240,6 +244,8 @@ export type MutationActivities = ReturnType<typeof createMutations> &
   ReturnType<typeof rotationMutations> &
   ReturnType<typeof cleanUpMutations> &
   ReturnType<typeof adoptionMutations> &
+  ReturnType<typeof rollMutations> &
+  ReturnType<typeof rolledNodeMutations> &
   ReturnType<typeof scheduleMutations>;
 
 /** Creates the mutations that have no undo. Each requires the calling operation's lease. */

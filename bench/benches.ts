@@ -17,6 +17,8 @@ import { autoscaling } from './benches/autoscaling.ts';
 import { scalingDecision } from './benches/scaling-decision.ts';
 import { assessment } from './benches/assessment.ts';
 import { clusterRestore } from './benches/cluster-restore.ts';
+import { nodeRoll } from './benches/node-roll.ts';
+import { nodeRollPlan } from './benches/node-roll-plan.ts';
 import { ingress } from './benches/ingress.ts';
 
 export const BENCHES: readonly Bench[] = [
@@ -35,6 +37,8 @@ export const BENCHES: readonly Bench[] = [
   backup,
   attachedBackup,
   clusterRestore,
+  nodeRoll,
+  nodeRollPlan,
   assessment,
   openSnapshot,
   limits,

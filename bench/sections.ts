@@ -380,6 +380,25 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
       }),
     ],
   },
+  'node-roll': {
+    method:
+      'A real kubeadm cluster has two worker nodes, and each reboot keeps its machine off for ten seconds. The script drains with kubectl, waits for a new boot id and for `Ready`, and uncordons. `node roll` runs with `--soak 0s`, and its time includes its start, its probes and the start of replacement pods. Each Service gets ten requests a second, on new connections. The Deployments with two pods have a budget.',
+    tables: [
+      columnPerGroup(same('zonewright', 'script'), {
+        ...same('time'),
+        'failed requests, one pod': 'failed requests, one-pod',
+        'one pod with `preStop`': 'failed requests, one-pod-prestop',
+        'two pods': 'failed requests, two-pods',
+        'two pods with `preStop`': 'failed requests, two-pods-prestop',
+      }),
+      list('', { "time, relative to the script's": 'ratio' }),
+    ],
+  },
+  'node-roll-plan': {
+    method:
+      'Runs `node roll --plan` from the checkout against a real API server on the same computer, with 1,000 nodes and 30,000 pods of 3,000 workloads. The memory is the peak of the command.',
+    tables: [list('', same('time', 'memory'))],
+  },
   'open-snapshot': {
     method:
       "Runs `etcd open` on a snapshot with 10,000 ConfigMaps of 40 kB. Times count from the start of the CLI. The baseline starts the same API server on the same data, and leaves out the start of etcd and kubectl. Peak memory is the CLI's while it checks every object, without etcd and the API server.",

@@ -35,8 +35,10 @@ const BUNDLED_COMMANDS = [
  * @param {NodeJS.ProcessEnv} env
  * @returns {boolean}
  */
-export const isBundled = ([command], env = process.env) =>
-  BUNDLED_COMMANDS.includes(command) && !env.ZONEWRIGHT_DEBUG;
+export const isBundled = ([command, ...others], env = process.env) =>
+  BUNDLED_COMMANDS.includes(command) &&
+  !(command === 'node' && others.includes('roll')) &&
+  !env.ZONEWRIGHT_DEBUG;
 
 /**
  * Node's own code cache holds only the top level of a file, which is next to nothing in a bundle. So this saves the code that

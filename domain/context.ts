@@ -108,7 +108,7 @@ const usersListenerSchema = z.strictObject({
 });
 
 /** The placeholder for a context without a domain. RFC 2606 reserves `.invalid`. */
-const NO_DOMAIN = 'no-domain.invalid';
+export const NO_DOMAIN = 'no-domain.invalid';
 
 /** True for a context without a domain. It has no zones, and uses nothing of AWS but an S3-compatible bucket. */
 export const isBackupOnlyContext = ({ environment }: Pick<ContextFile, 'environment'>): boolean =>

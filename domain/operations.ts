@@ -3,6 +3,7 @@ import { environmentOperations, type EnvironmentResults } from './operations/env
 import { etcdOperations, type EtcdResults } from './operations/etcd.ts';
 import { imageOperations, type ImageResults } from './operations/image.ts';
 import { nodeOperations, type NodeResults } from './operations/node.ts';
+import { nodeRollOperations, type NodeRollResults } from './operations/node-roll.ts';
 import { objectOperations, type ObjectResults } from './operations/objects.ts';
 import type { OperationInput } from './operations/definition.ts';
 import { pkiOperations, type PkiResults } from './operations/pki.ts';
@@ -15,6 +16,7 @@ export const operations = {
   ...imageOperations,
   ...zoneOperations,
   ...nodeOperations,
+  ...nodeRollOperations,
   ...servicesOperations,
   ...etcdOperations,
   ...objectOperations,
@@ -33,6 +35,7 @@ export type InputOf<T extends OperationType> = z.output<(typeof operations)[T]['
 type Results = ImageResults &
   ZoneResults &
   NodeResults &
+  NodeRollResults &
   ServicesResults &
   EtcdResults &
   ObjectResults &

@@ -41,15 +41,9 @@ import {
   workflowBundleVersion,
 } from './version.ts';
 import { workflowWorkerActivities } from './workflow-activities.ts';
-import { limitHeapGrowth, MAX_CACHED_WORKFLOWS } from './workflow-cache.ts';
+import { limitHeapGrowth, MAX_CACHED_WORKFLOWS, WORKFLOW_CODE_TIMEOUT } from './workflow-cache.ts';
 import { assertPingUrlsValid, pingMonitor } from '../connections/backup-ping.ts';
 import { runClusterWorkers } from './cluster-workers.ts';
-
-/**
- * How long workflow code may run without yielding. The SDK's five seconds also limit the loading of the shared modules,
- * so a worker that is short of CPU would crash at its start. The SDK's types do not list this option.
- */
-const WORKFLOW_CODE_TIMEOUT = { isolateExecutionTimeout: '2 minutes' };
 
 /**
  * The task queues that a worker process can serve. To separate privileges, run each in its own process and AWS role.

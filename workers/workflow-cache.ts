@@ -21,3 +21,9 @@ export function limitHeapGrowth(): void {
   setFlagsFromString('--heap-growing-percent=30');
   setFlagsFromString('--max-semi-space-size=16');
 }
+
+/**
+ * How long workflow code may run without yielding. The SDK's five seconds also limit the loading of the shared modules,
+ * so a worker that is short of CPU would crash at its start. The SDK's types do not list this option.
+ */
+export const WORKFLOW_CODE_TIMEOUT = { isolateExecutionTimeout: '2 minutes' };

@@ -19,6 +19,7 @@ export { migrateZone as MigrateZone } from './zone/migrate-zone.ts';
 export { nodeJoin as NodeJoin } from './node/node-join.ts';
 export { nodeRemove as NodeRemove } from './node/node-remove.ts';
 export { nodeReplace as NodeReplace } from './node/node-replace.ts';
+export { nodeRoll as NodeRoll } from './node/node-roll.ts';
 export { promoteZone as PromoteZone } from './zone/promote-zone.ts';
 export {
   inspectUserObjects as ListUserObjects,

@@ -28,13 +28,16 @@ const DYNAMIC_CONFIG = [
   'history.workflowIdReuseMinimalInterval="0s"',
 ];
 
-const temporalAddress = ({ temporal }: ZonewrightContext): ListenAddress => ({
+/** What an embedded Temporal needs of a context. */
+type TemporalSettings = Pick<ZonewrightContext, 'name' | 'temporal' | 'environment'>;
+
+const temporalAddress = ({ temporal }: TemporalSettings): ListenAddress => ({
   setting: '"temporal.address"',
   address: temporal.address,
 });
 
 /** The embedded Temporal serves its UI only if `temporal.ui` is a loopback URL, because the UI has no login. */
-function temporalUiAddress({ temporal }: ZonewrightContext): ListenAddress | undefined {
+function temporalUiAddress({ temporal }: TemporalSettings): ListenAddress | undefined {
   const [, address] = /^http:\/\/((?:127\.[\d.]+|localhost):\d+)\/?$/.exec(temporal.ui ?? '') ?? [];
   return address === undefined ? undefined : { setting: '"temporal.ui"', address };
 }
@@ -57,14 +60,14 @@ export function listenAddresses({ context, health, metrics, workerMetrics }: Ser
 }
 
 /** This process's environment for the given context. By default it omits the Slack bot's credentials. */
-function environmentFor({ name }: ZonewrightContext, keepSlackSecrets = false): NodeJS.ProcessEnv {
+function environmentFor({ name }: TemporalSettings, keepSlackSecrets = false): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(
     ([variable]) => keepSlackSecrets || !/^SLACK_(BOT_TOKEN|APP_TOKEN|SIGNING_SECRET)/.test(variable),
   );
   return { ...Object.fromEntries(inherited), ZONEWRIGHT_CONTEXT: name };
 }
 
-const databaseFlags = ({ name }: ZonewrightContext): string[] => [
+const databaseFlags = ({ name }: TemporalSettings): string[] => [
   `--db-filename=${join(dataFolder(name), 'temporal.db')}`,
   '--sqlite-pragma=journal_mode=wal',
   // A step that Temporal has acknowledged must survive a power failure, or its undo would be lost.
@@ -81,7 +84,7 @@ const SMALL_MALLOC = { MALLOC_ARENA_MAX: '2' };
  * @param database `memory` for a server whose state ends with it
  */
 export function embeddedTemporalProcess(
-  context: ZonewrightContext,
+  context: TemporalSettings,
   program: string,
   database: 'file' | 'memory' = 'file',
 ): ProcessDefinition {

@@ -11,6 +11,7 @@ import type { DiscoveryState } from '../../domain/discovery/values.ts';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import type { SnapshotSummary, UnreadableObjects } from '../../domain/objects/opened-snapshot.ts';
 import type { ShownRetention } from '../../domain/etcd/retention-record.ts';
+import type { RollPlan } from '../../domain/node-roll/plan.ts';
 import type { StepView } from '../../domain/explain.ts';
 import type { AuditEvent } from '../../domain/logs/audit-events.ts';
 import type { LogLine } from '../../domain/logs/logs.ts';
@@ -65,6 +66,10 @@ export interface Documents {
 
   /** Any command that starts or follows an operation: the operation's status when the command exits. */
   'outcome/1': OutcomeDocument;
+  /** `node roll --plan` */
+  'node-roll-plan/1': RollPlan;
+  /** `node roll --abort`: `cordoned` lists the nodes that stay cordoned, each with the reason. */
+  'node-roll-abort/1': { readonly ended: boolean; readonly cordoned: readonly string[] };
   /** A command that runs several operations in sequence: one `outcome/1` for each. */
   'outcomes/1': { readonly operations: readonly unknown[] };
   /** `--plan`, `zone plan`, `service plan`: the plan. Its fields depend on the type of operation. */

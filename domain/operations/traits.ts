@@ -15,6 +15,7 @@ export const OPERATION_TRAITS = {
   NodeJoin: { approval: true, alsoDoneBy: ['NodeReplace'] },
   NodeRemove: { approval: true, alsoDoneBy: ['NodeReplace'] },
   NodeReplace: { approval: true },
+  NodeRoll: { approval: true, everyZone: true },
   PromoteZone: { approval: true, everyZone: true },
   ProveBackup: { approval: false },
   RecoverZone: { approval: true, includes: ['CreateZone', 'RestoreObjects', 'ApplyServices'] },

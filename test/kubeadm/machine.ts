@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { CODE_ROOT } from '../../bin/installation.ts';
 import { createCgroups, removeCgroups } from '../../sandbox/machines/cgroups.ts';
 import { machineDiskPaths, prepareDisk, type MachineDisk } from '../../sandbox/machines/disk.ts';
@@ -17,7 +18,7 @@ import { writeBelow } from './node-image.ts';
 
 export const BRIDGE = { name: 'br0', address: '10.77.0.1' };
 /** Machine N has the address 10.77.0.N, and its pods have 10.244.N.0/24. */
-const NUMBERS = [10, 11, 12, 13, 14, 15];
+const NUMBERS = [10, 11, 12, 13, 14, 15, 16];
 const podRoute = (number: number) => `route add 10.244.${number}.0/24 via 10.77.0.${number}`;
 const ip = (line: string) => runHostCommand('ip', line.split(' '));
 
@@ -38,6 +39,9 @@ const SHARED = [
   `--bind=${cacheRoot()}`,
 ];
 
+/** How systemd-nspawn reports that its container has asked for a reboot. */
+const REBOOT_EXIT_CODE = 133;
+
 export interface StartedScript {
   /** What it has printed so far. */
   output: string;
@@ -53,6 +57,8 @@ export class Machine {
   readonly namespace: string;
   #nspawn: ChildProcess | undefined;
   #init = '';
+  #booting: Promise<void> | undefined;
+  #isDestroyed = false;
 
   /** @param image the folder of its root file system */
   constructor(home: string, image: string, name: string, number: number) {
@@ -127,7 +133,24 @@ export class Machine {
     await removeCgroups(this.spec.instanceId);
   }
 
+  /** From now on, the machine boots again this long after it has shut down for a reboot. */
+  rebootAfter(offMs: number) {
+    const nspawn = this.#nspawn;
+    nspawn?.once('exit', async (code) => {
+      if (code !== REBOOT_EXIT_CODE || this.#nspawn !== nspawn) return;
+      await Promise.all([this.cutPower(), sleep(offMs)]);
+      if (!this.#isDestroyed) await (this.#booting = this.boot().then(() => this.rebootAfter(offMs)));
+    });
+  }
+
+  /** Copies a file or a folder of this computer. */
+  async copyIn(from: string, to: string) {
+    await runHostCommand('cp', ['-a', from, `/proc/${this.#init}/root${to}`]);
+  }
+
   async destroy() {
+    this.#isDestroyed = true;
+    await this.#booting;
     await this.cutPower();
     rmSync(this.disk.folder, { recursive: true, force: true });
   }

@@ -44,7 +44,11 @@ function assertMatchesJsonSchema(type: OperationType, input: Record<string, obje
 }
 
 test('every operation has an example, and every option is documented', () => {
-  assert.deepEqual(new Set(examples.map(({ type }) => type)), new Set(Object.keys(operations)));
+  // No input can start a NodeRoll.
+  assert.deepEqual(
+    new Set([...examples.map(({ type }) => type), 'NodeRoll']),
+    new Set(Object.keys(operations)),
+  );
   for (const key of Object.keys(startOptionsSchema.shape)) assert.ok(page.includes(`| \`${key}\``), key);
 });
 

@@ -22,6 +22,8 @@ test('the fault injection harness covers every operation', () => {
   const disturbed = new Set([
     ...Object.keys(PARENT_OPERATIONS),
     ...SCENARIO_TYPES,
+    // It has no zone. test/kubeadm/node-roll.test.ts kills it at every step.
+    'NodeRoll',
     ...[...ZONE_ROWS, ...WORKER_ROWS, ...DIRECTOR_ROWS].flatMap(({ steps }) => steps.map(({ type }) => type)),
   ]);
   assert.deepEqual(

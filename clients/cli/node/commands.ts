@@ -5,6 +5,7 @@ import type { JoinScriptOptions } from '../../hosts/join-script.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import { addNodeConsoleCommand } from '../logs/console.ts';
 import { addNodeLogsCommand } from '../logs/commands.ts';
+import { addNodeRollCommand } from './roll.ts';
 import { parseWholeNumber } from '../shared/numbers.ts';
 import {
   setStartOperationAction,
@@ -19,7 +20,9 @@ const FORCE = 'also delete pods that have no controller';
 const DRAIN_DEADLINE = 'ask the operator what to do if the drain takes longer than this (default: 15m)';
 
 export function addNodeCommands(program: CliCommand): void {
-  const node = program.command('node').description("add, list, label, replace and remove a zone's nodes");
+  const node = program
+    .command('node')
+    .description("add, list, label, replace and remove a zone's nodes, or roll those of any cluster");
 
   setStartOperationAction(
     'NodeJoin',
@@ -60,6 +63,8 @@ export function addNodeCommands(program: CliCommand): void {
     async (sources, zone: string, options: JoinScriptOptions) =>
       (await import('../../hosts/join-script.ts')).prepareJoinScript(sources, zone, options),
   );
+
+  addNodeRollCommand(node);
 
   node
     .command('list')

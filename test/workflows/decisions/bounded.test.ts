@@ -4,6 +4,7 @@ import { after, before, suite, test } from 'node:test';
 import { lockManagerWorkflowId } from '../../../domain/lock/leases.ts';
 import type { QueuePosition } from '../../../domain/lock/messages.ts';
 import type { OperationType } from '../../../domain/operations.ts';
+import { nodeRollId } from '../../../domain/operations/node-roll.ts';
 import { serializeServicesSpec } from '../../../domain/services/spec/spec.ts';
 import { zoneFacts, zoneSpec } from '../../domain/zone-fixtures.ts';
 import { isExhaustive } from '../../sampling.ts';
@@ -19,6 +20,7 @@ import { assertManifestMatches, stepsOf } from './invariants.ts';
 const ZONE = 'zone03';
 /** How many of the services in the file change. Each one takes a full roll. */
 const CHANGED = isExhaustive ? 200 : 16;
+const ROLLED = isExhaustive ? 1_000 : 81;
 /** With 30 workers, a zone has 300 resources. */
 const workers = [{ instanceType: 't3.medium', count: 30 }];
 
@@ -28,7 +30,7 @@ const all = (image: string, count = 200) =>
 suite('histories and payloads stay small in a large zone', () => {
   let server: Server;
   before(async () => {
-    server = await Server.open(ZONE);
+    server = await Server.open(ZONE, nodeRollId('prod'));
   });
   after(() => server.close());
 
@@ -39,7 +41,7 @@ suite('histories and payloads stay small in a large zone', () => {
     answers: Script = {},
     outcome = 'done',
   ) {
-    const place = type === 'CreateZone' ? { zone: ZONE } : { zone: ZONE, bucket: 'store' };
+    const place = { CreateZone: { zone: ZONE }, NodeRoll: {} }[type] ?? { zone: ZONE, bucket: 'store' };
     const operation = { type, world, answers, choices: { approve: 'approve' } };
     const one = await server.start({ ...operation, input: { ...place, ...input } });
     const recorded = world.records.length;
@@ -52,6 +54,14 @@ suite('histories and payloads stay small in a large zone', () => {
     console.log(`${type}: ${events.toReversed().join(' + ')} events`);
     return { runs: runs.length, world, result: end.result };
   }
+
+  test(`a node roll of ${ROLLED} nodes, ten at a time`, async () => {
+    const pending = Array.from({ length: ROLLED }, (_, at) => `ip-10-0-${at}.eu-central-1.compute.internal`);
+    const world = Object.assign(new World(), { roll: { pending, rolled: 0, skipped: [] } });
+    const limits = { soakMs: 60_000, drainDeadlineMs: 900_000, timeoutMs: 900_000 };
+    const end = await run('NodeRoll', world, { cluster: 'prod', plan: 'hash', action: 'roll', ...limits });
+    assert.ok(end.result.rolled === ROLLED && end.runs > 1);
+  });
 
   test(`rolling ${CHANGED} of 200 services`, async () => {
     const wanted = { ...all('x:1'), ...all('x:2', CHANGED) };

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { after, suite, test } from 'node:test';
 import type { FailureType } from '../../../domain/errors.ts';
 import { operations, type OperationType, type StartInput } from '../../../domain/operations.ts';
+import { nodeRollId } from '../../../domain/operations/node-roll.ts';
 import type { ZoneState } from '../../../domain/zone/state/zone-manifest.ts';
 import type { Fault, Script } from './cloud.ts';
 import { assertKnownQuestion, questionName } from './questions.ts';
@@ -66,7 +67,7 @@ const IS_ON_SERVER = process.env['ZONEWRIGHT_TABLES_ON_SERVER'] === '1';
 const Server = IS_ON_SERVER ? (await import('./server.ts')).Server : SimulatedServer;
 
 /** Shared by all cases of a test file, or of the runner's batch of files. */
-const server = await Server.open(ZONE, SUCCESSOR, 'zone02');
+const server = await Server.open(ZONE, SUCCESSOR, 'zone02', nodeRollId('prod'));
 after(() => server.close());
 
 /** Declares one test per case. Cases run concurrently, each on its own copy of the world. */

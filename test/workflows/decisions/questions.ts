@@ -26,7 +26,9 @@ export const QUESTIONS: Readonly<Record<string, Offer>> = {
 
 /** The name of a question in tests: its id without the hash of the plan and the run. */
 export const questionName = (id: string): string =>
-  id.replace(/^(approve|canary|destroy)-[0-9a-f]{12}(-\d+)?$/, '$1$2');
+  id
+    .replace(/^(approve|canary|destroy)-[0-9a-f]{12}(-\d+)?$/, '$1$2')
+    .replace(/^(failure-\d+)-[0-9a-f]{8}$/, '$1');
 
 /** A question about a failed undo is open for at most an hour, because the zone stays locked meanwhile. */
 const UNDO_QUESTION_MS = 3_600_000;
@@ -53,6 +55,8 @@ export function assertKnownQuestion(
   type: OperationType,
   waitsMs: number,
 ): void {
+  // Each question of a node roll has its own choices.
+  if (type === 'NodeRoll' && choices.includes('abort')) return assert.equal(question.default, 'abort', id);
   const offer =
     QUESTIONS[questionName(id).replace(/-\d+$/, '')] ?? offerOfFailure(choices, operations[type].onFailure);
   const isRetried = question.default === 'retry' && REPLACING_TYPES.includes(type);

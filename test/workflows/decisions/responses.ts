@@ -6,6 +6,7 @@ import { directorsWithCertificates } from '../../../domain/plans/zone/encrypt-se
 import { assertZoneWipeable, planWipe } from '../../../domain/plans/zone/wipe.ts';
 import type { Responses } from './response-types.ts';
 import { backupResponses } from './backup-responses.ts';
+import { nodeRollResponses } from './node-roll-responses.ts';
 import { objectResponses } from './object-responses.ts';
 import { planResponses } from './plan-responses.ts';
 import { recoveryResponses } from './recovery-responses.ts';
@@ -36,6 +37,7 @@ export const defaultResponses: Responses = {
   ...recoveryResponses,
   ...serviceResponses,
   ...applicationResponses,
+  ...nodeRollResponses,
   'records.complete': () => [],
 
   'account.identity': () => ({ accountId: '123456789012', arn: 'arn:aws:iam::123456789012:role/worker' }),

@@ -63,6 +63,16 @@ export class World {
   sent: Readonly<Record<string, ServicesSpec>> = {};
   /** Pages of text that operations have stored, by key. */
   pages: Readonly<Record<string, string>> = {};
+  /** The nodes of a NodeRoll that are left, and how many are done. */
+  roll: {
+    readonly pending: readonly string[];
+    readonly rolled: number;
+    readonly skipped: readonly string[];
+  } = {
+    pending: ['w1', 'w2'],
+    rolled: 0,
+    skipped: [],
+  };
   /** The state of every backup. */
   backups: BackupState = 'proven';
   /** The promoted zone according to the zone store. */

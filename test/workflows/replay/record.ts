@@ -4,6 +4,7 @@ import { root, USER_ENV } from '../../system/cli.ts';
 import { recordAttached } from './attached-scenes.ts';
 import { assertUnreleased } from './histories.ts';
 import { recordKeepers } from './keeper-scenes.ts';
+import { recordNodeRoll } from './node-roll-scenes.ts';
 import { recordNodes } from './node-scenes.ts';
 import { recordProduct } from './product-scenes.ts';
 import { recordServices } from './service-scenes.ts';
@@ -15,6 +16,7 @@ const PARTS = {
   attached: recordAttached,
   operations: recordProduct,
   nodes: recordNodes,
+  roll: recordNodeRoll,
 };
 
 const wanted = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(PARTS);

@@ -1,0 +1,65 @@
+/** `node roll --abort`: ends a roll that no process is running. */
+import { readNode } from '../../activities/cloud/kubernetes/nodes.ts';
+import { factsOf, handOverCordon, isCordonedByRoll, uncordon } from '../../activities/node-roll/nodes.ts';
+import { probeNetwork } from '../../activities/node-roll/probe.ts';
+import { releaseUntouchedNodes } from '../../activities/node-roll/release.ts';
+import type { RollSession } from '../../activities/node-roll/session.ts';
+import { NotYet } from '../../domain/errors.ts';
+import type { ActiveNode, RollRecord } from '../../domain/node-roll/record.ts';
+
+type Cluster = Pick<RollSession, 'access' | 'store'>;
+
+const { signal } = new AbortController();
+
+/** Uncordons the nodes that are ready and pass the probe. Returns the others, each with the reason. */
+export async function abortRoll(cluster: Cluster, report: (line: string) => void): Promise<string[]> {
+  const { access, store } = cluster;
+  const found = await store.find();
+  if (found === undefined) return [];
+  await store.claim(() => found);
+  const record = await releaseUntouchedNodes(cluster, signal);
+  const kept: string[] = [];
+  for (const own of record.active) {
+    const name = own.returned?.name ?? own.name;
+    const node = await readNode(access, name, signal);
+    if (node === undefined || !isCordonedByRoll(node)) continue;
+    report(`checking ${name}`);
+    const { notReady, bootId } = factsOf(node);
+    const why = notReady
+      ? `it is not ready: ${notReady}`
+      : (whyActionMayGoOn(record, own, bootId) ?? (await whyProbeFails(cluster, record, name)));
+    if (why === undefined) await uncordon(access, name, signal);
+    else await handOverCordon(access, name, signal).then(() => kept.push(`${name}: ${why}`));
+  }
+  await store.delete();
+  return kept;
+}
+
+/** A node that is healthy now may be about to reboot, or to be terminated. */
+function whyActionMayGoOn(
+  { intent }: RollRecord,
+  { stage, bootId }: ActiveNode,
+  presentBootId: string,
+): string | undefined {
+  const hasRebooted = intent.expect === 'reboot' && bootId !== presentBootId;
+  if (stage === 'started' && !hasRebooted) return 'its action may still be running';
+  const isAwaited =
+    stage === 'ended' && !hasRebooted && ['reboot', 'replace', 'removal'].includes(intent.expect);
+  return isAwaited
+    ? `its ${intent.expect === 'replace' ? 'replacement' : intent.expect} may still come`
+    : undefined;
+}
+
+async function whyProbeFails(
+  { access }: Cluster,
+  record: RollRecord,
+  node: string,
+): Promise<string | undefined> {
+  try {
+    await probeNetwork(access, record, node, 0, signal);
+    return undefined;
+  } catch (error) {
+    if (error instanceof NotYet) return error.message;
+    throw error;
+  }
+}

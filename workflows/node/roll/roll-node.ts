@@ -1,0 +1,142 @@
+/** Takes one node from its drain to its uncordon. */
+import { hasReached, type Stage } from '../../../domain/node-roll/record.ts';
+import { drainNode, type DrainedMachine } from '../drain.ts';
+import { restartDeployments } from '../restart-deployments.ts';
+import type { RollRun } from './roll-run.ts';
+
+/** Runs the drains of a batch one after the other. Two at once could each count on the pods of the other node. */
+export type InTurn = <T>(drain: () => Promise<T>) => Promise<T>;
+
+/**
+ * How a step ends. `next` goes on, and so does `undrained`, with pods still on the node. `again` drains the node and runs the action
+ * again. The others leave the node out.
+ */
+type Turn = 'next' | 'undrained' | 'again' | 'gone' | 'skipped';
+
+const SKIP = 'goes on without this node';
+const RETRY = 'runs the action again';
+
+export async function rollNode(run: RollRun, node: string, first: Stage, inTurn: InTurn): Promise<void> {
+  const { operation, zone } = run;
+  if (first === 'uncordoned') return;
+  for (let hasStarted = hasReached(first, 'started'); ;) {
+    const steps: (readonly [string, (last: Turn) => Promise<Turn>])[] = [
+      [`prepare ${node}`, () => prepare(run, node)],
+      [`drain ${node}`, () => inTurn(() => drain(run, node))],
+      [`run the action for ${node}`, (last) => act(run, node, last === 'undrained')],
+      [`wait for ${node}`, () => waitForReturn(run, node)],
+      [`probe ${node}`, () => probe(run, node)],
+    ];
+    let turn = 'next' as Turn;
+    for (const [name, step] of steps.slice(hasStarted ? 2 : 0))
+      if (turn === 'next' || turn === 'undrained') turn = await operation.asStep(name, () => step(turn));
+    if (turn === 'gone' || turn === 'skipped') return run.leaveOut(node, turn);
+    if (turn !== 'again') return operation.mutate['roll.uncordon']({ node }, `uncordoning ${node}`, zone);
+    hasStarted = !(await operation.mutate['roll.again']({ node }, `preparing another run for ${node}`, zone));
+  }
+}
+
+async function prepare(run: RollRun, node: string): Promise<Turn> {
+  for (;;) {
+    const end = await run.waitOrAsk(
+      `--before to end for ${node}`,
+      (options) => run.operation.waitOrThrow['roll.before']({ node }, options),
+      {},
+    );
+    if (!end.result) return 'next';
+    const choice = await run.ask(`--before for ${node}`, `For ${node}, ${end.result}`, {
+      retry: 'runs it again',
+      continue: 'drains the node anyway',
+      skip: SKIP,
+    });
+    if (choice === 'skip') return 'skipped';
+    if (choice === 'continue') return run.passOver(`--before for ${node}`).then(() => 'next');
+  }
+}
+
+async function drain(run: RollRun, node: string): Promise<Turn> {
+  const { operation, zone, input } = run;
+  const seen = await operation.mutate['roll.cordon']({ node }, `cordoning ${node}`, zone);
+  if (!seen) return 'gone';
+  const { uid, ready, losses, mayStop, newestPodMs } = seen;
+  const askAboutLosses = () =>
+    run.ask(`losses of ${node}`, `Rolling ${node} deletes ${losses.join('; ')}`, {
+      continue: 'accepts that',
+      skip: SKIP,
+    });
+  if (losses.length > 0 && (await askAboutLosses()) === 'skip') return 'skipped';
+  const target = { zone, machine: node, node, uid, ready, mayStop, newestPodMs, blocked: [] };
+  const restarted = await restartDeployments(operation, target, seen);
+  let turn: Turn = 'next';
+  const machine: DrainedMachine = {
+    // Nothing here can tell a dead machine from one that is cut off, so the user decides at the deadline.
+    isRunning: async () => true,
+    atDeadline: 'you are asked what to do',
+    async ask(because, _round, canDelete) {
+      const force = canDelete
+        ? { 'skip-budgets': 'deletes the pods regardless' }
+        : { continue: 'runs the action with the pods in place' };
+      const choice = await run.ask<string>(`drain of ${node}`, because, {
+        wait: 'waits again',
+        ...force,
+        skip: SKIP,
+      } as Record<string, string>);
+      if (choice === 'wait' || choice === 'skip-budgets') return choice;
+      turn = choice === 'skip' ? 'skipped' : 'undrained';
+      return 'leave-pods';
+    },
+  };
+  await drainNode(operation, { ...target, restarted }, machine, input.drainDeadlineMs);
+  return turn;
+}
+
+async function act(run: RollRun, node: string, despitePods: boolean): Promise<Turn> {
+  const topic = `action for ${node}`;
+  run.commitAction();
+  const end = await run.waitOrAsk(
+    `the action for ${node} to end`,
+    (options) => run.operation.waitOrThrow['roll.act']({ node, despitePods }, options),
+    { skip: `${SKIP}, which stays cordoned` },
+  );
+  if (end === 'skip') return 'skipped';
+  const { result } = end;
+  if (result.state === 'gone') return 'gone';
+  if (result.state === 'succeeded') return 'next';
+  if (result.state === 'undrained')
+    return TURNS[
+      await run.ask(`cordon of ${node}`, `${node} has been uncordoned or changed since its drain`, {
+        retry: 'drains it again',
+        skip: SKIP,
+      })
+    ];
+  const because =
+    result.state === 'failed'
+      ? `For ${node}, ${result.failure}`
+      : `An earlier process started the action for ${node}, and it may have failed or still be running`;
+  const hasEvidence = result.state === 'unknown' && result.hasEvidence;
+  const choice = hasEvidence
+    ? 'continue'
+    : await run.ask(topic, because, { retry: RETRY, continue: 'treats it as done', skip: SKIP });
+  if (choice === 'continue') await run.passOver(`the exit code of the ${topic}`);
+  return TURNS[choice];
+}
+
+const TURNS = { retry: 'again', continue: 'next', skip: 'skipped' } as const;
+
+async function waitForReturn(run: RollRun, node: string): Promise<Turn> {
+  const end = await run.waitOrAsk(
+    `${node} to come back from its action`,
+    (options) => run.operation.waitOrThrow['roll.returned']({ node }, options),
+    { retry: RETRY, skip: `${SKIP}, which stays cordoned` },
+  );
+  return typeof end === 'string' ? TURNS[end] : 'next';
+}
+
+async function probe(run: RollRun, node: string): Promise<Turn> {
+  const end = await run.probe(node, `${node} to pass its probe`, {
+    continue: 'uncordons it anyway',
+    skip: `${SKIP}, which stays cordoned`,
+  });
+  if (end === 'continue') await run.passOver(`the probe of ${node}`);
+  return end === 'skip' ? 'skipped' : 'next';
+}
