@@ -78,7 +78,10 @@ function findingsText(plan: RollPlan, { expect, force }: RollSettings): string[]
       deletesMachines(expect) ? `Data that goes with its machine, ${deleted}` : 'Data on the nodes',
       findings.data,
     ),
-    ...section('Already unhealthy, and only checked for getting worse', findings.unhealthy),
+    ...section(
+      plan.continues ? 'Unhealthy now' : 'Already unhealthy, and only checked for getting worse',
+      findings.unhealthy,
+    ),
     ...section('Missing permissions, without which the roll does not start', plan.missingPermissions),
   ];
 }
