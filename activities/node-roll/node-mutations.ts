@@ -79,6 +79,8 @@ export const rolledNodeMutations = (session: RollSession) => {
     'roll.again': asActivity('prepare another run of the action', async ({ node }: NodeInput) => {
       const own = (await store.readNode(node)).node;
       if (hasReached(own.stage, 'started') && (await readOwnNode(session, own)) === undefined) return false;
+      // The answer has been used.
+      await store.update((now) => ({ ...now, question: undefined }));
       await store.updateNode(node, () => ({ stage: 'chosen', failure: undefined, returned: undefined }));
       runs.delete(`run ${node}`);
       return true;
@@ -108,7 +110,11 @@ export const rolledNodeMutations = (session: RollSession) => {
         else if (own) await handOverCordon(access, own.returned?.name ?? name, activitySignal());
         // A node that has disappeared after its action is not rolled.
         const as = own?.bootId === undefined ? reason : 'skipped';
-        await store.update((now) => ({ ...withoutNode(now, name), [as]: [...new Set([...now[as], name])] }));
+        await store.update((now) => ({
+          ...withoutNode(now, name),
+          question: undefined,
+          [as]: [...new Set([...now[as], name])],
+        }));
       },
     ),
   };
@@ -222,7 +228,9 @@ async function startAction(
       stage: 'started',
       // After a first run, a DaemonSet that is not ready is no longer excused.
       unready: now.unready ?? daemons.unready,
-      laterMachines: present.map(({ machine }) => machine).filter((machine) => !machines.includes(machine)),
+      laterMachines:
+        now.laterMachines ??
+        present.map(({ machine }) => machine).filter((machine) => !machines.includes(machine)),
       bootId: factsOf(node).bootId,
       startedBy: lease.holder,
       process: undefined,

@@ -10,7 +10,7 @@ import {
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { retryOnConflict, undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 
-const KEY = 'progress.json';
+const DATA_FIELD = 'progress.json';
 const REQUEST_MS = 20_000;
 
 export class RecordStore {
@@ -61,7 +61,7 @@ export class RecordStore {
       const record = { ...change(recordIn(object)), holder: this.#holder } as RollRecord;
       const body = {
         metadata: object?.metadata ?? { ...ROLL_OBJECT },
-        data: { [KEY]: JSON.stringify(record) },
+        data: { [DATA_FIELD]: JSON.stringify(record) },
       };
       await (object
         ? this.#core.replaceNamespacedConfigMap({ ...ROLL_OBJECT, body })
@@ -106,7 +106,7 @@ function activeNodeOf({ active }: RollRecord, name: string): ActiveNode {
 
 function recordIn(object: V1ConfigMap | undefined): RollRecord | undefined {
   try {
-    return object && rollRecordSchema.parse(JSON.parse(object.data?.[KEY] ?? ''));
+    return object && rollRecordSchema.parse(JSON.parse(object.data?.[DATA_FIELD] ?? ''));
   } catch {
     throw new ZonewrightError(
       'InvalidInput',

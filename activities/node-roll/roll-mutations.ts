@@ -43,6 +43,7 @@ export const rollMutations = (session: RollSession) => {
         await store.update((now) => ({
           ...now,
           ...fresh,
+          question: undefined,
           unchecked: [...new Set([...now.unchecked, what])],
         }));
       },

@@ -22,7 +22,7 @@ export interface RollSession {
 export const activitySignal = (): AbortSignal => Context.current().cancellationSignal;
 
 /** Polls twice a second, because every late reading makes the roll longer by that time for each node. */
-export const pollQuickly = <R>(check: () => Promise<R>, attemptMs = 8_000): Promise<R> =>
+export const pollQuickly = <R>(check: () => Promise<R>, attemptMs = 4_000): Promise<R> =>
   retryWithinAttempt(check, {
     isWaitedFor: (error) => error instanceof NotYet,
     pauseMs: 500,

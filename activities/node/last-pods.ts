@@ -35,24 +35,37 @@ export async function holdLastPods(
   const leaving = pods
     .filter((pod) => serves(pod) && workloadOfPod(pod) && summarizePod(pod).service === undefined)
     .toSorted((a, b) => podNameOf(a).name.localeCompare(podNameOf(b).name, 'en', { numeric: true }));
+  // An operator's workload has no selector, so its whole namespace is read, but only once.
+  const [names, namespaces] = [new Set(leaving.map(workloadNameOfPod)), new Map<string, Promise<V1Pod[]>>()];
+  const listPods: PodLister = async (workload, owner) => {
+    if (owner?.spec?.selector.matchLabels) return listPodsOfWorkload(cluster, workload, owner);
+    const { namespace } = workload;
+    if (!namespaces.has(namespace)) namespaces.set(namespace, listPodsOfWorkloads(cluster, namespace, names));
+    return (await namespaces.get(namespace)!).filter(
+      (pod) => workloadNameOfPod(pod) === workloadName(workload),
+    );
+  };
   // The first pod stays longest, because a StatefulSet starts no pod while an earlier one is missing.
   const holds = [...Map.groupBy(leaving, workloadNameOfPod)].map(async ([name, group]) => {
-    const because = await whyLastPodStays(cluster, options, group);
+    const because = await whyLastPodStays(cluster, options, group, listPods);
     return because === undefined ? [] : [held(group[0]!, `it is the last ready pod of ${name}, ${because}`)];
   });
   return (await Promise.all(holds)).flat();
 }
 
+type PodLister = (workload: WorkloadRef, owner: Owner) => Promise<V1Pod[]>;
+
 async function whyLastPodStays(
   cluster: KubernetesApis,
   { mayStop, scaleDownSince }: LastPodOptions,
   leaving: readonly V1Pod[],
+  listPods: PodLister,
 ): Promise<string | undefined> {
   const [last] = leaving as [V1Pod];
   const workload = workloadOfPod(last)!;
   const owner = await readOwner(cluster, workload);
   const isLeaving = (pod: V1Pod): boolean => leaving.some((one) => podNameOf(one).uid === podNameOf(pod).uid);
-  const others = (await listPodsOfWorkload(cluster, workload, owner)).filter((pod) => !isLeaving(pod));
+  const others = (await listPods(workload, owner)).filter((pod) => !isLeaving(pod));
   if (others.some(serves)) return undefined;
   if (leaving.length > 1) return 'once the others have left';
   const starting = others.filter(({ metadata }) => !metadata?.deletionTimestamp);
@@ -110,18 +123,24 @@ async function readOwner(cluster: KubernetesApis, workload: WorkloadRef): Promis
   return undefinedIf404(cluster.apps.readNamespacedStatefulSet({ namespace, name }));
 }
 
-/** Leaves out the pods that have finished. */
 export function listPodsOfWorkload(
-  { core }: KubernetesApis,
+  cluster: KubernetesApis,
   workload: Omit<WorkloadRef, 'apiVersion'>,
   owner: Owner,
 ): Promise<V1Pod[]> {
   const labels = Object.entries(owner?.spec?.selector.matchLabels ?? {});
   const labelSelector = labels.map(([key, value]) => `${key}=${value}`).join(',');
-  const isOwn = (pod: V1Pod): boolean =>
-    workloadNameOfPod(pod) === workloadName(workload) && !isPodFinished(summarizePod(pod));
-  return listAs(
-    (page) => core.listNamespacedPod({ ...page, namespace: workload.namespace, labelSelector }),
-    (pod) => (isOwn(pod) ? [pod] : []),
-  );
+  return listPodsOfWorkloads(cluster, workload.namespace, new Set([workloadName(workload)]), labelSelector);
 }
+
+/** Leaves out the pods that have finished. */
+const listPodsOfWorkloads = (
+  { core }: KubernetesApis,
+  namespace: string,
+  names: ReadonlySet<string | undefined>,
+  labelSelector = '',
+): Promise<V1Pod[]> =>
+  listAs(
+    (page) => core.listNamespacedPod({ ...page, namespace, labelSelector }),
+    (pod) => (names.has(workloadNameOfPod(pod)) && !isPodFinished(summarizePod(pod)) ? [pod] : []),
+  );

@@ -12,8 +12,10 @@ export async function whyNotReady({ core }: KubernetesApis, pod: V1Pod | undefin
     ...(status.containerStatuses ?? []),
   ])
     for (const ended of [state?.terminated, lastState?.terminated]) delete ended?.message;
-  return truncate(
-    whyPodIsNotReady(status, await listEvents(core, namespace, `involvedObject.uid=${uid}`)),
-    160,
-  );
+  const events = await listEvents(core, namespace, `involvedObject.uid=${uid}`);
+  // These quote the output of a probe or a hook.
+  for (const event of events)
+    if (/^(Unhealthy|ProbeWarning|Failed\w+Hook)$/.test(event.reason ?? ''))
+      event.message = event.message?.replace(/[:(].*/s, '') ?? '';
+  return truncate(whyPodIsNotReady(status, events), 160);
 }

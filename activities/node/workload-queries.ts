@@ -9,7 +9,7 @@ import { isExpendable } from '../autoscaling/snapshot.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { listRawAs } from '../cloud/kubernetes/raw-lists.ts';
 import { workloadName, workloadNameOfPod, type WorkloadRef } from '../cloud/kubernetes/workloads.ts';
-import { activityAgeMs, temporalNow } from '../runtime/clock.ts';
+import { temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { assertNewPodsFindNodes, type ScaleDownOptions } from './scale-down-guard.ts';
@@ -82,7 +82,9 @@ export async function requireHealthyWorkloads(
   const [{ steadyMs = 0 }, signal] = [check, Context.current().cancellationSignal];
   const saved = (lastHeartbeatDetails() ?? {}) as HealthyPeriod;
   const before = temporalNow() - (saved.readAt ?? 0) < UNWATCHED_MS ? saved : {};
-  const readings = Promise.all([readHealthyWorkloads(access, check), alsoRequire?.()]);
+  const { workflowExecution, activityId } = Context.current().info;
+  const id = `${workflowExecution?.runId} ${activityId} ${before.since}`;
+  const readings = Promise.all([readHealthyWorkloads(access, check, readyAtStart.get(id)), alsoRequire?.()]);
   const [workloads] = await readings.catch((error: unknown) => {
     sendHeartbeat({});
     throw error;
@@ -91,6 +93,8 @@ export async function requireHealthyWorkloads(
   const leases = await readNodeLeases(access, signal);
   const { since = temporalNow(), leaseVersion = String(newestVersion(leases)) } = before;
   sendHeartbeat({ since, leaseVersion, readAt: temporalNow() });
+  if (before.since === undefined)
+    rememberStart(`${workflowExecution?.runId} ${activityId} ${since}`, workloads);
   const leftMs = since + steadyMs - temporalNow();
   if (leftMs > 0)
     throw readAgainIn(
@@ -106,18 +110,35 @@ export async function requireHealthyWorkloads(
   );
 }
 
+/**
+ * By period, the ready pods of each workload at its start. A workload that only grows then breaks no period. They are too many for a
+ * heartbeat, and a process that lacks them is only stricter.
+ */
+const readyAtStart = new Map<string, ReadonlyMap<string, number>>();
+const REMEMBERED_PERIODS = 3;
+
+function rememberStart(id: string, workloads: readonly Workload[]): void {
+  readyAtStart.set(id, new Map(workloads.map(({ name, ready }) => [name, ready])));
+  for (const old of [...readyAtStart.keys()].slice(0, -REMEMBERED_PERIODS)) readyAtStart.delete(old);
+}
+
 /** Unlike `NotYet`, its delay does not grow with the activity's age, which would break the period. */
 const readAgainIn = (nextRetryDelay: number, message: string): ApplicationFailure =>
   ApplicationFailure.create({ type: 'NotYet', message, nextRetryDelay, category: 'BENIGN' });
 
-async function readHealthyWorkloads(access: KubernetesAccess, check: WorkloadCheck): Promise<Workload[]> {
+async function readHealthyWorkloads(
+  access: KubernetesAccess,
+  check: WorkloadCheck,
+  atStart?: ReadonlyMap<string, number>,
+): Promise<Workload[]> {
   const [{ newestMs, unhealthy, scaleDownSince }, signal] = [check, Context.current().cancellationSignal];
   if (scaleDownSince) await assertNewPodsFindNodes(connectKubernetes(access, signal), scaleDownSince);
   const expendable = scaleDownSince ? await listExpendableWorkloads(access, signal) : [];
   const all = await withEarlierSizes(access, await readWorkloads(access, signal), check);
   const broken = all
     .filter(({ name, createdMs }) => createdMs <= newestMs && !expendable.includes(name))
-    .filter((one) => isUnhealthy(one) && isWorse(one, unhealthy[keyOf(one)]));
+    .filter((one) => isUnhealthy(one) && isWorse(one, unhealthy[keyOf(one)]))
+    .filter(({ name, ready }) => ready < (atStart?.get(name) ?? Infinity));
   if (broken.length > 0) throw new NotYet(describeWorkloads(broken), POLL_MS);
   return all;
 }
@@ -138,9 +159,7 @@ async function withEarlierSizes(
   return [...byName.values()];
 }
 
-/** How long an operator gets to create a pod again, if its object does not say how many it wants. */
-const RECREATION_MS = MINUTE;
-
+/** Infinite if the object does not say, or may not be read. */
 async function wantedByOwner(access: KubernetesAccess, owner: WorkloadRef): Promise<number> {
   const found = await readOwner(access, Context.current().cancellationSignal, owner);
   if (found === 'deleted') return 0;
@@ -149,7 +168,7 @@ async function wantedByOwner(access: KubernetesAccess, owner: WorkloadRef): Prom
     unknown
   >;
   const declared = replicas ?? instances;
-  return typeof declared === 'number' ? declared : activityAgeMs() < RECREATION_MS ? Infinity : 0;
+  return typeof declared === 'number' ? declared : Infinity;
 }
 
 /** The workloads whose pending pods get no node, so that a pool may shrink without a place for them. */

@@ -83,18 +83,17 @@ async function planAndRoll(command: Command, settings: RollSettings): Promise<Ex
   );
   starting.catch(() => undefined);
   let held: HeldRoll | undefined;
-  let isDone = false;
+  let outcome: FollowOutcome<NodeRollResult> | undefined;
   try {
     held = await cluster.hold(settings, plan, currentUserIdentity());
-    const outcome = await runOperation(command, held, starting, plan, text);
-    isDone = outcome.state === 'done';
-    return reportOutcome(output, outcome, {}, (result) => rollResultText(context, result));
+    outcome = await runOperation(command, held, starting, plan, text);
   } finally {
     await held?.waitForCommands();
     await (await starting.catch(() => undefined))?.close();
     // Last, because once the record of a finished roll is gone, the same command begins a new roll.
-    await held?.close(isDone);
+    await held?.close(outcome?.state === 'done');
   }
+  return reportOutcome(output, outcome, {}, (result) => rollResultText(context, result));
 }
 
 async function runOperation(

@@ -188,6 +188,8 @@ test('the workloads must stay healthy for the period, on nodes that still report
   await assert.rejects(attempt(), /steady has 0 of 1/);
   await setReady('Deployment', 'steady', 1);
   await assert.rejects(attempt(), /must stay so/);
+  // A workload that grows has lost nothing.
+  await api.apps.patchNamespacedDeployment({ namespace, name: 'steady', body: { spec: { replicas: 2 } } });
   await sleep(1_100);
   await assert.rejects(attempt(), /waiting for node "node" to report/);
   await api.coordination.patchNamespacedLease({ ...lease, body: { spec: { holderIdentity: 'kubelet' } } });

@@ -266,6 +266,7 @@ test('control-plane nodes go only when selected, and while etcd keeps its quorum
   cluster.nodes.get('cp3').isOn = false;
   assert.match((await user.run(`${ROLL} cp1 --timeout 20s`, 1)).output, /node cp3 does not report/);
   cluster.nodes.get('cp3').isOn = true;
+  await user.run('node roll --abort --yes');
   await user.run(`${ROLL} w1 cp2 cp1 --max-unavailable 3`);
   assert.deepEqual(user.actions, ['cp2', 'cp1', 'w1']);
 });

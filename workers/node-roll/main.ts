@@ -1,6 +1,7 @@
 /** The side of `node roll` that talks to the cluster. It runs in the process of the command. */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connectKubernetes, type KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
 import {
   fromKubernetesError,
@@ -127,10 +128,7 @@ async function hold(
     waitForCommands: () => waitForCommands(session, report),
     async close(isDone) {
       commands.close();
-      await deleteUnneededRecord(store, isDone).catch((error: unknown) =>
-        report(`cannot tidy the roll's ConfigMap: ${reasonOf(error)}`),
-      );
-      await lease.release();
+      await (isDone ? deleteFinishedRecord(store) : deleteUnusedRecord(store)).finally(() => lease.release());
     },
   };
 }
@@ -159,9 +157,27 @@ function recordFor(
   );
 }
 
-async function deleteUnneededRecord(store: RecordStore, isDone: boolean): Promise<void> {
-  // After any exit code but 0, the same command must not begin with the first node again.
-  if (isDone || !hasProgress(await store.read())) await store.delete();
+/** After any exit code but 0, the same command must not begin with the first node again. */
+async function deleteUnusedRecord(store: RecordStore): Promise<void> {
+  const record = await store.read().catch(() => undefined);
+  if (record && !hasProgress(record)) await store.delete().catch(() => undefined);
+}
+
+/** If the record stayed, the next roll would find nothing left to do. */
+async function deleteFinishedRecord(store: RecordStore): Promise<void> {
+  for (let attemptsLeft = 20; ; attemptsLeft--) {
+    try {
+      return (await store.find()) && (await store.delete());
+    } catch (cause) {
+      if (attemptsLeft === 0)
+        throw new ClientError(
+          'failed',
+          'All nodes are rolled, but the ConfigMap with the progress cannot be deleted',
+          { cause, expectation: 'the same command again, which only ends the roll' },
+        );
+    }
+    await sleep(3_000);
+  }
 }
 
 async function waitForCommands(session: RollSession, report: (line: string) => void): Promise<void> {

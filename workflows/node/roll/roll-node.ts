@@ -96,9 +96,10 @@ async function act(run: RollRun, node: string, despitePods: boolean): Promise<Tu
   const end = await run.waitOrAsk(
     `the action for ${node} to end`,
     (options) => run.operation.waitOrThrow['roll.act']({ node, despitePods }, options),
-    { skip: `${SKIP}, which stays cordoned` },
+    // No `skip`, because the action could still take this node down beside the next.
+    { continue: 'waits only for its evidence, while the action may go on' },
   );
-  if (end === 'skip') return 'skipped';
+  if (end === 'continue') return run.passOver(`the exit code of the ${topic}`).then(() => 'next');
   const { result } = end;
   if (result.state === 'gone') return 'gone';
   if (result.state === 'succeeded') return 'next';
@@ -116,7 +117,11 @@ async function act(run: RollRun, node: string, despitePods: boolean): Promise<Tu
   const hasEvidence = result.state === 'unknown' && result.hasEvidence;
   const choice = hasEvidence
     ? 'continue'
-    : await run.ask(topic, because, { retry: RETRY, continue: 'treats it as done', skip: SKIP });
+    : await run.ask(`${result.state} ${topic}`, because, {
+        retry: RETRY,
+        continue: 'treats it as done',
+        skip: SKIP,
+      });
   if (choice === 'continue') await run.passOver(`the exit code of the ${topic}`);
   return TURNS[choice];
 }
