@@ -11,7 +11,7 @@ import { summarizePod } from '../cloud/kubernetes/pods.ts';
 import { servicePlacementLabelKey } from '../../domain/zone/spec/node-labels.ts';
 
 /** Charts already set these annotations for Kubernetes' Cluster Autoscaler and for Karpenter. */
-const DO_NOT_DISRUPT = 'karpenter.sh/do-not-disrupt';
+export const DO_NOT_DISRUPT = 'karpenter.sh/do-not-disrupt';
 const SCALE_DOWN_DISABLED = 'cluster-autoscaler.kubernetes.io/scale-down-disabled';
 
 const isPinned = ({ spec }: V1Pod, service: string): boolean =>

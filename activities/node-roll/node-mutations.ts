@@ -1,16 +1,17 @@
 /** The steps of a roll that concern one node. Each records its result in the cluster, so any process can take the next. */
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { V1Node } from '@kubernetes/client-node';
+import type { V1Node, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { deletesMachines, findEvidence } from '../../domain/node-roll/evidence.ts';
 import { isLostByEviction } from '../../domain/node-roll/findings.ts';
 import { hasReached, withoutNode, type ActiveNode } from '../../domain/node-roll/record.ts';
 import { needsEviction } from '../../domain/zone/kubernetes/pods.ts';
+import { DO_NOT_DISRUPT } from '../autoscaling/removal-checks.ts';
 import { connectKubernetes } from '../cloud/kubernetes/client.ts';
 import { readNode } from '../cloud/kubernetes/nodes.ts';
-import { dataHeldByNode, volumesByClaim } from '../cloud/kubernetes/persistent-volumes.ts';
+import { dataHeldByNode, SAFE_TO_EVICT, volumesByClaim } from '../cloud/kubernetes/persistent-volumes.ts';
 import { listDisruptionBudgets, listPodsOnNode, summarizePod } from '../cloud/kubernetes/pods.ts';
 import { findDeploymentsToRestart } from '../cloud/kubernetes/sole-pods.ts';
 import { workloadNameOfPod } from '../cloud/kubernetes/workloads.ts';
@@ -147,6 +148,9 @@ async function cordonAndDescribe(session: RollSession, name: string): Promise<Co
       .map(summarizePod)
       .filter((pod) => needsEviction(pod) && isLostByEviction(pod))
       .map(({ pod }) => `pod ${pod}, which has no controller`),
+    ...pods
+      .filter(isProtectedJob)
+      .map((pod) => `pod ${summarizePod(pod).pod}, whose work is annotated as not to be disturbed`),
     ...(deletesMachines(settings.expect) ? dataHeldByNode(name, pods, volumes).map(({ what }) => what) : []),
   ];
   const { uid, notReady } = factsOf(node);
@@ -158,6 +162,18 @@ async function cordonAndDescribe(session: RollSession, name: string): Promise<Co
     mayStop: plan.findings.down.filter((workload) => pods.some((pod) => workloadNameOfPod(pod) === workload)),
     losses: settings.force ? [] : losses.slice(0, 20),
   };
+}
+
+/** The annotations are those of Karpenter and of Kubernetes' Cluster Autoscaler. */
+function isProtectedJob(pod: V1Pod): boolean {
+  const [{ annotations = {} } = {}, view] = [pod.metadata, summarizePod(pod)];
+  const isAnnotated = annotations[DO_NOT_DISRUPT] === 'true' || annotations[SAFE_TO_EVICT] === 'false';
+  return (
+    isAnnotated &&
+    needsEviction(view) &&
+    view.controller !== undefined &&
+    workloadNameOfPod(pod) === undefined
+  );
 }
 
 async function waitForCommand(

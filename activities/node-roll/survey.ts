@@ -8,7 +8,12 @@ import {
 } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import { labelledPod } from '../autoscaling/pod-relations.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
-import { dataHeldByNode, isLocalVolume, volumesByClaim } from '../cloud/kubernetes/persistent-volumes.ts';
+import {
+  dataHeldByNode,
+  isLocalVolume,
+  volumesByClaim,
+  writtenHostPaths,
+} from '../cloud/kubernetes/persistent-volumes.ts';
 import { parseResources } from '../cloud/kubernetes/pod-needs.ts';
 import { listDisruptionBudgets, summarizePod } from '../cloud/kubernetes/pods.ts';
 import { listRawAs, UNFINISHED_PODS } from '../cloud/kubernetes/raw-lists.ts';
@@ -93,8 +98,22 @@ async function surveyPods(
         isRestartable: restartable.has(deploymentOfCopyablePod(pod, byClaim, budgetsIn.get(namespace) ?? [])),
         stopsAtOnce:
           !hasPreStop && (services.get(namespace) ?? []).some((one) => selectorMatches(one, labels)),
-        hostPaths: dataHeldByNode('', [pod], []).map(({ what }) => what),
+        ...hostPathsOf(pod),
       },
     ];
   });
+}
+
+function hostPathsOf(pod: V1Pod): { readonly hostPaths: string[]; readonly daemonPaths: string[] } {
+  const [hostPaths, workload] = [
+    dataHeldByNode('', [pod], []).map(({ what }) => what),
+    workloadNameOfPod(pod),
+  ];
+  const others = workload?.startsWith('DaemonSet ')
+    ? writtenHostPaths(pod).filter(({ what }) => !hostPaths.includes(what))
+    : [];
+  return {
+    hostPaths,
+    daemonPaths: others.length === 0 ? [] : [`${workload}: ${others.map(({ path }) => path).join(', ')}`],
+  };
 }

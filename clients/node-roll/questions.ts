@@ -73,7 +73,7 @@ async function prompt(choices: readonly string[], fallback: string, signal: Abor
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   try {
     for (;;) {
-      const answer = (await terminal.question(`${choices.join(', ')}? `, { signal })).trim();
+      const answer = (await terminal.question(`Type one of ${choices.join(', ')}: `, { signal })).trim();
       if (choices.includes(answer)) return answer;
     }
   } catch (error) {

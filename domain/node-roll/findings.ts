@@ -2,7 +2,7 @@
 import { FreeRoom } from '../autoscaling/free-room.ts';
 import { Topology, type LabelledPod } from '../autoscaling/topology.ts';
 import { evictionRefusal, type DisruptionBudgetView } from '../zone/kubernetes/disruption-budgets.ts';
-import { largestFirst, roomOf, type NodeShape, type Room } from '../zone/kubernetes/pod-fit.ts';
+import { acceptsPod, largestFirst, roomOf, type NodeShape, type Room } from '../zone/kubernetes/pod-fit.ts';
 import { isPodServing, needsEviction, PROBE_POD_LABELS, type PodView } from '../zone/kubernetes/pods.ts';
 import type { NodeFacts } from './evidence.ts';
 
@@ -15,6 +15,8 @@ export interface SurveyedPod extends LabelledPod {
   readonly isRestartable: boolean;
   /** True if a Service selects it, and no container has a `preStop` hook. */
   readonly stopsAtOnce: boolean;
+  /** The host paths that a DaemonSet's pod writes to, without those that its node's `data` lists. */
+  readonly daemonPaths: readonly string[];
 }
 
 export interface SurveyedNode extends NodeFacts, NodeShape {
@@ -39,18 +41,29 @@ export interface RollFindings {
   readonly withoutPreStop: readonly string[];
   /** The Deployments that are restarted, so that a new pod serves before the old pod stops. */
   readonly restarted: readonly string[];
+  /** The workloads whose pods tolerate a cordon, and so can come back to the node before its action. */
+  readonly returning: readonly string[];
+  /** The pods of Jobs and the like, whose work an eviction interrupts. */
+  readonly interrupted: readonly string[];
   /** The pods that no controller would create again. */
   readonly lost: readonly string[];
   /** The workloads and pods that lose the content of `emptyDir` volumes. */
   readonly emptied: readonly string[];
   /** The PersistentVolumes and host paths on the nodes, each with its node. */
   readonly data: readonly string[];
+  /** The other host paths that DaemonSets write to. Most hold only state that a new node builds again. */
+  readonly daemonPaths: readonly string[];
   /** The workloads that already have a pod that is not ready. */
   readonly unhealthy: readonly string[];
 }
 
 export const isLostByEviction = ({ controller, labels }: PodView): boolean =>
   controller === undefined && labels['app'] !== PROBE_POD_LABELS.app;
+
+const CORDON = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' } as const;
+
+const toleratesCordon = ({ tolerations }: SurveyedPod): boolean =>
+  acceptsPod({ labels: {}, taints: [CORDON] }, { selectors: [], tolerations });
 
 const namesOf = (pods: readonly SurveyedPod[]): string[] =>
   [...new Set(pods.map(({ workload, view }) => workload ?? `Pod ${view.pod}`))].toSorted();
@@ -67,10 +80,14 @@ export function findingsOf(survey: ClusterSurvey, names: ReadonlySet<string | un
     own.every(({ node }) => names.has(node) && node === own[0]!.node),
   );
   const restarted = new Set(
-    together.filter((own) => own.every((pod) => pod.isRestartable && !homeless.has(pod))).flat(),
+    together
+      .filter((own) => own.every((pod) => pod.isRestartable && !homeless.has(pod) && !toleratesCordon(pod)))
+      .flat(),
   );
   const down = together.filter(
-    (own) => (own.length === 1 && !restarted.has(own[0]!)) || own.every((pod) => homeless.has(pod)),
+    (own) =>
+      (own.length === 1 && !restarted.has(own[0]!)) ||
+      own.every((pod) => homeless.has(pod) || toleratesCordon(pod)),
   );
   return {
     blocked: refusals(
@@ -81,9 +98,16 @@ export function findingsOf(survey: ClusterSurvey, names: ReadonlySet<string | un
     withoutRoom: namesOf([...homeless]),
     withoutPreStop: namesOf(moving.filter(({ stopsAtOnce }) => stopsAtOnce)),
     restarted: namesOf([...restarted]),
+    returning: namesOf(moving.filter((pod) => pod.workload && toleratesCordon(pod))),
+    interrupted: moving.flatMap(({ workload, view }) =>
+      !workload && view.controller ? `${view.pod} of a ${view.controller}` : [],
+    ),
     lost: moving.filter(({ view }) => isLostByEviction(view)).map(({ view }) => view.pod),
     emptied: namesOf(moving.filter(({ view }) => view.emptied)),
     data: nodes.flatMap(({ name, data }) => (names.has(name) ? data.map((what) => `${name}: ${what}`) : [])),
+    daemonPaths: [
+      ...new Set(pods.flatMap(({ node, daemonPaths }) => (names.has(node) ? daemonPaths : []))),
+    ].toSorted(),
     unhealthy: namesOf(pods.filter(({ workload, view }) => workload && !view.ready && !view.endsBy)),
   };
 }

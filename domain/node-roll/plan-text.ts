@@ -69,14 +69,25 @@ function findingsText(plan: RollPlan, { expect, force }: RollSettings): string[]
     ...section('Cordoned, and will stay so', plan.cordoned),
     ...section('Disruption budgets will block', findings.blocked),
     ...section('Will be down until their pods have started again', findings.down),
+    ...section(
+      'Tolerate the cordon, so a pod can return to its node and go down with it',
+      findings.returning,
+    ),
+    ...section('Interrupted, which can fail their Job', findings.interrupted),
     ...section('No other node has room for a pod of', findings.withoutRoom),
     ...section('May lose requests for about a second, for lack of a preStop hook', findings.withoutPreStop),
     ...section('Restarted, so that a new pod serves before the old pod stops', findings.restarted),
     ...section(`Pods without a controller, ${deleted}`, findings.lost),
     ...section('Lose their emptyDir volumes', findings.emptied),
     ...section(
-      deletesMachines(expect) ? `Data that goes with its machine, ${deleted}` : 'Data on the nodes',
+      deletesMachines(expect)
+        ? `Data that goes with its machine, ${deleted}`
+        : 'Data on the nodes; a pod that moves starts without its host paths',
       findings.data,
+    ),
+    ...section(
+      'Host paths of DaemonSets, deleted with their machines without a question',
+      deletesMachines(expect) ? findings.daemonPaths : [],
     ),
     ...section(
       plan.continues ? 'Unhealthy now' : 'Already unhealthy, and only checked for getting worse',

@@ -69,6 +69,13 @@ test('the plan names what will block, be down or be lost, and changes nothing', 
     'plan',
     workload('StatefulSet', 'db', {}, { ...onW1, ...data }),
     budget('db', { maxUnavailable: 0 }),
+    workload('Deployment', 'tolerant', {}, { tolerations: [{ operator: 'Exists' }] }),
+    workload(
+      'DaemonSet',
+      'minio',
+      {},
+      { ...data, volumes: [{ name: 'data', hostPath: { path: '/var/lib/minio' } }] },
+    ),
     {
       apiVersion: 'v1',
       kind: 'Service',
@@ -82,8 +89,8 @@ test('the plan names what will block, be down or be lost, and changes nothing', 
       spec: { containers: [{ name: 'main', image: 'main' }] },
     },
   );
-  t.after(() => cluster.kubectl('delete -n plan statefulset,pdb,service,pod --all'));
-  await untilAllReady(6);
+  t.after(() => cluster.kubectl('delete -n plan statefulset,deployment,daemonset,pdb,service,pod --all'));
+  await untilAllReady(10);
   await until(
     'the budget',
     30,
@@ -98,7 +105,10 @@ test('the plan names what will block, be down or be lost, and changes nothing', 
   assert.deepEqual([nodes.map(({ name }) => name), missingPermissions], [['w1', 'w2', 'w3'], []]);
   assert.deepEqual(findings, {
     blocked: ['StatefulSet plan/db: The disruption budget db needs 1 healthy pods and has 1 currently'],
-    down: ['StatefulSet plan/db'],
+    down: ['Deployment plan/tolerant', 'StatefulSet plan/db'],
+    returning: ['Deployment plan/tolerant'],
+    interrupted: [],
+    daemonPaths: ['DaemonSet plan/minio: /var/lib/minio'],
     withoutRoom: ['StatefulSet plan/db'],
     withoutPreStop: ['StatefulSet plan/db'],
     restarted: ['Deployment shop/cart'],
@@ -286,6 +296,38 @@ test('a node that an autoscaler adds during the drain is no replacement, and a s
     assert.match((await user.run(command + more, 1)).output, /ended without old/);
   assert.deepEqual(user.actions, ['old']);
   await cluster.deleteNode('scaled');
+});
+
+test('a Job that must not be disturbed is named, and evicted only after an answer', async (t) => {
+  const ownerReferences = [
+    {
+      apiVersion: 'v1',
+      kind: 'ConfigMap',
+      name: 'job',
+      controller: true,
+      uid: await cluster.kubectl('create configmap job -o jsonpath={.metadata.uid}'),
+    },
+  ];
+  const metadata = {
+    name: 'migrate',
+    ownerReferences,
+    annotations: { 'karpenter.sh/do-not-disrupt': 'true' },
+  };
+  await cluster.apply('default', {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata,
+    spec: { nodeName: 'w2', restartPolicy: 'Never', containers: [{ name: 'main', image: 'main' }] },
+  });
+  t.after(() => cluster.kubectl('delete pod migrate --ignore-not-found'));
+  assert.match(
+    (await user.run(`${ROLL} w2`, 1)).output,
+    /Interrupted.*default\/migrate.*Rolling w2 deletes pod default\/migrate/s,
+  );
+  assert.deepEqual(
+    [user.actions, await cordoned(), await cluster.kubectl('get pods -o name')],
+    [[], '', 'pod/migrate'],
+  );
 });
 
 test('a zone is refused', async (t) => {

@@ -1,4 +1,6 @@
 /** `node roll --abort`: ends a roll that no process is running. */
+import { hostname } from 'node:os';
+import { isStillRunning } from '../../activities/node-roll/commands.ts';
 import { readNode } from '../../activities/cloud/kubernetes/nodes.ts';
 import { factsOf, handOverCordon, isCordonedByRoll, uncordon } from '../../activities/node-roll/nodes.ts';
 import { probeNetwork } from '../../activities/node-roll/probe.ts';
@@ -38,13 +40,17 @@ export async function abortRoll(cluster: Cluster, report: (line: string) => void
 /** A node that is healthy now may be about to reboot, or to be terminated. */
 function whyActionMayGoOn(
   { intent }: RollRecord,
-  { stage, bootId }: ActiveNode,
+  { stage, bootId, process: action }: ActiveNode,
   presentBootId: string,
 ): string | undefined {
   const hasRebooted = intent.expect === 'reboot' && bootId !== presentBootId;
-  if (stage === 'started' && !hasRebooted) return 'its action may still be running';
+  const isOwn = action?.host === hostname();
+  if (stage === 'started' && (isOwn ? isStillRunning(action) : !hasRebooted))
+    return 'its action may still be running';
   const isAwaited =
-    stage === 'ended' && !hasRebooted && ['reboot', 'replace', 'removal'].includes(intent.expect);
+    (stage === 'started' || stage === 'ended') &&
+    !hasRebooted &&
+    ['reboot', 'replace', 'removal'].includes(intent.expect);
   return isAwaited
     ? `its ${intent.expect === 'replace' ? 'replacement' : intent.expect} may still come`
     : undefined;

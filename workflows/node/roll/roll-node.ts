@@ -39,7 +39,7 @@ export async function rollNode(run: RollRun, node: string, first: Stage, inTurn:
 async function prepare(run: RollRun, node: string): Promise<Turn> {
   for (;;) {
     const end = await run.waitOrAsk(
-      `--before to end for ${node}`,
+      `the preparation of ${node}`,
       (options) => run.operation.waitOrThrow['roll.before']({ node }, options),
       {},
     );
@@ -66,6 +66,7 @@ async function drain(run: RollRun, node: string): Promise<Turn> {
     });
   if (losses.length > 0 && (await askAboutLosses()) === 'skip') return 'skipped';
   const target = { zone, machine: node, node, uid, ready, mayStop, newestPodMs, blocked: [] };
+  run.commitChanges();
   const restarted = await restartDeployments(operation, target, seen);
   let turn: Turn = 'next';
   const machine: DrainedMachine = {
@@ -92,7 +93,6 @@ async function drain(run: RollRun, node: string): Promise<Turn> {
 
 async function act(run: RollRun, node: string, despitePods: boolean): Promise<Turn> {
   const topic = `action for ${node}`;
-  run.commitAction();
   const end = await run.waitOrAsk(
     `the action for ${node} to end`,
     (options) => run.operation.waitOrThrow['roll.act']({ node, despitePods }, options),

@@ -36,7 +36,7 @@ export class RollRun {
     const meanings = Object.entries<string>(choices).map(([choice, meaning]) => `"${choice}" ${meaning}`);
     const choice = await operation.ask({
       id: questionIdOf(operation.status.nextQuestionId(), topic),
-      text: `${truncateMiddle(because, 900)}. ${meanings.join('; ')}.`,
+      text: `${truncateMiddle(because, 900).replace(/\.$/, '')}. ${meanings.join('; ')}.`,
       choices: [...Object.keys(choices), 'abort'],
       default: 'abort',
     });
@@ -81,8 +81,8 @@ export class RollRun {
   }
 
   /** From here on, a failure must not say that everything was undone. */
-  commitAction(): void {
-    if (!this.operation.hasCommitted) this.operation.commit('the action has been started');
+  commitChanges(): void {
+    if (!this.operation.hasCommitted) this.operation.commit('the roll has drained or changed nodes');
   }
 
   passOver(what: string, isBaseline = false): Promise<void> {
