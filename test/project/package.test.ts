@@ -222,11 +222,13 @@ test('only commands that run unbundled load a module by its path', () => {
     'dist/clients/cli/servers/servers.js': ['worker', 'zone-proxy'],
     'dist/clients/doctor/attached-clusters.js': ['doctor'],
     'dist/clients/etcd/attach.js': ['etcd'],
+    'dist/clients/node-roll/roll.js': ['node roll'],
     'dist/clients/serve/temporary-temporal.js': ['etcd', 'control-plane'],
     'dist/clients/worker-health.js': [],
   };
   assert.deepEqual(files.filter(loadsByPath).toSorted(), Object.keys(commandsByModule));
-  for (const command of Object.values(commandsByModule).flat()) assert.ok(!isBundled([command]), command);
+  for (const command of Object.values(commandsByModule).flat())
+    assert.ok(!isBundled(command.split(' ')), command);
 });
 
 test('a project imports the library by name, and other files of the package by their paths', (t) => {

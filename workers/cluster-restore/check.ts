@@ -49,7 +49,13 @@ async function warningsOfSilentNodes({ core }: Api, silent: readonly string[]): 
     (page) => core.listPodForAllNamespaces(page),
     (pod) =>
       isPodServing(summarizePod(pod))
-        ? [{ ...pod.metadata, isSilent: silent.includes(pod.spec?.nodeName ?? '') }]
+        ? [
+            {
+              namespace: pod.metadata?.namespace,
+              labels: pod.metadata?.labels,
+              isSilent: silent.includes(pod.spec?.nodeName ?? ''),
+            },
+          ]
         : [],
   );
   const byNamespace = Map.groupBy(pods, (pod) => pod.namespace);
