@@ -62,7 +62,9 @@ test('every operation type that a person may start has a Slack command', () => {
   const offered = slackCommands(commands).flatMap(({ types, isPlanOnly }) => (isPlanOnly ? [] : types));
   const wanted = Object.entries(operations)
     .filter(([, { startedBy }]) => (startedBy as readonly string[]).includes('person'))
-    .map(([type]) => type);
+    .map(([type]) => type)
+    // It runs the user's programs, so only the user's own command can start it.
+    .filter((type) => type !== 'NodeRoll');
   assert.deepEqual([...new Set(offered)].toSorted(), wanted.toSorted());
 });
 
@@ -249,6 +251,7 @@ test('a wildcard covers destructive types and options only with allowDestructive
       'EtcdRestore',
       'MaintainEtcd',
       'MigrateZone',
+      'NodeRoll',
       'RestoreObjects',
       'RotateKeys',
       'UpdateZone',

@@ -16,7 +16,7 @@ test('"*" starts the destructive types only with allowDestructive', () => {
   const covered = allowed({ start: ['*'] }, 'start');
   assert.equal(
     OPERATION_TYPE_NAMES.filter((type) => !covered.includes(type)).join(' '),
-    'AdoptZone ApplyServices CleanUp DestroyZone EtcdRestore MaintainEtcd MigrateZone RestoreObjects RotateKeys UpdateZone WipeZone',
+    'AdoptZone ApplyServices CleanUp DestroyZone EtcdRestore MaintainEtcd MigrateZone NodeRoll RestoreObjects RotateKeys UpdateZone WipeZone',
   );
   assert.deepEqual(allowed({ start: ['*'], allowDestructive: true }, 'start'), OPERATION_TYPE_NAMES);
 });
