@@ -281,7 +281,7 @@ test('control-plane nodes go only when selected, and while etcd keeps its quorum
   assert.deepEqual(user.actions, ['cp2', 'cp1', 'w1']);
 });
 
-test('a node that an autoscaler adds during the drain is no replacement, and a skip never starts the roll anew', async () => {
+test('a node that an autoscaler adds during the drain is no replacement, and a skip never starts the roll again', async () => {
   await cluster.addNode('old', { pool: 'replaced' });
   user.script('scales', 'touch scale; echo scaling; while [ -e scale ]; do sleep 0.2; done');
   user.act = (node) => cluster.deleteNode(node);
