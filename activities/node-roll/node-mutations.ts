@@ -5,8 +5,9 @@ import type { V1Node, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { deletesMachines, findEvidence } from '../../domain/node-roll/evidence.ts';
-import { isLostByEviction } from '../../domain/node-roll/findings.ts';
-import { hasReached, withoutNode, type ActiveNode } from '../../domain/node-roll/record.ts';
+import { isLostByEviction, toleratesCordon } from '../../domain/node-roll/findings.ts';
+import { hasReached, shortName, withoutNode, type ActiveNode } from '../../domain/node-roll/record.ts';
+import { truncate } from '../../domain/text/truncate.ts';
 import { needsEviction } from '../../domain/zone/kubernetes/pods.ts';
 import { DO_NOT_DISRUPT } from '../autoscaling/removal-checks.ts';
 import { connectKubernetes } from '../cloud/kubernetes/client.ts';
@@ -19,7 +20,7 @@ import { asActivity } from '../runtime/failures.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { isStillRunning } from './commands.ts';
 import { noteDaemons, requireDaemons } from './daemons.ts';
-import { cordon, factsOf, handOverCordon, listNodeFacts, uncordon } from './nodes.ts';
+import { cordon, factsOf, handOverCordon, isCordonedByRoll, listNodeFacts, uncordon } from './nodes.ts';
 import { probeNetwork } from './probe.ts';
 import { requireQuorumWithout } from './roll-queries.ts';
 import { activitySignal, pollQuickly, type RollSession } from './session.ts';
@@ -40,15 +41,16 @@ export interface CordonedNode {
   readonly restarts?: readonly string[];
   /** When its newest pod was created, by the API server's clock. */
   readonly newestPodMs: number;
-  /** The node's workloads that the plan has announced as down. */
+  /** The node's workloads that the first plan has announced as down. */
   readonly mayStop: readonly string[];
   /** What would be lost for good, unless the user has passed `--force`. */
   readonly losses: readonly string[];
 }
 
-/** `unknown`: an earlier process started the action. `gone` and `undrained`: the node changed, and the action did not run. */
+/** `unknown`: an earlier process started the action. `gone`, `undrained` and `occupied`: the node changed, and the action did not run. */
 export type ActionOutcome =
   | { readonly state: 'succeeded' | 'gone' | 'undrained' }
+  | { readonly state: 'occupied'; readonly pods: string }
   | { readonly state: 'unknown'; readonly hasEvidence: boolean }
   | { readonly state: 'failed'; readonly failure: string };
 
@@ -101,25 +103,33 @@ export const rolledNodeMutations = (session: RollSession) => {
       await store.updateNode(name, () => ({ stage: 'uncordoned' }));
     }),
 
-    /** A skipped node stays cordoned if its action has started, or if it is not ready. */
     'roll.leaveOut': asActivity(
       'leave the node out',
-      async ({ node: name, as: reason }: NodeInput & { readonly as: 'gone' | 'skipped' }) => {
-        const own = (await store.read()).active.find((one) => one.name === name);
-        const node = own && own.bootId === undefined && (await readOwnNode(session, own));
-        if (node && factsOf(node).notReady === undefined) await uncordon(access, name, activitySignal());
-        else if (own) await handOverCordon(access, own.returned?.name ?? name, activitySignal());
-        // A node that has disappeared after its action is not rolled.
-        const as = own?.bootId === undefined ? reason : 'skipped';
-        await store.update((now) => ({
-          ...withoutNode(now, name),
-          question: undefined,
-          [as]: [...new Set([...now[as], name])],
-        }));
-      },
+      ({ node, as }: NodeInput & { readonly as: 'gone' | 'skipped' }) => leaveOut(session, node, as),
     ),
   };
 };
+
+/** A skipped node stays cordoned if its action has started, or if it is not ready. */
+async function leaveOut(session: RollSession, name: string, reason: 'gone' | 'skipped'): Promise<void> {
+  const [{ access, store }, signal] = [session, activitySignal()];
+  const own = (await store.read()).active.find((one) => one.name === name);
+  const untouched = own && own.bootId === undefined && (await readOwnNode(session, own));
+  if (untouched && factsOf(untouched).notReady === undefined) await uncordon(access, name, signal);
+  const node = own && (await readNode(access, own.returned?.name ?? name, signal));
+  const kept = node && isCordonedByRoll(node) ? [factsOf(node).name] : [];
+  // A node that has disappeared after its action is not rolled.
+  const as = own?.bootId === undefined ? reason : 'skipped';
+  const record = await store.update((now) => ({
+    ...withoutNode(now, name),
+    question: undefined,
+    leftCordoned: [...new Set([...(now.leftCordoned ?? []), ...kept])],
+    ...(![...now.gone, ...now.skipped].includes(name) && { [as]: [...now[as], name] }),
+  }));
+  // Last, because a roll that still had the node would take its cordon for the user's.
+  for (const one of new Set([...(record.leftCordoned ?? []), ...(node ? [factsOf(node).name] : [])]))
+    await handOverCordon(access, one, signal);
+}
 
 /** Returns `undefined` if the Node is gone, or if another machine has its name. */
 async function readOwnNode(
@@ -131,11 +141,13 @@ async function readOwnNode(
 }
 
 async function cordonAndDescribe(session: RollSession, name: string): Promise<CordonedNode | undefined> {
-  const [{ access, store, settings, plan }, signal] = [session, activitySignal()];
+  const [{ access, store, settings }, signal] = [session, activitySignal()];
   const node = await readOwnNode(session, (await store.readNode(name)).node);
   if (node === undefined) return undefined;
   await cordon(access, name, signal);
-  await store.updateNode(name, ({ stage }) => (hasReached(stage, 'started') ? {} : { stage: 'cordoned' }));
+  const { mayStop = [] } = await store.updateNode(name, ({ stage }) =>
+    hasReached(stage, 'started') ? {} : { stage: 'cordoned' },
+  );
   const cluster = connectKubernetes(access, signal);
   const [pods, budgets, volumes] = await Promise.all([
     listPodsOnNode(cluster, name),
@@ -159,7 +171,9 @@ async function cordonAndDescribe(session: RollSession, name: string): Promise<Co
     ready: notReady === undefined,
     newestPodMs: Math.max(0, ...pods.map(({ metadata }) => Number(metadata?.creationTimestamp))),
     ...(restarts.length > 0 && { restarts }),
-    mayStop: plan.findings.down.filter((workload) => pods.some((pod) => workloadNameOfPod(pod) === workload)),
+    mayStop: [...new Set(pods.flatMap((pod) => workloadNameOfPod(pod) ?? []))].filter((one) =>
+      mayStop.includes(shortName(one)),
+    ),
     losses: settings.force ? [] : losses.slice(0, 20),
   };
 }
@@ -207,7 +221,7 @@ async function runActionOnce(
       return { state: 'unknown', hasEvidence: settings.expect !== 'nothing' };
     }
     const obstacle = await startAction(session, node, despitePods);
-    if (obstacle !== undefined) return { state: obstacle };
+    if (obstacle !== undefined) return obstacle;
   }
   const failure = await waitForCommand(runs.get(`run ${name}`)!, settings.run);
   await recordOutcome(session, name, failure);
@@ -227,14 +241,16 @@ async function startAction(
   session: RollSession,
   own: ActiveNode,
   despitePods: boolean,
-): Promise<'gone' | 'undrained' | undefined> {
+): Promise<ActionOutcome | undefined> {
   const [{ access, store, lease, settings, runs }, { name }, signal] = [session, own, activitySignal()];
   if (own.isControlPlane) await requireQuorumWithout(access, name);
   const node = await readOwnNode(session, own);
-  if (node === undefined) return 'gone';
+  if (node === undefined) return { state: 'gone' };
   const isDrained = ({ stage }: ActiveNode): boolean =>
     hasReached(stage, despitePods ? 'cordoned' : 'drained');
-  if (!node.spec?.unschedulable || !isDrained(own)) return 'undrained';
+  if (!node.spec?.unschedulable || !isDrained(own)) return { state: 'undrained' };
+  const pods = despitePods ? '' : await listArrivedPods(session, name);
+  if (pods !== '') return { state: 'occupied', pods };
   const daemons = await noteDaemons(connectKubernetes(access, signal), name);
   const present = settings.expect === 'replace' ? await listNodeFacts(access, signal) : [];
   await store.updateNode(name, (now, { machines }) => {
@@ -259,6 +275,16 @@ async function startAction(
   if (!runs.has(`run ${name}`))
     runs.set(`run ${name}`, session.commands.run(settings.run, node, noteProcess));
   return undefined;
+}
+
+/** A drain ignores the pods that are created after its cordon. They are a danger if the node was uncordoned for a while. */
+async function listArrivedPods({ access }: RollSession, node: string): Promise<string> {
+  const pods = await listPodsOnNode(connectKubernetes(access, activitySignal()), node);
+  const arrived = pods
+    .filter(({ spec }) => !toleratesCordon({ tolerations: spec?.tolerations ?? [] }))
+    .map(summarizePod)
+    .filter(needsEviction);
+  return truncate(arrived.map(({ pod }) => `pod ${pod}`).join(', '), 500);
 }
 
 async function noteReturn({ access, store, settings }: RollSession, name: string): Promise<void> {
@@ -286,7 +312,7 @@ async function probe({ access, store, settings }: RollSession, name: string): Pr
   const [signal, record] = [activitySignal(), await store.read()];
   const own = record.active.find((one) => one.name === name);
   const target = own ? own.returned?.name : name;
-  if (settings.expect === 'removal' || target === undefined) return;
+  if (target === undefined) return;
   if ((await readNode(access, target, signal)) === undefined) {
     if (own) throw new NotYet(`the Node ${target} has been deleted`, 2_000);
     return;

@@ -48,9 +48,14 @@ export async function readEtcdPods(access: KubernetesAccess, signal: AbortSignal
 export const isCordonedByRoll = ({ metadata }: V1Node): boolean =>
   metadata?.annotations?.[CORDONED_BY_ROLL] !== undefined;
 
-export const listCordonedByRoll = (access: KubernetesAccess, signal: AbortSignal): Promise<string[]> =>
+/** @param handedOver the nodes whose cordons the roll has left to the user */
+export const listCordonedByRoll = (
+  access: KubernetesAccess,
+  signal: AbortSignal,
+  handedOver: readonly string[] = [],
+): Promise<string[]> =>
   listRawAs(access, '/api/v1/nodes?fieldSelector=spec.unschedulable=true', signal, (node: V1Node) =>
-    isCordonedByRoll(node) ? [factsOf(node).name] : [],
+    isCordonedByRoll(node) || handedOver.includes(factsOf(node).name) ? [factsOf(node).name] : [],
   );
 
 /** A node that is cordoned already gets no mark, and so stays cordoned afterwards. */

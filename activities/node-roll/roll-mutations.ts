@@ -75,8 +75,11 @@ export const rollMutations = (session: RollSession) => {
       'uncordon the untouched nodes',
       async ({ question }: { readonly question: string | undefined }) => {
         await store.update((now) => ({ ...now, question }));
-        const { active, pending, skipped } = await releaseUntouchedNodes(session, activitySignal());
-        const cordoned = await listCordonedByRoll(access, activitySignal());
+        const { active, pending, skipped, leftCordoned } = await releaseUntouchedNodes(
+          session,
+          activitySignal(),
+        );
+        const cordoned = await listCordonedByRoll(access, activitySignal(), leftCordoned);
         return {
           cordoned: cordoned.slice(0, 50),
           endsWithSkips: active.length + pending.length === 0 && skipped.length > 0,

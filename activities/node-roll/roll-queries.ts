@@ -14,11 +14,13 @@ export interface NextBatch {
   /** True if an earlier process has begun these nodes. */
   readonly isBegun: boolean;
   readonly rolled: number;
+  /** The value of `--expect`. */
+  readonly expect: string;
 }
 
 const MAX_LISTED = 50;
 
-export const rollQueries = ({ access, store, plan }: RollSession) => ({
+export const rollQueries = ({ access, store, plan, settings }: RollSession) => ({
   /** Returns no nodes at the end of the roll. */
   'roll.next': asActivity('choose the next nodes', async (_input: object): Promise<NextBatch> => {
     const record = await store.read();
@@ -27,7 +29,12 @@ export const rollQueries = ({ access, store, plan }: RollSession) => ({
       active.length > 0
         ? active
         : nextBatch(record, plan.batchSize).map(({ name }) => ({ name, stage: 'chosen' as const }));
-    return { nodes: nodes.map(({ name, stage }) => ({ name, stage })), isBegun: active.length > 0, rolled };
+    return {
+      nodes: nodes.map(({ name, stage }) => ({ name, stage })),
+      isBegun: active.length > 0,
+      rolled,
+      expect: settings.expect,
+    };
   }),
 
   /** Waits until a node is ready for its turn, unless it has left the cluster. */
@@ -59,7 +66,7 @@ export async function requireQuorumWithout(access: KubernetesAccess, name: strin
     const leases = await readNodeLeases(access, signal);
     const [nodes, pods] = await Promise.all([listNodeFacts(access, signal), readEtcdPods(access, signal)]);
     const silent = nodes.find(
-      (one) => one.isControlPlane && one.name !== name && (leases.get(one.name) ?? before + 1n) <= before,
+      (one) => one.isControlPlane && one.name !== name && (leases?.get(one.name) ?? before + 1n) <= before,
     );
     const why =
       whyControlPlaneNeeds(name, nodes, pods) ??

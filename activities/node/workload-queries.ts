@@ -24,6 +24,8 @@ import {
 export interface WorkloadCheck extends WorkloadBaseline, ScaleDownOptions {
   /** How long the workloads must be healthy without a break. Default: one reading is enough. */
   readonly steadyMs?: number | undefined;
+  /** The period if the nodes' Leases may not be listed. */
+  readonly withoutLeasesMs?: number | undefined;
 }
 
 /** Together they keep a baseline below Temporal's payload limit. */
@@ -95,13 +97,15 @@ export async function requireHealthyWorkloads(
   sendHeartbeat({ since, leaseVersion, readAt: temporalNow() });
   if (before.since === undefined)
     rememberStart(`${workflowExecution?.runId} ${activityId} ${since}`, workloads);
-  const leftMs = since + steadyMs - temporalNow();
+  const periodMs = leases ? steadyMs : (check.withoutLeasesMs ?? steadyMs);
+  const leftMs = since + periodMs - temporalNow();
+  const because = leases ? '' : ", because the zone's directors do not let a border see whether nodes report";
   if (leftMs > 0)
     throw readAgainIn(
       Math.min(leftMs, Math.max(POLL_MS, Math.min(steadyMs, 10 * MINUTE) / 30)),
-      `the workloads are healthy, and must stay so for ${Math.round(steadyMs / 1_000)} seconds`,
+      `the workloads are healthy, and must stay so for ${Math.round(periodMs / 1_000)} seconds${because}`,
     );
-  const isSilent = (node: string): boolean => leases.has(node) && leases.get(node)! <= BigInt(leaseVersion);
+  const isSilent = (node: string): boolean => (leases?.get(node) ?? Infinity) <= BigInt(leaseVersion);
   const [silent] = workloads.flatMap(({ nodes }) => nodes.filter(isSilent));
   if (silent === undefined) return workloads;
   throw readAgainIn(
@@ -135,8 +139,11 @@ async function readHealthyWorkloads(
   if (scaleDownSince) await assertNewPodsFindNodes(connectKubernetes(access, signal), scaleDownSince);
   const expendable = scaleDownSince ? await listExpendableWorkloads(access, signal) : [];
   const all = await withEarlierSizes(access, await readWorkloads(access, signal), check);
+  // An operator's workload is as old as its pods. If the baseline lacks it for want of room, its age says nothing.
+  const isOld = ({ createdMs, custom }: Workload): boolean =>
+    createdMs <= newestMs || (custom !== undefined && check.custom?.length === MAX_CUSTOM);
   const broken = all
-    .filter(({ name, createdMs }) => createdMs <= newestMs && !expendable.includes(name))
+    .filter((one) => isOld(one) && !expendable.includes(one.name))
     .filter((one) => isUnhealthy(one) && isWorse(one, unhealthy[keyOf(one)]))
     .filter(({ name, ready }) => ready < (atStart?.get(name) ?? Infinity));
   if (broken.length > 0) throw new NotYet(describeWorkloads(broken), POLL_MS);

@@ -141,18 +141,20 @@ export async function readOwner(
 
 /**
  * The resource version of each node's Lease, which its kubelet renews every ten seconds. A node stays `Ready` for most of a
- * minute after its last renewal. The result is empty if the roles of a border are too old.
+ * minute after its last renewal. Returns `undefined` if the roles of a border are too old to list them.
  */
 export async function readNodeLeases(
   access: KubernetesAccess,
   signal: AbortSignal,
-): Promise<Map<string, bigint>> {
+): Promise<Map<string, bigint> | undefined> {
   const path = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
   const versions = await listRawAs(access, path, signal, ({ metadata }: V1Lease) => [
     [metadata?.name ?? '', BigInt(metadata?.resourceVersion ?? 0)] as const,
-  ]).catch((error: unknown) => (httpStatusOfKubernetesError(error) === 403 ? [] : Promise.reject(error)));
-  return new Map(versions);
+  ]).catch((error: unknown) =>
+    httpStatusOfKubernetesError(error) === 403 ? undefined : Promise.reject(error),
+  );
+  return versions && new Map(versions);
 }
 
-export const newestVersion = (leases: ReadonlyMap<string, bigint>): bigint =>
-  [...leases.values()].reduce((newest, one) => (one > newest ? one : newest), 0n);
+export const newestVersion = (leases: ReadonlyMap<string, bigint> | undefined): bigint =>
+  [...(leases?.values() ?? [])].reduce((newest, one) => (one > newest ? one : newest), 0n);

@@ -49,6 +49,7 @@ async function measure(group: string, command: string): Promise<number> {
 
 try {
   await rolled.asUser('cat >reboot.sh; chmod +x reboot.sh', REBOOT).ended;
+  await measure('first run', OWN);
   for (let round = 1; round <= repeat; round++) {
     const ofScript = await measure('script', SCRIPT);
     figures.add('ratio', (await measure('zonewright', OWN)) / ofScript, { unit: 'times', target: 1.2 });

@@ -22,8 +22,8 @@ export interface RollOperation {
   readonly request: StartableRequest;
   readonly requester: Requester;
   readonly answer: GivenAnswer | undefined;
-  /** True if the cluster has the record of an unfinished roll. */
-  readonly isContinued: boolean;
+  /** False if an open operation could go on with a node whose checks and window are long past. */
+  readonly mayJoin: boolean;
   /** Aborts when the command must stop following. */
   readonly signal: AbortSignal;
 }
@@ -76,18 +76,18 @@ async function startOrJoin({
   temporal,
   request,
   requester,
-  isContinued,
+  mayJoin,
   signal,
 }: RollOperation): Promise<OperationRun> {
   const { client } = temporal;
   const open = await findOpenRun(temporal, request.id);
-  if (open && isContinued) {
+  if (open && mayJoin) {
     output.progress(`joining ${open.operation}, which keeps its soak, its timeouts and its window`);
     return open;
   }
   if (open) {
-    output.progress(`aborting ${open.operation}, whose roll has ended`);
-    const reason = { actor: requester.actor, reason: 'its roll has ended' };
+    output.progress(`aborting ${open.operation}, whose command has ended, so that the checks run again`);
+    const reason = { actor: requester.actor, reason: 'its command has ended' };
     await controlOperation(client, open.operation, 'abort', reason).catch((error: unknown) => {
       if (!(error instanceof ClientError)) throw error;
     });

@@ -129,7 +129,7 @@ async function runOperation(
     requester,
     answer:
       options.answer === undefined ? undefined : { choice: options.answer, topic: plan.continues?.question },
-    isContinued: plan.continues !== undefined,
+    mayJoin: plan.continues?.isAfterActions === true,
   };
   try {
     return await Promise.race([

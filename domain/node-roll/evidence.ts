@@ -77,3 +77,6 @@ function findReplacement(
 
 const unlessNotReady = (node: NodeFacts): Evidence =>
   node.notReady === undefined ? node : { lacking: `${node.name} is not ready: ${node.notReady}` };
+
+/** Whether the evidence also shows that the action has taken its node down. */
+export const takesNodeDown = (expect: string): boolean => expect === 'reboot' || deletesMachines(expect);

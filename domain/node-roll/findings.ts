@@ -62,7 +62,7 @@ export const isLostByEviction = ({ controller, labels }: PodView): boolean =>
 
 const CORDON = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' } as const;
 
-const toleratesCordon = ({ tolerations }: SurveyedPod): boolean =>
+export const toleratesCordon = ({ tolerations }: Pick<SurveyedPod, 'tolerations'>): boolean =>
   acceptsPod({ labels: {}, taints: [CORDON] }, { selectors: [], tolerations });
 
 const namesOf = (pods: readonly SurveyedPod[]): string[] =>

@@ -6,7 +6,7 @@ import { SLOT_LABEL } from '../zone/spec/node-labels.ts';
 import { deletesMachines, isKubeletVersion, runsVersion, type NodeFacts } from './evidence.ts';
 import { findingsOf, type ClusterSurvey, type RollFindings } from './findings.ts';
 import { etcdMembers, whyTooFewMembers, type EtcdPods } from './quorum.ts';
-import type { PlannedNode, RollIntent, RollRecord } from './record.ts';
+import { hasReached, type PlannedNode, type RollIntent, type RollRecord } from './record.ts';
 
 /** What the user has asked for. It never leaves the user's process. */
 export interface RollSettings {
@@ -41,6 +41,8 @@ export interface RollPlan {
   /** Set if an unfinished roll is continued. `begun` are its nodes that were being rolled. */
   readonly continues?: Pick<RollRecord, 'startedAt' | 'startedBy' | 'rolled' | 'question'> & {
     readonly begun: readonly string[];
+    /** True if the action has started for each of them, so that no node is about to be taken down. */
+    readonly isAfterActions: boolean;
   };
   /** The nodes that match, but are left alone, each with the reason. */
   readonly leftAlone: readonly string[];
@@ -116,6 +118,7 @@ export const progressOf = ({
   startedBy,
   rolled,
   begun: active.map(({ name }) => name),
+  isAfterActions: active.length > 0 && active.every(({ stage }) => hasReached(stage, 'started')),
   ...(question && { question }),
 });
 

@@ -72,7 +72,11 @@ export const rollRecordSchema = z.looseObject({
   rolled: z.number().int(),
   gone: z.array(z.string()),
   skipped: z.array(z.string()),
+  /** The skipped nodes, or their replacements, whose cordons are now the user's. */
+  leftCordoned: z.array(z.string()).optional(),
   unchecked: z.array(z.string()),
+  /** The workloads that the first plan has announced as down, as `shortName`s. A later plan can add those that the roll has weakened. */
+  mayStop: z.array(z.string()).optional(),
   /** The machines that the cluster had before the batch. None of them can be a replacement. */
   machines: z.array(z.string()),
   baseline: workloadBaselineSchema.optional(),
@@ -80,6 +84,9 @@ export const rollRecordSchema = z.looseObject({
   question: z.string().optional(),
 });
 export type RollRecord = z.output<typeof rollRecordSchema>;
+
+/** Keeps the record of a large cluster within the size of a ConfigMap. */
+export const shortName = (name: string): string => sha256Hex(name).slice(0, 8);
 
 export const withoutNode = (record: RollRecord, name: string): RollRecord => ({
   ...record,
@@ -92,8 +99,7 @@ export const hasProgress = ({ machines, skipped, question }: RollRecord): boolea
   machines.length + skipped.length > 0 || question !== undefined;
 
 /** A question's id ends with a hash of what it is about, which is the same in a later operation. */
-export const questionIdOf = (unique: string, topic: string): string =>
-  `${unique}-${sha256Hex(topic).slice(0, 8)}`;
+export const questionIdOf = (unique: string, topic: string): string => `${unique}-${shortName(topic)}`;
 export const topicOfQuestion = (id: string): string | undefined => /-\d+-([\da-f]{8})$/.exec(id)?.[1];
 
 /** The first node and each control-plane node go alone. */

@@ -137,6 +137,19 @@ test('finds workloads through their pods if it may not list them', async () => {
   await assert.rejects(check(baseline, plane.asUnprivileged), /Deployment default\/my-shop/);
 });
 
+test('waits longer, and says why, if it may not see whether the nodes report', async () => {
+  const input = { ...(await look(plane.asUnprivileged)), steadyMs: 1, withoutLeasesMs: 60_000 };
+  let heartbeatDetails;
+  const attempt = () =>
+    inActivity(() => workloadQueries(plane.asUnprivileged)['workloads.healthy'](input), {
+      heartbeatDetails,
+      onHeartbeat: (details) => (heartbeatDetails = details),
+    });
+  await assert.rejects(attempt());
+  await sleep(20);
+  await assert.rejects(attempt(), /must stay so for 60 seconds, because .* whether nodes report/);
+});
+
 test("counts the pods of an operator's workload, until its object is deleted", async () => {
   const objects = createKubernetesObjectClient(access, new AbortController().signal);
   const versions = [
@@ -169,6 +182,27 @@ test("counts the pods of an operator's workload, until its object is deleted", a
   }
   await objects.remove(ref);
   await check(baseline);
+});
+
+test("names an operator's workload that the baseline has no room for", async () => {
+  const custom = Array.from({ length: 60 }, (_, at) => ({
+    apiVersion: 'example.com/v1',
+    kind: 'Database',
+    namespace,
+    name: `other-${at}`,
+    ready: 1,
+  }));
+  const baseline = { ...(await look()), custom };
+  await sleep(1_100);
+  const ownerReferences = [
+    { apiVersion: 'example.com/v1', kind: 'Database', name: 'small', uid: '1', controller: true },
+  ];
+  await api.core.createNamespacedPod({
+    namespace,
+    body: { metadata: { name: 'small', ownerReferences }, spec: { containers } },
+  });
+  await assert.rejects(check(baseline), /Database default\/small has 0 of 1/);
+  await api.core.deleteNamespacedPod({ namespace, name: 'small' });
 });
 
 test('the workloads must stay healthy for the period, on nodes that still report', async () => {

@@ -330,6 +330,95 @@ test('a Job that must not be disturbed is named, and evicted only after an answe
   );
 });
 
+test('a Deployment that cannot be restarted loses its only pod only after an answer', async (t) => {
+  await cluster.apply(
+    'full',
+    { apiVersion: 'v1', kind: 'ResourceQuota', metadata: { name: 'pods' }, spec: { hard: { pods: 1 } } },
+    workload('Deployment', 'only', { replicas: 1 }),
+  );
+  t.after(() => cluster.kubectl('delete -n full deployment only --cascade=foreground'));
+  await untilAllReady(5);
+  const podOf = () => cluster.kubectl('get -n full pods -o jsonpath={.items[*].metadata.name}');
+  const [pod, node] = [await podOf(), await cluster.kubectl('get -n full pods -o jsonpath={..nodeName}')];
+  assert.match((await user.run(`${ROLL} ${node}`, 1)).output, /No new pod could be started for full\/only/);
+  assert.deepEqual([user.actions, await podOf()], [[], pod]);
+  await user.run(`${ROLL} ${node} --answer continue`);
+  assert.deepEqual(user.actions, [node]);
+});
+
+test('a continued roll keeps a last pod that its first plan has not announced as down', async (t) => {
+  const affinity = {
+    podAntiAffinity: {
+      requiredDuringSchedulingIgnoredDuringExecution: [
+        { topologyKey: 'kubernetes.io/hostname', labelSelector: { matchLabels: { app: 'pair' } } },
+      ],
+    },
+  };
+  for (const name of ['p1', 'p2']) await cluster.addNode(name, { pool: 'pair' });
+  await cluster.apply(
+    'pair',
+    workload('Deployment', 'pair', { replicas: 2 }, { affinity, nodeSelector: { pool: 'pair' } }),
+  );
+  t.after(async () => {
+    await cluster.kubectl('delete -n pair deployment pair --cascade=foreground');
+    for (const name of ['p1', 'p2']) await cluster.deleteNode(name);
+  });
+  await untilAllReady(8);
+  user.act = () => Promise.reject(new Error('no'));
+  const command = `${ROLL} p1 p2 --timeout 5s --drain-deadline 4s`;
+  await user.run(command, 1);
+  assert.match(
+    (await user.run(`${command} --answer skip`, 1)).output,
+    /pair has 1 of 2.*Still cordoned: p1/s,
+  );
+  assert.match(
+    (await user.run(`${command} --answer continue`, 1)).output,
+    /last ready pod of Deployment pair\/pair/,
+  );
+  assert.match((await user.run('node roll --abort --yes', 1)).output, /still cordoned: p1: it was skipped/);
+  assert.deepEqual([user.actions, await cordoned()], [['p1'], 'p1']);
+});
+
+test('the action does not start on a node that has got a pod since its drain', async (t) => {
+  const pod = (name, more) => ({
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name, ...more },
+    spec: { nodeName: 'w3', containers: [{ name: 'main', image: 'main' }] },
+  });
+  await cluster.apply('default', pod('slow', { finalizers: ['example.com/slow'] }));
+  t.after(() => cluster.kubectl('delete pod late'));
+  const roll = await user.startUntil(`${ROLL} w3 --force`, /the pods of w3 to leave/);
+  // Later than any pod that the scheduler can have placed just before the cordon.
+  await sleep(12_000);
+  await cluster.apply('default', pod('late'));
+  await cluster.kubectl('patch pod slow --type=merge -p {"metadata":{"finalizers":null}}');
+  assert.equal(await roll.ended, 1, roll.output);
+  assert.match(roll.output, /w3 has got pod default\/late since its drain/);
+  assert.deepEqual(user.actions, []);
+});
+
+test('an action without evidence of its end is never left running', async () => {
+  user.act = () => sleep(30_000);
+  const { output } = await user.run('node roll w1 --run ./action --expect nothing --timeout 5s --yes', 1);
+  assert.match(output, /the action for w1 to end.*"wait" waits again\.$/m);
+  await user.run('node roll --abort --yes');
+});
+
+test('a kubelet version is evidence, and nodes that have it are left alone', async () => {
+  const upgrade = (name) =>
+    cluster.api.core.patchNodeStatus({ name, body: { status: { nodeInfo: { kubeletVersion: 'v1.34.1' } } } });
+  await upgrade('w2');
+  user.act = (node) => node === 'w1' && upgrade(node);
+  const { output } = await user.run(
+    'node roll --run ./action --expect v1.34.1 --soak 0s --timeout 12s --yes',
+    1,
+  );
+  assert.match(output, /w2 \(has v1\.34\.1\).*w3 to come back.*v1\.34\.0/s);
+  assert.deepEqual([user.actions, await cordoned()], [['w1', 'w3'], 'w3']);
+  await user.run('node roll --abort --yes');
+});
+
 test('a zone is refused', async (t) => {
   await cluster.kubectl('label node w1 zonewright.dev/slot=0');
   t.after(() => cluster.kubectl('label node w1 zonewright.dev/slot-'));

@@ -45,3 +45,15 @@ test('an abort by another user ends the command', async () => {
     '',
   );
 });
+
+test('the checks run again if a command was killed before its action', async () => {
+  user.actions = [];
+  user.script('check', '! test -e degraded');
+  user.script('before', 'echo preparing; touch degraded; sleep 3');
+  const command = `${ROLL} --check ./check --before ./before`;
+  (await user.startUntil(command, /preparing/)).child.kill('SIGKILL');
+  const roll = await user.startUntil(command, /check exited with code 1/);
+  roll.child.kill('SIGINT');
+  assert.equal(await roll.ended, 1, roll.output);
+  assert.deepEqual(user.actions, []);
+});

@@ -7,6 +7,7 @@ import { probeNetwork } from '../../activities/node-roll/probe.ts';
 import { releaseUntouchedNodes } from '../../activities/node-roll/release.ts';
 import type { RollSession } from '../../activities/node-roll/session.ts';
 import { NotYet } from '../../domain/errors.ts';
+import { takesNodeDown } from '../../domain/node-roll/evidence.ts';
 import type { ActiveNode, RollRecord } from '../../domain/node-roll/record.ts';
 
 type Cluster = Pick<RollSession, 'access' | 'store'>;
@@ -20,7 +21,9 @@ export async function abortRoll(cluster: Cluster, report: (line: string) => void
   if (found === undefined) return [];
   await store.claim(() => found);
   const record = await releaseUntouchedNodes(cluster, signal);
-  const kept: string[] = [];
+  const kept = new Map<string, string>();
+  for (const name of record.leftCordoned ?? [])
+    if ((await readNode(access, name, signal))?.spec?.unschedulable) kept.set(name, 'it was skipped');
   for (const own of record.active) {
     const name = own.returned?.name ?? own.name;
     const node = await readNode(access, name, signal);
@@ -31,10 +34,12 @@ export async function abortRoll(cluster: Cluster, report: (line: string) => void
       ? `it is not ready: ${notReady}`
       : (whyActionMayGoOn(record, own, bootId) ?? (await whyProbeFails(cluster, record, name)));
     if (why === undefined) await uncordon(access, name, signal);
-    else await handOverCordon(access, name, signal).then(() => kept.push(`${name}: ${why}`));
+    else kept.set(name, why);
   }
   await store.delete();
-  return kept;
+  // Last, because a roll that is continued would take these cordons for the user's.
+  for (const name of kept.keys()) await handOverCordon(access, name, signal);
+  return [...kept].map(([name, why]) => `${name}: ${why}`);
 }
 
 /** A node that is healthy now may be about to reboot, or to be terminated. */
@@ -48,9 +53,7 @@ function whyActionMayGoOn(
   if (stage === 'started' && (isOwn ? isStillRunning(action) : !hasRebooted))
     return 'its action may still be running';
   const isAwaited =
-    (stage === 'started' || stage === 'ended') &&
-    !hasRebooted &&
-    ['reboot', 'replace', 'removal'].includes(intent.expect);
+    (stage === 'started' || stage === 'ended') && !hasRebooted && takesNodeDown(intent.expect);
   return isAwaited
     ? `its ${intent.expect === 'replace' ? 'replacement' : intent.expect} may still come`
     : undefined;

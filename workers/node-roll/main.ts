@@ -28,7 +28,7 @@ import {
   type RollPlan,
   type RollSettings,
 } from '../../domain/node-roll/plan.ts';
-import { hasProgress, type RollRecord } from '../../domain/node-roll/record.ts';
+import { hasProgress, shortName, type RollRecord } from '../../domain/node-roll/record.ts';
 import { abortRoll } from './abort.ts';
 
 /** The drain selects Services by their type, which older API servers cannot do. */
@@ -152,6 +152,7 @@ function recordFor(
       ...start,
       pending: [...approved.nodes],
       rolled: 0,
+      mayStop: approved.findings.down.map(shortName),
       ...lists,
     }
   );

@@ -45,7 +45,7 @@ async function rollBatches(run: RollRun): Promise<NodeRollResult> {
 }
 
 /** Returns false if the batch must be chosen again. */
-async function admit(run: RollRun, { nodes, rolled }: NextBatch): Promise<boolean> {
+async function admit(run: RollRun, { nodes, rolled, expect }: NextBatch): Promise<boolean> {
   const { operation, zone, input } = run;
   const names = nodes.map(({ name }) => name);
   await waitForWindow(run);
@@ -58,7 +58,7 @@ async function admit(run: RollRun, { nodes, rolled }: NextBatch): Promise<boolea
     if (end === 'skip') return run.leaveOut(node, 'skipped').then(() => false);
   }
   // If the probe cannot work in this cluster, the user learns that before a node is touched.
-  if (rolled === 0)
+  if (rolled === 0 && expect !== 'removal')
     await operation.asStep('try the probe', () =>
       run.probe(names[0]!, 'the probe to pass before any change (see --probe-image and --probe-namespace)', {
         continue: 'begins anyway',
@@ -83,7 +83,7 @@ async function waitForWindow({ operation, input: { window } }: RollRun): Promise
   );
 }
 
-async function rollBatch(run: RollRun, { nodes }: NextBatch): Promise<void> {
+async function rollBatch(run: RollRun, { nodes, expect }: NextBatch): Promise<void> {
   const { operation, zone, input } = run;
   let last: Promise<unknown> = Promise.resolve();
   const inTurn: InTurn = (drain) => (last = last.then(drain)) as ReturnType<typeof drain>;
@@ -91,7 +91,7 @@ async function rollBatch(run: RollRun, { nodes }: NextBatch): Promise<void> {
   const start =
     ({ name, stage }: NextBatch['nodes'][number]) =>
     (): Promise<void> =>
-      rolls[rolls.push(rollNode(run, name, stage, inTurn)) - 1]!;
+      rolls[rolls.push(rollNode(run, name, stage, { inTurn, expect })) - 1]!;
   // After a failure, no activity of the other nodes may run beside the release.
   await operation.runConcurrently(...nodes.map(start)).finally(() => Promise.allSettled(rolls));
   const names = nodes.map(({ name }) => name).join(', ');

@@ -67,7 +67,7 @@ export async function areWorkloadsHealthySoon(
     then: 'it goes on waiting without the zone lock, so that pools can grow',
   };
   const healthy = operation.waitOrThrow['workloads.healthy'](
-    steadily(baseline, options.giveUpMs),
+    steadily(baseline, healthTimeoutMs),
     options,
   ).then(() => true);
   return (await unlessFailing(healthy)) ?? false;

@@ -11,6 +11,7 @@ export const nodeRollResponses = {
   'roll.next': (_input, { roll }) => ({
     nodes: batchOf(roll).map((name) => ({ name, stage: 'chosen' })),
     isBegun: false,
+    expect: 'reboot',
     rolled: roll.rolled,
   }),
   'roll.nodeReady': nothing,
