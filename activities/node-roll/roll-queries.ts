@@ -14,6 +14,7 @@ export interface NextBatch {
   /** True if an earlier process has begun these nodes. */
   readonly isBegun: boolean;
   readonly rolled: number;
+  readonly hasSkipped: boolean;
   /** The value of `--expect`. */
   readonly expect: string;
 }
@@ -33,6 +34,7 @@ export const rollQueries = ({ access, store, plan, settings }: RollSession) => (
       nodes: nodes.map(({ name, stage }) => ({ name, stage })),
       isBegun: active.length > 0,
       rolled,
+      hasSkipped: record.skipped.length > 0,
       expect: settings.expect,
     };
   }),

@@ -182,8 +182,8 @@ test("a user with an exec plugin and exactly the plan's permissions rolls in bat
   user.act = (node) => void cluster.reboot(node, 8_000);
   const { stdout, output } = await user.run(command);
   assert.deepEqual(
-    [JSON.parse(stdout).result.rolled, user.actions, fewest, mostOff],
-    [3, ['w1', 'w2', 'w3'], 1, 2],
+    [JSON.parse(stdout).result.rolled, user.actions[0], user.actions.slice(1).toSorted(), fewest, mostOff],
+    [3, 'w1', ['w2', 'w3'], 1, 2],
   );
   assert.deepEqual(readFileSync(join(user.home, 'before.log'), 'utf8').trim().split('\n').toSorted(), [
     'w1 test',
@@ -371,6 +371,7 @@ test('a continued roll keeps a last pod that its first plan has not announced as
     (await user.run(`${command} --answer skip`, 1)).output,
     /pair has 1 of 2.*Still cordoned: p1/s,
   );
+  assert.match((await user.run(command, 1)).output, /error: .*healthy before p2.*Still cordoned: p1/s);
   assert.match(
     (await user.run(`${command} --answer continue`, 1)).output,
     /last ready pod of Deployment pair\/pair/,

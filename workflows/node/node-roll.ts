@@ -36,7 +36,7 @@ async function rollBatches(run: RollRun): Promise<NodeRollResult> {
   for (;;) {
     const batch = await operation.read['roll.next']({}, 'choosing the next nodes', zone);
     if (batch.nodes.length === 0) return sumUp(run);
-    if (batch.rolled > 0 || batch.isBegun) run.commitChanges();
+    if (batch.rolled > 0 || batch.isBegun || batch.hasSkipped) run.commitChanges();
     collapseFinishedSteps(operation, `${nodeCount(batch.rolled)} had the action`);
     await continueAsNewIfHistoryIsLong(operation, {}, MAX_EVENTS_BEFORE_BATCH);
     if (!batch.isBegun && !(await admit(run, batch))) continue;
