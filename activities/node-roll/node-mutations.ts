@@ -243,7 +243,7 @@ async function startAction(
   despitePods: boolean,
 ): Promise<ActionOutcome | undefined> {
   const [{ access, store, lease, settings, runs }, { name }, signal] = [session, own, activitySignal()];
-  if (own.isControlPlane) await requireQuorumWithout(access, name);
+  if (own.isControlPlane) await requireQuorumWithout(access, name, 'it has not started, because ');
   const node = await readOwnNode(session, own);
   if (node === undefined) return { state: 'gone' };
   const isDrained = ({ stage }: ActiveNode): boolean =>

@@ -61,7 +61,11 @@ export const rollQueries = ({ access, store, plan, settings }: RollSession) => (
 });
 
 /** @throws {NotYet} unless the other control-plane nodes are healthy, and have reported since this call began */
-export async function requireQuorumWithout(access: KubernetesAccess, name: string): Promise<void> {
+export async function requireQuorumWithout(
+  access: KubernetesAccess,
+  name: string,
+  prefix = '',
+): Promise<void> {
   const signal = activitySignal();
   const before = newestVersion(await readNodeLeases(access, signal));
   const check = async (): Promise<void> => {
@@ -73,7 +77,7 @@ export async function requireQuorumWithout(access: KubernetesAccess, name: strin
     const why =
       whyControlPlaneNeeds(name, nodes, pods) ??
       (silent && `etcd could lose its quorum: node ${silent.name} does not report`);
-    if (why !== undefined) throw new NotYet(why, 1_000);
+    if (why !== undefined) throw new NotYet(prefix + why, 1_000);
   };
   await pollQuickly(check, KUBELET_REPORT_MS);
 }

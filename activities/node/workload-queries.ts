@@ -1,7 +1,7 @@
 /** Compares the health of the cluster's workloads before and after nodes are drained. */
 import type { V1Pod } from '@kubernetes/client-node';
 import { ApplicationFailure, Context } from '@temporalio/activity';
-import { MINUTE } from '../../domain/durations.ts';
+import { formatDuration, MINUTE } from '../../domain/durations.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import type { WorkloadBaseline } from '../../domain/zone/kubernetes/workload-baseline.ts';
@@ -103,7 +103,7 @@ export async function requireHealthyWorkloads(
   if (leftMs > 0)
     throw readAgainIn(
       Math.min(leftMs, Math.max(POLL_MS, Math.min(steadyMs, 10 * MINUTE) / 30)),
-      `the workloads are healthy, and must stay so for ${Math.round(periodMs / 1_000)} seconds${because}`,
+      `the workloads are healthy, and must stay so for ${formatDuration(periodMs)}${because}`,
     );
   const isSilent = (node: string): boolean => (leases?.get(node) ?? Infinity) <= BigInt(leaseVersion);
   const [silent] = workloads.flatMap(({ nodes }) => nodes.filter(isSilent));

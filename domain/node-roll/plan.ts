@@ -91,6 +91,9 @@ export function planNodeRoll(settings: RollSettings, sources: RollSources): Roll
   const names = new Set(nodes.map(({ name }) => name));
   const namesWhere = (condition: (node: NodeFacts) => boolean): string[] =>
     sources.nodes.filter((node) => names.has(node.name) && condition(node)).map(({ name }) => name);
+  // A control-plane node goes only while the others are ready.
+  const isNeeded = (node: NodeFacts): boolean =>
+    names.has(node.name) || (node.isControlPlane && nodes.some((one) => one.isControlPlane));
   const batchSize = batchSizeOf(settings.maxUnavailable, nodes.length + (record?.rolled ?? 0));
   return {
     cluster,
@@ -99,7 +102,9 @@ export function planNodeRoll(settings: RollSettings, sources: RollSources): Roll
     batchSize,
     ...(record && { continues: progressOf(record) }),
     leftAlone,
-    notReady: namesWhere(({ notReady }) => notReady !== undefined),
+    notReady: sources.nodes
+      .filter((node) => node.notReady !== undefined && isNeeded(node))
+      .map(({ name }) => name),
     cordoned: namesWhere(({ name, isCordoned }) => isCordoned && !cordonedByRoll.has(name)),
     findings: findingsOf(sources, names),
     missingPermissions,

@@ -147,7 +147,7 @@ test('waits longer, and says why, if it may not see whether the nodes report', a
     });
   await assert.rejects(attempt());
   await sleep(20);
-  await assert.rejects(attempt(), /must stay so for 60 seconds, because .* whether nodes report/);
+  await assert.rejects(attempt(), /must stay so for 60 s, because .* whether nodes report/);
 });
 
 test("counts the pods of an operator's workload, until its object is deleted", async () => {

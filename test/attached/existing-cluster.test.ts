@@ -187,6 +187,19 @@ test('a deleted namespace is restored, after a safety backup of what it overwrit
     'correct-horse',
   );
 
+  // From here on, the kubeconfig has a token instead of a certificate.
+  await kubectl('create', 'serviceaccount', 'restorer');
+  await kubectl(
+    'create',
+    'clusterrolebinding',
+    'restorer',
+    '--clusterrole=cluster-admin',
+    '--serviceaccount=default:restorer',
+  );
+  const kubeconfig = JSON.parse(await kubectl('config', 'view', '--flatten', '-o=json'));
+  kubeconfig.users[0].user = { token: (await kubectl('create', 'token', 'restorer')).trim() };
+  writeFileSync(cluster.kubeconfig + '.token', JSON.stringify(kubeconfig));
+  await good('etcd', 'attach', 'prod', `--kubeconfig=${cluster.kubeconfig}.token`);
   await kubectl('-n', 'shop', 'patch', 'configmap', 'look', '-p', '{"data":{"colour":"red"}}');
   assert.match(await good(...RESTORE), /0 created, 1 overwritten/);
   assert.equal(

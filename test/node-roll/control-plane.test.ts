@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { Client, Connection } from '@temporalio/client';
+import { RealBot } from '../clients/slack/real-bot.ts';
 import { until } from '../waiting.ts';
 import { ROLL, startServedRoll } from './served-roll.ts';
 
@@ -44,6 +45,21 @@ test('an abort by another user ends the command', async () => {
     await cluster.kubectl('get -n kube-system --ignore-not-found configmap,lease zonewright-node-roll'),
     '',
   );
+});
+
+test('a colleague answers in Slack', async (t) => {
+  const bot = await RealBot.open({ rules: [{ users: ['U0BOB'], decide: ['NodeRoll'] }] }, operator.env);
+  t.after(() => bot.close());
+  user.actions = [];
+  user.act = (node) =>
+    user.actions.length === 1 ? Promise.reject(new Error('no')) : void cluster.reboot(node);
+  const roll = await user.startUntil(`${ROLL} w1`, /action exited with code 7/);
+  assert.doesNotMatch(
+    await bot.answer(/node-roll-\w+/.exec(roll.output)[0], 'Retry', 'a slow mirror', 'U0BOB'),
+    /no_entry/,
+  );
+  assert.equal(await roll.ended, 0, roll.output);
+  assert.deepEqual(user.actions, ['w1', 'w1']);
 });
 
 test('the checks run again if a command was killed before its action', async () => {

@@ -1,6 +1,7 @@
 import {
   ActivityCancellationType,
   CancellationScope,
+  isCancellation,
   workflowInfo,
   type ActivityOptions,
 } from '@temporalio/workflow';
@@ -277,7 +278,7 @@ export class Operation<Checkpoint = unknown> extends RunControl {
       this.status.step(step, { state: 'done' });
       return result;
     } catch (error) {
-      this.status.step(step, { state: 'failed', error: reasonOf(error) });
+      this.status.step(step, { state: 'failed', error: isCancellation(error) ? 'Aborted' : reasonOf(error) });
       throw error;
     }
   }
