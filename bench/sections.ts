@@ -382,7 +382,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   'node-roll': {
     method:
-      'A real kubeadm cluster has two worker nodes, and each reboot keeps its machine off for ten seconds. The script drains with kubectl, waits for a new boot id and for `Ready`, and uncordons. `node roll` runs with `--soak 0s`, and its time includes its start, its probes and the start of replacement pods. The first run of a version also bundles the workflows, and is not part of the ratio. Each Service gets ten requests a second, on new connections. The Deployments with two pods have a budget.',
+      'A real kubeadm cluster has two worker nodes, and each reboot keeps its machine off for ten seconds. The script drains with kubectl, waits for a new boot id and for `Ready`, and uncordons. `node roll` runs with `--soak 0s`, and its time includes its start, its probes and the start of replacement pods. The first run of a version also bundles the workflows, and is not part of the ratio. The difference from the script is about 9 s for the start, the first probe and the end of the command, and 3 to 6 s for the probe of each node. Each Service gets ten requests a second, on new connections. The Deployments with two pods have a budget.',
     tables: [
       columnPerGroup(same('zonewright', 'first run', 'script'), {
         ...same('time'),
