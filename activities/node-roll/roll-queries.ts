@@ -1,4 +1,5 @@
 import { NotYet } from '../../domain/errors.ts';
+import { KUBELET_REPORT_MS } from '../../domain/node-roll/evidence.ts';
 import { whyControlPlaneNeeds } from '../../domain/node-roll/quorum.ts';
 import { nextBatch, type Stage } from '../../domain/node-roll/record.ts';
 import type { NodeRollResult } from '../../domain/operations/node-roll.ts';
@@ -81,6 +82,3 @@ export async function requireQuorumWithout(
   };
   await pollQuickly(check, KUBELET_REPORT_MS);
 }
-
-/** A kubelet renews its Lease every ten seconds. */
-const KUBELET_REPORT_MS = 15_000;

@@ -80,3 +80,6 @@ const unlessNotReady = (node: NodeFacts): Evidence =>
 
 /** Whether the evidence also shows that the action has taken its node down. */
 export const takesNodeDown = (expect: string): boolean => expect === 'reboot' || deletesMachines(expect);
+
+/** A kubelet renews its Lease every ten seconds. */
+export const KUBELET_REPORT_MS = 15_000;

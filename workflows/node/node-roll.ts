@@ -5,6 +5,7 @@
 import { ApplicationFailure, sleep } from '@temporalio/workflow';
 import type { NextBatch } from '../../activities/node-roll/roll-queries.ts';
 import { MINUTE } from '../../domain/durations.ts';
+import { KUBELET_REPORT_MS } from '../../domain/node-roll/evidence.ts';
 import { nodeCount } from '../../domain/node-roll/plan-text.ts';
 import { topicOfQuestion } from '../../domain/node-roll/record.ts';
 import { nodeRollOperations, type NodeRollResult } from '../../domain/operations/node-roll.ts';
@@ -104,7 +105,7 @@ async function waitForHealth(run: RollRun, when: string, steadyMs: number): Prom
     `the workloads and the checks to be healthy ${when}`,
     (options) => run.operation.waitOrThrow['roll.healthy']({ steadyMs }, options),
     { continue: 'accepts them as they are' },
-    run.input.timeoutMs + steadyMs,
+    run.input.timeoutMs + (steadyMs > 0 ? Math.max(steadyMs, KUBELET_REPORT_MS) : 0),
   );
   if (end === 'continue') await run.passOver(`the workloads and the checks ${when}`, true);
 }
