@@ -35,12 +35,17 @@ interface CountedPod {
   readonly workload: WorkloadRef;
   readonly createdMs: number;
   readonly isTerminating: boolean;
+  /** Set if its Node has been deleted. Kubernetes deletes such a pod only a minute later. */
+  readonly isOrphan: boolean;
   /** Absent unless the pod is ready. */
   readonly readyOn: string | undefined;
 }
 
 type BuiltIn = V1Deployment | V1StatefulSet | V1ReplicaSet | V1DaemonSet;
-type Declared = Pick<Workload, 'name' | 'createdMs' | 'wanted'>;
+type Declared = Pick<Workload, 'name' | 'createdMs' | 'wanted'> & {
+  /** The nodes on which a DaemonSet last saw its pods. */
+  readonly scheduled?: number;
+};
 
 const BUILT_IN_LISTS = {
   Deployment: 'deployments',
@@ -72,21 +77,36 @@ export async function readWorkloads(access: KubernetesAccess, signal: AbortSigna
         custom: owner,
       };
     });
-  const builtIn = await listBuiltIn(access, signal, owners.filter(isBuiltIn));
+  const builtIn = (await listBuiltIn(access, signal, owners.filter(isBuiltIn))).map((one) =>
+    withoutDeletedNodes(one, byWorkload.get(one.name) ?? []),
+  );
   return [...builtIn, ...custom].map((one) => ({ ...one, ...counted(one.name) }));
 }
 
+/** The status of a DaemonSet can count a deleted node for as long as the node's pod exists. */
+function withoutDeletedNodes(
+  { scheduled = 0, ...workload }: Declared,
+  pods: readonly CountedPod[],
+): Declared {
+  const orphans = pods.filter(({ isOrphan }) => isOrphan).length;
+  const stillCounted = Math.max(0, Math.min(orphans, scheduled - (pods.length - orphans)));
+  return { ...workload, wanted: workload.wanted - stillCounted };
+}
+
 async function listCountedPods(access: KubernetesAccess, signal: AbortSignal): Promise<CountedPod[]> {
-  const down = new Set(
-    await listRawAs(access, '/api/v1/nodes', signal, (node: V1Node) =>
-      nodeNotReadyReason(node) === undefined ? [] : [node.metadata?.name],
-    ),
+  const isReady = new Map(
+    await listRawAs(access, '/api/v1/nodes', signal, (node: V1Node) => [
+      [node.metadata?.name, nodeNotReadyReason(node) === undefined] as const,
+    ]),
   );
   return listRawAs(access, UNFINISHED_PODS, signal, (pod: V1Pod) => {
     const [workload, view, node] = [workloadOfPod(pod), summarizePod(pod), pod.spec?.nodeName];
     if (workload === undefined) return [];
-    const readyOn = isPodServing(view) && !down.has(node) ? node : undefined;
-    return [{ workload, readyOn, createdMs: Date.parse(view.createdAt), isTerminating: !!view.endsBy }];
+    const readyOn = isPodServing(view) && isReady.get(node) ? node : undefined;
+    const isOrphan = node !== undefined && !isReady.has(node);
+    return [
+      { workload, readyOn, isOrphan, createdMs: Date.parse(view.createdAt), isTerminating: !!view.endsBy },
+    ];
   });
 }
 
@@ -117,10 +137,11 @@ function declared(kind: string, object: BuiltIn): Declared[] {
     kind === 'DaemonSet'
       ? (object as V1DaemonSet).status?.desiredNumberScheduled
       : (object as V1Deployment).spec?.replicas;
+  const scheduled = (object as V1DaemonSet).status?.currentNumberScheduled ?? 0;
   const createdMs = new Date(creationTimestamp).getTime();
   return deletionTimestamp
     ? []
-    : [{ name: workloadName({ kind, namespace, name }), createdMs, wanted: wanted ?? 0 }];
+    : [{ name: workloadName({ kind, namespace, name }), createdMs, wanted: wanted ?? 0, scheduled }];
 }
 
 export async function readOwner(

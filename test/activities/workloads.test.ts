@@ -19,7 +19,13 @@ before(async () => {
   access = plane.access.kubernetes;
   api = connectKubernetes(access, new AbortController().signal);
   await until('the namespace', 60, () => api.core.readNamespace({ name: namespace }));
+  await addNode('node');
 });
+
+const addNode = (name) =>
+  api.core.createNode({
+    body: { metadata: { name }, status: { conditions: [{ type: 'Ready', status: 'True' }] } },
+  });
 after(() => plane.stop());
 
 /** Gives the workload this many ready pods. Its status says that all is well, as a stale status would. */
@@ -70,6 +76,21 @@ for (const kind of ['Deployment', 'StatefulSet', 'DaemonSet', 'ReplicaSet'])
     await setReady(kind, 'cart', 1);
     await check(baseline);
   });
+
+test('the pods of a deleted node are not ready, and a DaemonSet does not wait for them', async () => {
+  await addNode('removed');
+  for (const kind of ['Deployment', 'DaemonSet']) {
+    await create(kind, 'orphan', 0);
+    await setReady(kind, 'orphan', 1, 'removed');
+  }
+  const status = { currentNumberScheduled: 1 };
+  await api.apps.patchNamespacedDaemonSetStatus({ namespace, name: 'orphan', body: { status } });
+  const baseline = await look();
+  await api.core.deleteNode({ name: 'removed' });
+  await assert.rejects(check(baseline), /Deployment default\/orphan has 0 of 1/);
+  await setReady('Deployment', 'orphan', 1);
+  await check(baseline);
+});
 
 test('ignores workloads that were unhealthy before, or are new', async () => {
   await create('Deployment', 'broken', 0);
@@ -231,6 +252,7 @@ test('the workloads must stay healthy for the period, on nodes that still report
 });
 
 test('taints exactly the outdated nodes, and keeps their other taints', async () => {
+  await api.core.deleteNode({ name: 'node' });
   for (const slot of ['0', '1'])
     await api.core.createNode({
       body: {
