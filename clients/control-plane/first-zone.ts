@@ -4,7 +4,7 @@ import type { ControlPlaneChange, ControlPlaneAccount } from './installer.ts';
 import { listAvailabilityZones } from '../../planning/account/offers.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { existingZones } from './zones.ts';
-import { setListInZoneFile } from '../project/edit-zone-file.ts';
+import { editFile } from '../project/edit-file.ts';
 import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 
 export const FIRST_ZONE_FILE = 'zone.yaml';
@@ -35,6 +35,6 @@ export async function planAvailabilityZones(
     plan: [
       `zone      ${FIRST_ZONE_FILE} gets the availability zones ${chosen.join(', ')}, because this account lacks ${missing.join(', ')}`,
     ],
-    apply: async () => setListInZoneFile(FIRST_ZONE_FILE, ['availabilityZones'], chosen),
+    apply: async () => editFile(FIRST_ZONE_FILE, [['availabilityZones'], chosen]),
   };
 }

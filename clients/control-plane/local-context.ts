@@ -1,27 +1,20 @@
 /** Points the administrator's context at the control plane, and back. Comments and other keys stay. */
-import {
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join, dirname } from 'node:path';
-import { parseDocument, type Document } from 'yaml';
 import { contextPath, type ZonewrightContext } from '../../connections/contexts.ts';
+import { contextSchema } from '../../domain/context.ts';
 import {
   type ServerSettings,
   externalTemporalOf,
   sharedContextOf,
 } from '../../domain/control-plane/installation.ts';
+import { valueAt } from '../../domain/input/edit-yaml.ts';
+import { parseYaml } from '../../domain/input/yaml.ts';
+import { editFile, type FileChange } from '../project/edit-file.ts';
 import { dataFolder } from '../serve/data-folder.ts';
 import { TEMPORAL_UI, zoneProxyAt } from './state/addresses.ts';
 
 const formerFile = (name: string): string => join(dataFolder(name), 'context-before-control-plane.yaml');
-const read = (path: string): Document => parseDocument(readFileSync(path, 'utf8'));
 
 /** Returns the context with which the caller reaches a control plane that has these settings, and saves its files. */
 export function connectedContext(
@@ -69,38 +62,29 @@ export function connectContextFile(
   const { aws, people = {}, approvals } = sharedContextOf(settings);
   const isFirst = context.temporal.awsIdentity !== true;
   if (isFirst) copyFileSync(contextPath(name), formerFile(name));
-  edit(name, (document) => {
-    document.set('temporal', temporal);
-    document.set('zoneProxy', zoneProxy);
-    document.setIn(['aws', 'permissionsBoundary'], aws.permissionsBoundary);
-    document.setIn(['aws', 'roles'], aws.roles);
-    if (payloadEncryption && !context.payloadEncryption) document.set('payloadEncryption', payloadEncryption);
-    if (context.people === undefined) {
-      document.set('people', people);
-      if (approvals !== undefined) document.set('approvals', approvals);
-    } else if (isFirst)
-      for (const [person, entry] of Object.entries(people))
-        if (!(person in context.people)) document.setIn(['people', person], entry);
-  });
+  const changes: FileChange[] = [
+    [['temporal'], temporal],
+    [['zoneProxy'], zoneProxy],
+    [['aws', 'permissionsBoundary'], aws.permissionsBoundary],
+    [['aws', 'roles'], aws.roles],
+  ];
+  if (payloadEncryption && !context.payloadEncryption)
+    changes.push([['payloadEncryption'], payloadEncryption]);
+  if (context.people === undefined) {
+    changes.push([['people'], people]);
+    if (approvals !== undefined) changes.push([['approvals'], approvals]);
+  } else if (isFirst)
+    for (const [person, entry] of Object.entries(people))
+      if (!(person in context.people)) changes.push([['people', person], entry]);
+  editFile(contextPath(name), ...changes);
 }
 
 /** Does nothing if `control-plane up` did not change this context. */
 export function disconnectContextFile({ name, temporal }: ZonewrightContext): void {
   if (temporal.awsIdentity !== true || !existsSync(formerFile(name))) return;
-  const former = read(formerFile(name));
-  edit(name, (document) => {
-    for (const path of [['temporal'], ['zoneProxy'], ['aws', 'roles']]) {
-      if (former.hasIn(path)) document.setIn(path, former.getIn(path));
-      else document.deleteIn(path);
-    }
-  });
-}
-
-function edit(name: string, change: (document: Document) => void): void {
-  const path = realpathSync(contextPath(name));
-  const document = read(path);
-  change(document);
-  replaceFile(path, document.toString({ lineWidth: 0 }), statSync(path).mode);
+  const former = parseYaml(readFileSync(formerFile(name)), formerFile(name), contextSchema);
+  const paths = [['temporal'], ['zoneProxy'], ['aws', 'roles']];
+  editFile(contextPath(name), ...paths.map((path): FileChange => [path, valueAt(former, path)]));
 }
 
 /** Another command may be reading the file. */

@@ -124,7 +124,7 @@ function lineCounter(text: string): (offset: number) => number {
 }
 
 /** Detects the byte order mark with which Windows saves UTF-16. */
-const encodingOf = ([first, second]: Uint8Array): string =>
+export const encodingOf = ([first, second]: Uint8Array): string =>
   first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
 
 function decoded(bytes: Uint8Array, where: string): string {

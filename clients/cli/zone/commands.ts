@@ -146,9 +146,11 @@ export function addZoneCommands(program: CliCommand): void {
       )
       .addOption(
         new Option(
-          '--ssh-from <cidr>',
-          'first add this address range to "border.sshFrom" in the file, for kubectl, logs and SSH',
-        ).conflicts(['plan', 'svg']),
+          '--ssh-from <cidrs>',
+          'first add these comma-separated ranges to "border.sshFrom" in the file, for kubectl, logs and SSH',
+        )
+          .argParser((text: string, earlier?: string) => (earlier ? `${earlier},${text}` : text))
+          .conflicts(['plan', 'svg']),
       )
       .hook('preAction', beforeAction('applySshFrom'))
       .option('--reapply <name...>', 'apply these entries of "resources" even if they seem unchanged')

@@ -7,7 +7,7 @@ import { readExistingZoneSpec, readZoneSpec } from '../../../planning/zones/read
 import { loadContext } from '../../../connections/contexts.ts';
 import { ask, canAsk } from '../../terminal/confirm.ts';
 import { ownAddressRange, admitCommand, admitsRange } from '../../access/own-address.ts';
-import { setListInZoneFile } from '../../project/edit-zone-file.ts';
+import { editFile } from '../../project/edit-file.ts';
 import type { Output } from '../../terminal/output.ts';
 
 interface SshFromOptions {
@@ -21,22 +21,30 @@ const isRegularFile = (file: string): boolean => statSync(file, { throwIfNoEntry
 
 function admit(output: Output, file: string, present: readonly string[], range: string): void {
   if (admitsRange(present, range)) return;
-  setListInZoneFile(file, ['border', 'sshFrom'], [...present, range]);
+  editFile(file, [
+    ['border', 'sshFrom'],
+    [...present, range],
+  ]);
   output.progress(`added ${range} to "border.sshFrom" in ${file}`);
 }
 
 /** Runs before `zone update`. */
 export async function applySshFrom(output: Output, file: string, { sshFrom }: SshFromOptions): Promise<void> {
   if (sshFrom === undefined) return;
-  const range = isIPv4(sshFrom) ? `${sshFrom}/32` : sshFrom;
-  const [issue] = cidrSchema.safeParse(range).error?.issues ?? [];
-  if (issue)
-    throw new ClientError('usage', `Invalid --ssh-from "${sshFrom}"`, { expectation: issue.message });
+  const ranges = sshFrom.split(',').map((one) => rangeOf(one.trim()));
   if (!isRegularFile(file))
-    throw new ClientError('usage', `Cannot add ${range} to "${file}"`, {
+    throw new ClientError('usage', `Cannot add ${ranges.join(', ')} to "${file}"`, {
       expectation: 'the path of a zone file',
     });
-  admit(output, file, (await readExistingZoneSpec(file)).spec.border.sshFrom, range);
+  for (const range of ranges)
+    admit(output, file, (await readExistingZoneSpec(file)).spec.border.sshFrom, range);
+}
+
+function rangeOf(text: string): string {
+  const range = isIPv4(text) ? `${text}/32` : text;
+  const [issue] = cidrSchema.safeParse(range).error?.issues ?? [];
+  if (issue) throw new ClientError('usage', `Invalid --ssh-from "${text}"`, { expectation: issue.message });
+  return range;
 }
 
 /** Runs before `zone create`. Only a user at a terminal can accept the offer; `--yes` opens no port. */

@@ -1,18 +1,35 @@
 /** Sends the notifications to `alerts.email` too. */
-import { isMap, parseDocument } from 'yaml';
 import type { SharedContext } from '../../../domain/control-plane/installation.ts';
 import { parseArn } from '../../../domain/aws/identifiers.ts';
 import { alertTopicArn } from '../../../domain/control-plane/alarms.ts';
+import { InvalidInput } from '../../../domain/errors.ts';
+import { valueAt } from '../../../domain/input/edit-yaml.ts';
+import { parseYaml } from '../../../domain/input/yaml.ts';
 import { NOTIFICATION_EVENTS } from '../../notify/notification.ts';
+import { notifySchema } from '../../notify/settings.ts';
 
-/** Adds a receiver to the text of a notification config file. An invalid file stays as it is, for `serve` to report. */
+/**
+ * Returns a notification config file with one more receiver. It is the machine's copy of the user's file, so it is written from
+ * the values that `serve` would read. An invalid file stays as it is, for `serve` to report.
+ */
 export function withEmailReceiver({ aws }: SharedContext, text = 'receivers: {}'): string {
-  const document = parseDocument(text);
-  if (document.errors.length > 0 || !isMap(document.get('receivers'))) return text;
+  const file = readOrUndefined(text);
+  const receivers = valueAt(file, ['receivers']) ?? {};
+  if (file === undefined || typeof receivers !== 'object' || Array.isArray(receivers)) return text;
   const { accountId = '' } = parseArn(aws.permissionsBoundary ?? '');
-  document.setIn(['receivers', 'alerts-email'], {
+  const email = {
     sns: { topic: alertTopicArn({ region: aws.region, accountId }) },
     events: NOTIFICATION_EVENTS.filter((event) => event !== 'done'),
-  });
-  return document.toString();
+  };
+  return JSON.stringify({ ...file, receivers: { ...receivers, 'alerts-email': email } }, null, 2);
+}
+
+function readOrUndefined(text: string): object | undefined {
+  try {
+    const file = parseYaml(text, 'the receivers of notifications', notifySchema) ?? {};
+    return typeof file === 'object' ? file : undefined;
+  } catch (error) {
+    if (error instanceof InvalidInput) return undefined;
+    throw error;
+  }
 }

@@ -41,8 +41,17 @@ test('a JSON file stays JSON', async () => {
   assert.equal(JSON.parse(edited).border.sshFrom.at(-1), '203.0.113.0/24');
 });
 
-test('a bad range, or a section that another could repeat, leaves the file alone', async () => {
-  const anchored = EXAMPLE.replace(/^border:/m, 'border: &edge');
+test('several ranges are all added, in the encoding of the file', async () => {
+  const text = `\uFEFF${EXAMPLE}tags: { cost-center: 0420 }\n`;
+  await admit(Buffer.from(text, 'utf16le'), '203.0.113.10,203.0.113.11');
+  assert.equal(
+    readFileSync(join(folder, 'zone.yaml'), 'utf16le'),
+    text.replace('/15]', '/15, "203.0.113.10/32", "203.0.113.11/32"]'),
+  );
+});
+
+test('a bad range, or a section that a merge key provides, leaves the file alone', async () => {
+  const anchored = EXAMPLE.replace(/^border:\n( .*\n)+/m, '<<: { border: { instanceType: t3.small } }\n');
   for (const [text, range, error] of [
     [EXAMPLE, '203.0.113.10/24', /Invalid --ssh-from/],
     [anchored, '203.0.113.10', /Cannot set "border.sshFrom"/],

@@ -1,0 +1,56 @@
+/** Every command that edits a user's YAML or JSON file does so here. */
+import {
+  accessSync,
+  chmodSync,
+  constants,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { ClientError } from '../../connections/errors.ts';
+import { setInYaml } from '../../domain/input/edit-yaml.ts';
+import { encodingOf } from '../../domain/input/yaml.ts';
+
+/** The value `undefined` removes the key. */
+export type FileChange = readonly [path: readonly string[], value: unknown];
+
+/** Makes all changes or none, and leaves everything else as it was written. @throws {ClientError} */
+export function editFile(file: string, ...changes: readonly FileChange[]): void {
+  try {
+    const [path, bytes] = [realpathSync(file), readFileSync(file)];
+    const encoding = encodingOf(bytes);
+    const before = new TextDecoder(encoding, { fatal: true, ignoreBOM: true }).decode(bytes);
+    const text = changes.reduce((edited, [keys, value]) => setInYaml(edited, keys, value), before);
+    const encoded = Buffer.from(text, encoding === 'utf-8' ? 'utf8' : 'utf16le');
+    if (text !== before) replaceFile(path, encoding === 'utf-16be' ? encoded.swap16() : encoded);
+  } catch (cause) {
+    const keys = changes.map(([path]) => `"${path.join('.')}"`).join(', ');
+    const values = changes.length === 1 ? ` to ${JSON.stringify(changes[0]![1])}` : '';
+    throw new ClientError('usage', `Cannot set ${keys}${values} in "${file}"`, {
+      cause,
+      expectation:
+        'a file that can be written, with no YAML alias or merge key there; or make the change yourself',
+    });
+  }
+}
+
+/** Another command may be reading the file, and a full disk must not leave half of it. */
+function replaceFile(path: string, bytes: Buffer): void {
+  const [{ mode, uid, nlink }, draft] = [statSync(path), `${path}.${process.pid}`];
+  accessSync(path, constants.W_OK);
+  // A new file would have another owner, or lose its other names.
+  if (uid !== (process.getuid?.() ?? uid) || nlink > 1) return writeFileSync(path, bytes);
+  try {
+    writeFileSync(draft, bytes, { mode });
+    chmodSync(draft, mode);
+    renameSync(draft, path);
+  } catch (error) {
+    rmSync(draft, { force: true });
+    // The folder is read-only, or the file is mounted into a container.
+    if (!['EACCES', 'EBUSY', 'EROFS'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    writeFileSync(path, bytes);
+  }
+}
