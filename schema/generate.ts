@@ -4,14 +4,13 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { format, resolveConfig } from 'prettier';
+import { formatGenerated } from './format-generated.ts';
 import { jsonPage } from './json-page.ts';
 import { LIBRARY_TYPES_FILE, libraryTypes } from './library-types.ts';
 import { jsonSchemas } from './schemas.ts';
 
 async function write(path: string, text: string): Promise<void> {
-  const options = await resolveConfig(path);
-  await writeFile(path, await format(text, { ...options, filepath: path }));
+  await writeFile(path, await formatGenerated(text, path));
 }
 
 for (const [name, schema] of Object.entries(jsonSchemas())) {

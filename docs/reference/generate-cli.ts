@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Help, type Argument, type Option } from 'commander';
-import { format, resolveConfig } from 'prettier';
+import { formatGenerated } from '../../schema/format-generated.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { formatCommandExamples, type CliCommand } from '../../clients/cli/shared/command.ts';
 import { OPERATION_OPTIONS_HEADING } from '../../clients/cli/shared/operation-options.ts';
@@ -51,7 +51,7 @@ export async function renderCliReference(): Promise<string> {
     '`zone ssh` and `zone tunnel` with a command exit with the code of that command.',
     ...topLevel.flatMap((command) => commandSection(command, [command.name()])),
   ].join('\n\n');
-  return format(text, { ...(await resolveConfig(CLI_REFERENCE)), filepath: CLI_REFERENCE });
+  return formatGenerated(text, CLI_REFERENCE);
 }
 
 function commandSection(command: CliCommand, path: readonly string[]): string[] {

@@ -1,7 +1,7 @@
 /** Generates the reference pages of the files that users write from their schemas. Run it with `npm run docs`. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { format, resolveConfig } from 'prettier';
+import { formatGenerated } from '../../schema/format-generated.ts';
 import { z } from 'zod';
 import { FILE_SCHEMAS } from '../../schema/schemas.ts';
 
@@ -148,7 +148,7 @@ export async function renderFileReference(reference: FileReference): Promise<str
     `Unknown keys are errors. A required key in an optional section is required only if the section is present. See also [File syntax and limits](files.md) and the [JSON Schema](../../schema/${schema}.schema.json) for editors.`,
     ...sectionsOf(FILE_SCHEMAS[schema]).flatMap((section) => renderSection(section, schema)),
   ].join('\n\n');
-  return format(text, { ...(await resolveConfig(path)), filepath: path });
+  return formatGenerated(text, path);
 }
 
 function renderSection(

@@ -2,7 +2,7 @@
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command, Option } from 'commander';
-import { format, resolveConfig } from 'prettier';
+import { formatGenerated } from '../../../schema/format-generated.ts';
 import { buildProgram } from '../../../clients/cli/program.ts';
 import { OPERATION_OPTIONS_HEADING } from '../../../clients/cli/shared/operation-options.ts';
 import { operations } from '../../../domain/operations.ts';
@@ -60,7 +60,7 @@ export async function referenceText(): Promise<string> {
     ),
     APPROVAL,
   ].join('\n\n');
-  return format(text, { ...(await resolveConfig(REFERENCE)), filepath: REFERENCE });
+  return formatGenerated(text, REFERENCE);
 }
 
 /** The options that all operations share, read from the first command that has them. */
