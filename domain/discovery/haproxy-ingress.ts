@@ -42,6 +42,7 @@ export function renderIngressLookups(table: IngressTable): {
     prefixes: asFile(
       routes
         .filter(({ match }) => match !== 'exact')
+        .flatMap((one) => [one, ...routesOfLongerNames(one)])
         .toSorted((a, b) => b.path.length - a.path.length)
         .map(line),
     ),
@@ -50,6 +51,12 @@ export function renderIngressLookups(table: IngressTable): {
   };
   return { texts, hosts: new Set(byHost.keys()) };
 }
+
+/** Without its slash, a prefix also matches within a segment. */
+const routesOfLongerNames = ({ longerNames, ...route }: IngressRoute): IngressRoute[] =>
+  longerNames === undefined
+    ? []
+    : [{ ...route, path: route.path.slice(0, -1), ...(longerNames === 'closed' && { backend: undefined }) }];
 
 /**
  * A request that matches no path of its host goes on to the wildcard's paths, to the rules without a host, and last to
@@ -80,7 +87,7 @@ function routesByHost({ ingresses }: IngressTable): Map<string, IngressRoute[]> 
 const covers = (earlier: IngressRoute, later: IngressRoute): boolean =>
   earlier.match === 'exact'
     ? later.match === 'exact' && later.path === earlier.path
-    : `${later.path}/`.startsWith(earlier.path);
+    : [earlier, ...routesOfLongerNames(earlier)].some(({ path }) => `${later.path}/`.startsWith(path));
 
 const IS_INGRESS = '{ var(txn.site) -m found }';
 const HAS_NO_SERVICE = '!{ var(txn.service) -m found }';

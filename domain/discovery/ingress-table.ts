@@ -136,6 +136,11 @@ const routeSchema = z.object({
   path: z.string(),
   /** Set if ingress-nginx would read the path as a regular expression. All paths of the host then match in either case. */
   ignoresCase: z.literal(true).optional(),
+  /**
+   * What a prefix does with a path that continues its last segment, such as `/admin.php` after `/admin`.
+   * Default: such a path goes to a wider route.
+   */
+  longerNames: z.enum(['served', 'closed']).optional(),
   /** Absent if the Ingress is not served. The route then keeps its requests from the host's other routes. */
   backend: z.string().regex(BACKEND_ID).optional(),
 });

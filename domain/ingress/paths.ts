@@ -17,6 +17,8 @@ export interface PathSettings {
 
 export interface ReadPath extends Pick<IngressRoute, 'match' | 'path' | 'ignoresCase'> {
   readonly rewrite?: IngressPolicy['rewrite'];
+  /** True if the expression can end within a segment, as `/admin(.*)` does in `/admin.php`. */
+  readonly matchesLongerNames?: boolean;
   /** Why the routers cannot serve the path. */
   readonly problem?: string;
 }
@@ -85,7 +87,9 @@ export function readPath(written: string, pathType: string, settings: PathSettin
 function readExpression(
   written: string,
   pathType: string,
-): (Pick<ReadPath, 'match' | 'path'> & { readonly groups: readonly string[] }) | undefined {
+):
+  | (Pick<ReadPath, 'match' | 'path' | 'matchesLongerNames'> & { readonly groups: readonly string[] })
+  | undefined {
   const whole = written.replace(/\$$/, '').replaceAll(String.raw`\/`, '/');
   const [ending = '', groups = []] = ENDINGS.find(([one]) => whole.endsWith(one)) ?? [];
   const literal = whole.slice(0, whole.length - ending.length).replaceAll(/\\([.-])/g, '$1');
@@ -93,7 +97,9 @@ function readExpression(
   if (/[\\^$*+?()[\]{}|]/.test(literal) || (isAnchored && ending !== '' && !ending.includes('.*')))
     return undefined;
   const isExact = ending === '' && (isAnchored || pathType === 'Exact');
-  return { ...matchOf(literal, isExact ? 'Exact' : 'Prefix'), groups };
+  const matchesLongerNames =
+    !isExact && /[^/]$/.test(literal) && new RegExp(`^${ending}${isAnchored ? '$' : ''}`).test('name');
+  return { ...matchOf(literal, isExact ? 'Exact' : 'Prefix'), groups, matchesLongerNames };
 }
 
 function rewriteOf(

@@ -138,7 +138,8 @@ function entryOf(
     return reason === undefined;
   });
   const routes = writtenRoutes(ingress, hosts, policy.paths ?? {}).map((one): IngressRoute => {
-    const route = { host: one.host, match: one.match, path: one.path };
+    const longerNames = longerNamesOf(one, policy, refusals.length > 0);
+    const route = { host: one.host, match: one.match, path: one.path, ...(longerNames && { longerNames }) };
     if (refusals.length > 0) return route;
     const backend = resolver.resolve(namespace, one.written, policyOf(ingress, policy, one));
     const { problem } = resolver.backends.get(backend) ?? {};
@@ -164,6 +165,18 @@ function entryOf(
 }
 
 type WrittenRoute = ReadPath & { readonly host: string; readonly written: WrittenBackend };
+
+/** A rewrite replaces whole segments, so it cannot serve such a path. A wider route must not serve it to clients that this one refuses. */
+function longerNamesOf(
+  { matchesLongerNames, rewrite }: ReadPath,
+  { allowedSources, deniedSources }: AnnotatedPolicy,
+  isRefused: boolean,
+): IngressRoute['longerNames'] {
+  if (!matchesLongerNames) return undefined;
+  if (isRefused) return 'closed';
+  if (rewrite?.segments === undefined) return 'served';
+  return (allowedSources ?? deniedSources) ? 'closed' : undefined;
+}
 
 function writtenRoutes({ spec }: Ingress, hosts: readonly string[], settings: PathSettings): WrittenRoute[] {
   const paths = spec.rules.flatMap(({ host, http }) =>

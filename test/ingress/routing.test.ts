@@ -256,6 +256,38 @@ inOwnNetwork(
         }
       });
 
+      test('a wider rule does not get the longer names that a restricted expression matches', async () => {
+        const [regex, rewrite] = [{ 'use-regex': 'true' }, { 'rewrite-target': '/$1' }];
+        const restricted = { 'allowlist-source-range': '192.0.2.0/24' };
+        const cases = [
+          ['/admin(.*)', { ...regex, ...restricted }, 403],
+          ['/admin', { ...regex, ...restricted }, 403],
+          ['/admin/?(.*)', { ...rewrite, ...restricted }, 404],
+          ['/admin(.*)', { ...regex, 'auth-type': 'basic' }, 404],
+          ['/admin(/|$)(.*)', { ...regex, ...restricted }, 'web'],
+          ['/admin/(.*)', { ...rewrite, ...restricted }, 'web'],
+        ] as const;
+        await cluster.apply(
+          'blue',
+          ...cases.flatMap(([path, settings], at) => [
+            ingress(
+              `narrow-${at}`,
+              [[`longer-${at}.test`, path, 'ImplementationSpecific', 'web']],
+              nginx(settings),
+            ),
+            ingress(`wide-${at}`, [
+              [`longer-${at}.test`, '/', 'Prefix', 'web'],
+              [`longer-${at}.test`, '/admins', 'Prefix', 'web'],
+            ]),
+          ]),
+        );
+        for (const [at, [path, , outcome]] of cases.entries()) {
+          await cluster.until(`longer-${at}.test/admins/a`, 'web');
+          assert.equal(await cluster.outcome(`longer-${at}.test/admin.php`), outcome, path);
+          assert.equal(await cluster.outcome(`longer-${at}.test/admi`), 'web', path);
+        }
+      });
+
       test('CORS', async (t) => {
         const large = createHttpServer((_request, response) => response.end('x'.repeat(500_000)));
         large.listen(8_081, '10.90.0.1');
