@@ -64,6 +64,17 @@ export async function readEncryptionConfiguration(
   return JSON.stringify({ apiVersion: 'apiserver.config.k8s.io/v1', ...configuration });
 }
 
+/** The keys and KMS providers of a file, as the prefix of an encrypted value names them. */
+export async function readKeyNames(path: string): Promise<{ provider: string; key: string }[]> {
+  const providers = (await parseFile(path)).resources.flatMap((entry) => entry.providers);
+  return providers.flatMap((one) => [
+    ...(one.kms ? [{ provider: 'kms', key: one.kms.name }] : []),
+    ...(['aescbc', 'aesgcm', 'secretbox'] as const).flatMap((provider) =>
+      (one[provider]?.keys ?? []).map(({ name }) => ({ provider, key: name })),
+    ),
+  ]);
+}
+
 async function parseFile(path: string): Promise<z.output<typeof schema>> {
   const refuse = (why: string): never => {
     throw new ZonewrightError('InvalidInput', `Cannot read the encryption configuration "${path}": ${why}`);

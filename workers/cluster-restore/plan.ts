@@ -26,6 +26,7 @@ import {
 import { restorePlanText, summaryOf } from '../../domain/kubeadm/restore-text.ts';
 import type { EtcdMember } from '../../domain/kubeadm/static-pods.ts';
 import { chooseBackupToRead, findZoneOfBackups } from '../../planning/etcd/backups.ts';
+import { checkEncryptionKeys } from './encryption-keys.ts';
 import { dataOf, isShared, readSharedRecord, updateSharedRecord, writeJournal } from './journal.ts';
 import { assertSilent, backedUpMembers, findPresentCluster, membersLeftOut } from './members.ts';
 import { proveOnNode, WAL_BYTES } from './read-backup.ts';
@@ -114,10 +115,15 @@ export async function planAndPrepare(
     const plan = await (node
       ? planSurvivingNode(node, proven.cluster, request, joined)
       : planBlank(proven.cluster, request));
+    const ofKeys = await checkEncryptionKeys((node ?? plan.blank)?.pods['kube-apiserver'], proven.usedKeys);
     const revisions = chosen.all.flatMap((one) => one.snapshot?.lastRevision ?? []);
     const record =
       joined ?? newRecord(request, { cluster, backup, takenAt: snapshot.startedAt }, plan, revisions);
-    const journal = journalOf(record, plan, proven.cluster, [...chosen.warnings, ...proven.warnings]);
+    const journal = journalOf(record, plan, proven.cluster, [
+      ...chosen.warnings,
+      ...proven.warnings,
+      ...ofKeys,
+    ]);
     if (
       !(await approve(summaryOf(journal, false), restorePlanText(journal, joined !== undefined, Date.now())))
     )

@@ -31,6 +31,7 @@ import {
 } from '../../domain/kubeadm/static-pods.ts';
 import { progressBar } from '../../domain/transfers.ts';
 import { createProgressEstimator, obtainAllTools } from '../../toolchain/index.ts';
+import { readUsedKeys, type UsedKey } from './encryption-keys.ts';
 
 /** etcd allocates its write-ahead log in files of 64 MB. */
 export const WAL_BYTES = 128 * 1024 * 1024;
@@ -48,6 +49,7 @@ export interface ProvenBackup {
   /** The plain snapshot, in the scratch folder. */
   readonly file: string;
   readonly cluster: BackedUpCluster;
+  readonly usedKeys: readonly UsedKey[];
   readonly warnings: readonly string[];
 }
 
@@ -78,6 +80,7 @@ export async function proveOnNode(backup: BackupToProve): Promise<ProvenBackup> 
         revision: restored.revision,
         etcdVersion: record.source.version,
       },
+      usedKeys: await readUsedKeys(etcd, signal),
       warnings: skipped === '' ? [] : [`the backup is only partly proven: ${skipped}`],
     };
   }).catch((error: unknown) =>
