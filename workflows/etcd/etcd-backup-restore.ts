@@ -59,7 +59,8 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
       input.oneShot && { oneShot: true },
     );
     const proofMs = Math.max(deadline - Date.now(), Math.floor(limitMs / 3));
-    const { verdict, checks, secretNotRead } = await proveOrKeepUnproven(operation, input, snapshot, proofMs);
+    const proof = await proveOrKeepUnproven(operation, input, snapshot, proofMs);
+    const { verdict, checks, secretNotRead } = proof;
     exemptBackupFromRollback(operation);
     const retained = await assessAndApplyRetention(operation, input);
     if (!attached) await defragmentEtcdWhenDue(input);
@@ -74,6 +75,7 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     if (input.strict && concern !== undefined) throw ApplicationFailure.nonRetryable(concern, 'GateFailed');
     const pinged = verdict === 'proven' ? await pingMonitor(operation, zone, problems) : {};
     const { key, versionId, bytes, sha256, keys, lastRevision } = snapshot;
+    const warnings = [...(retained.warnings ?? []), ...(attached ? [] : uncountedKindsWarnings(zone, proof))];
     return {
       backup,
       verdict,
@@ -82,10 +84,18 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
       ...(missing.length === 0 ? {} : { missingFromRecoverySet: missing }),
       snapshot: { key, versionId, bytes, sha256, keys, lastRevision },
       ...retained,
+      ...(warnings.length > 0 && { warnings }),
       ...copied,
       ...pinged,
     };
   });
+
+const uncountedKindsWarnings = (zone: string, { contents }: ProofRecord): string[] =>
+  contents?.kinds === undefined
+    ? [
+        `the border has a version before 0.6.0 and does not count objects by kind, so the loss of one kind can go unnoticed. Run "zonewright migrate ${zone}"`,
+      ]
+    : [];
 
 /**
  * Proves the new backup. If the proof finds damage, the user can retry it, or roll back, which deletes the backup. If

@@ -162,6 +162,17 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
         missingFromRecoverySet: ['secrets/a.json'],
       }),
   },
+  ...[undefined, {}].map((kinds) => ({
+    when: `the border counts ${kinds ? 'the' : 'no'} kinds`,
+    answers: { 'etcd.prove': { contents: { objects: 9, applicationObjects: 3, namespaces: [], kinds } } },
+    then: 'done' as const,
+    left: [BACKUP],
+    check: async (run) =>
+      assert.equal(
+        JSON.stringify((await run.end()).result).includes('does not count objects by kind'),
+        !kinds,
+      ),
+  })),
   {
     when: 'the recovery set cannot be stored',
     answers: { 'backup.collect': fails('CloudRefused') },
