@@ -11,6 +11,7 @@ import { createHandlerContext } from '../runtime/handler-context.ts';
 import { resourceIdOf, type HandlerContext, type ResourceHandlers } from '../runtime/handler-types.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
+import { describeExposure } from './exposure.ts';
 import type { AnyResourceHandler } from './sweep-queries.ts';
 import type { Client } from '@temporalio/client';
 import { findMissingAutomation } from '../../connections/state/missing-automation.ts';
@@ -20,6 +21,8 @@ export interface DriftPage {
   readonly differences: readonly ResourceDrift[];
   /** Index at which the next page starts. Absent on the last page. */
   readonly next?: number;
+  /** On the first page: the rules that open machines to the internet. Absent if there are none. */
+  readonly exposure?: readonly string[];
 }
 
 /** Limits that keep one page of drift results within Temporal's payload size and the activity timeout. */
@@ -44,7 +47,7 @@ export const automationQueries = (
 });
 
 export const driftQueries = (
-  { s3 }: Pick<WorkerAwsClients, 's3'>,
+  { s3, ec2 }: Pick<WorkerAwsClients, 's3' | 'ec2'>,
   handlers: Partial<ResourceHandlers>,
   { bucket }: Pick<ActivitySettings, 'bucket'>,
 ) => ({
@@ -70,7 +73,15 @@ export const driftQueries = (
         next += batch.length;
         if (differences.length >= PAGE_LIMITS.differences || performance.now() > end) break;
       }
-      return { compared: next - from, differences, ...(next < all.length ? { next } : {}) };
+      const exposure = from === 0 ? await describeExposure(ec2, manifest.made, signal) : [];
+      return {
+        compared: next - from,
+        differences,
+        ...(next < all.length ? { next } : {}),
+        ...(exposure.length > 0 && {
+          exposure: truncateLines(exposure, { ...PAGE_LIMITS, lines: PAGE_LIMITS.differences }),
+        }),
+      };
     },
   ),
 });

@@ -1238,7 +1238,7 @@ export interface OperationResults {
       /** How the resource differs from the manifest, one sentence per difference. */
       readonly how: readonly string[];
     }[];
-    /** The schedules and the watch that the zone file asks for and Temporal lacks. Absent if none is missing. */
+    /** The missing schedules and watch and, without NAT, the ports that are open to the internet. Absent if there are none. */
     readonly warnings?: readonly string[];
   };
   readonly PromoteZone: {

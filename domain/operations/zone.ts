@@ -250,7 +250,7 @@ export interface Drift {
   /** Number of resources that differ. `differences` may list only the first ones. */
   readonly differing: number;
   readonly differences: readonly ResourceDrift[];
-  /** The schedules and the watch that the zone file asks for and Temporal lacks. Absent if none is missing. */
+  /** The missing schedules and watch and, without NAT, the ports that are open to the internet. Absent if there are none. */
   readonly warnings?: readonly string[];
 }
 

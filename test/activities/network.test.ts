@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
+  AuthorizeSecurityGroupIngressCommand,
   CreateNetworkInterfaceCommand,
+  CreateSecurityGroupCommand,
   CreateSubnetCommand,
   CreateVpcCommand,
   DeleteNetworkInterfaceCommand,
@@ -12,6 +14,8 @@ import {
   DescribeSecurityGroupsCommand,
   DescribeVpcAttributeCommand,
   DescribeVpcsCommand,
+  RunInstancesCommand,
+  TerminateInstancesCommand,
 } from '@aws-sdk/client-ec2';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { tagSpecificationsFor } from '../../activities/cloud/aws/tags.ts';
@@ -34,6 +38,7 @@ import {
 } from '../../activities/network/vpc-handlers.ts';
 import { stepIdempotencyToken } from '../../activities/runtime/handler-context.ts';
 import { createActivitiesForResourceKind } from '../../activities/runtime/handler-activities.ts';
+import { describeExposure } from '../../activities/zone/exposure.ts';
 import { ownerTags, type Owner } from '../../domain/resources/resource.ts';
 import { REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startCloud, type Cloud } from './emulator.ts';
@@ -436,6 +441,37 @@ suite('resource handlers for the network', () => {
     await route.remove();
     assert.deepEqual(await route.describe(), []);
     for (const remove of made.toReversed()) await remove();
+  });
+
+  test('names the rules that open a machine with a public address to the internet', async () => {
+    const { ec2 } = cloud.clients;
+    const { GroupId = '' } = await ec2.send(
+      new CreateSecurityGroupCommand({ VpcId: vpcId, GroupName: 'added', Description: 'added' }),
+    );
+    const IpRanges = [
+      { CidrIp: '10.0.0.0/8' },
+      { CidrIp: '0.0.0.0/0', Description: 'kubernetes.io/rule/nlb/client=web' },
+    ];
+    const IpPermissions = [{ IpProtocol: 'tcp', FromPort: 30_080, ToPort: 30_080, IpRanges }];
+    await ec2.send(new AuthorizeSecurityGroupIngressCommand({ GroupId, IpPermissions }));
+    const { Instances } = await ec2.send(
+      new RunInstancesCommand({
+        ImageId: cloud.front.sourceImageId,
+        InstanceType: 't3.small',
+        MinCount: 1,
+        MaxCount: 1,
+        SubnetId: subnetId,
+        SecurityGroupIds: [GroupId],
+      }),
+    );
+    const id = Instances?.[0]?.InstanceId ?? '';
+    const exposureIf = (publicIp: boolean): Promise<string[]> =>
+      describeExposure(ec2, [{ kind: 'instance', plan: { publicIp }, ref: { id } }], signal);
+    assert.deepEqual(await exposureIf(true), [
+      `security group ${GroupId} admits tcp 30080 from 0.0.0.0/0 to machines with a public address`,
+    ]);
+    assert.deepEqual(await exposureIf(false), []);
+    await ec2.send(new TerminateInstancesCommand({ InstanceIds: [id] }));
   });
 
   test("replaces a security group's default rule with the planned rules, idempotently", async () => {

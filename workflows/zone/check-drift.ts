@@ -2,7 +2,7 @@
  * CheckDrift: compares a zone with its manifest. It changes nothing, but holds the zone lock, because another
  * operation's unfinished work would show up as drift.
  *
- * 1. Compare each resource in the manifest with its actual state.
+ * 1. Compare each resource in the manifest with its actual state. Without NAT, list the ports that are open to the internet.
  * 2. List resources that are tagged for the zone but are not in the manifest.
  * 3. Check that the schedules and the watch of the zone file exist.
  */
@@ -23,6 +23,7 @@ const MAX_LISTED = 25;
 export const checkDrift = (raw: unknown): Promise<Drift> =>
   runOperation(operations.CheckDrift, raw, async (operation, { zone, environment, actor }) => {
     const all: ResourceDrift[] = [];
+    const exposure: string[] = [];
     let compared = 0;
     for (let from: number | undefined = 0; from !== undefined;) {
       const page: DriftPage = await operation.read['parts.drift'](
@@ -30,6 +31,7 @@ export const checkDrift = (raw: unknown): Promise<Drift> =>
         `comparing the zone manifest with AWS, from resource ${from + 1}`,
       );
       all.push(...page.differences);
+      exposure.push(...(page.exposure ?? []));
       compared += page.compared;
       from = page.next;
     }
@@ -47,8 +49,9 @@ export const checkDrift = (raw: unknown): Promise<Drift> =>
       compared,
       differing: all.length,
       differences: all.slice(0, MAX_LISTED),
-      ...(warnings.length > 0 && { warnings }),
+      ...(warnings.length + exposure.length > 0 && { warnings: [...warnings, ...exposure] }),
     };
+    // An open port fails no check, because a public load balancer needs one.
     if (all.length + warnings.length === 0 || !(isStartedBySchedule(actor) || isStartedByZoneWatch(actor)))
       return drift;
     // Users do not see the result of an automatic run, so report drift as a failure, which triggers a notification.

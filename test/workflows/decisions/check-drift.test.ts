@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { decisionTable } from './decisions.ts';
 import { activeZone } from './zones.ts';
 
@@ -21,6 +22,14 @@ decisionTable({ type: 'CheckDrift', world: activeZone(), input: {} }, [
     answers: { 'automation.missing': ['zone03 has no backup schedule'] },
     then: 'GateFailed',
     message: /warning: zone03 has no backup schedule/,
+  },
+  {
+    when: 'a scheduled check finds only an open port',
+    input: { actor: 'schedule:drift' },
+    answers: { 'parts.drift': { exposure: ['port 30080 is open'] } },
+    then: 'done',
+    check: async (run) =>
+      assert.partialDeepStrictEqual((await run.end()).result, { warnings: ['port 30080 is open'] }),
   },
   { when: 'a manual check finds drift', answers, then: 'done', changes: [] },
   {
