@@ -18,6 +18,8 @@ import { lacksCapacity, type CountedVersion } from './traffic.ts';
 export interface DeploymentWatch extends ReleaseWatch {
   /** Workflows send it since 0.6.0. */
   readonly deployment?: CountedVersion;
+  /** The released images. Workflows send them since 0.7.0. */
+  readonly images?: readonly string[];
 }
 
 export async function watchDeployment(
@@ -27,15 +29,23 @@ export async function watchDeployment(
   const { deployment, count } = watch;
   if (deployment === undefined || count === 0) return watchRelease(access, watch);
   const cluster = new ApplicationCluster(access, '');
-  return watchRelease(access, { ...watch, ...(await currentPods(cluster, deployment)) }, (percent, healthy) =>
+  // Before the soak, the Deployment can still have its old template.
+  const images = watch.seconds === undefined ? undefined : watch.images;
+  const pods = await currentPods(cluster, deployment, images);
+  return watchRelease(access, { ...watch, ...pods }, (percent, healthy) =>
     lacksCapacity(cluster, deployment, percent, healthy),
   );
 }
 
-/** After `kubectl rollout restart` or `set env`, the new version runs in another ReplicaSet. */
+/**
+ * After `kubectl rollout restart` or `set env`, the new version runs in another ReplicaSet.
+ *
+ * @param images what to expect if Kubernetes has deleted the released ReplicaSet, as with `revisionHistoryLimit: 0`
+ */
 async function currentPods(
   cluster: ApplicationCluster,
   version: CountedVersion,
+  images: readonly string[] = [],
 ): Promise<Partial<ReleaseWatch>> {
   const [ref, set] = [
     deploymentRef(version),
@@ -45,20 +55,19 @@ async function currentPods(
   if (live === undefined) return {};
   if (live.spec.replicas === 0) return { count: 0 };
   if (set && hasTemplate(set, live.spec.template)) return {};
-  if (set) assertImagesAreKept(objectLabel(ref), set.spec.template, live);
+  assertImagesAreKept(objectLabel(ref), set ? imagesOf(set.spec.template) : images, live);
   const current = (await listReplicaSets(cluster, version)).find((one) =>
     hasTemplate(one, live.spec.template),
   );
   return current ? { templateHash: templateHashOf(current) } : {};
 }
 
-export function assertImagesAreKept(
-  label: string,
-  released: Deployment['spec']['template'],
-  live: Deployment,
-): void {
-  const images = containersOf(live.spec.template.spec).map(({ image }) => image);
-  if (containersOf(released.spec).some(({ image }) => !images.includes(image)))
+export const imagesOf = ({ spec }: Deployment['spec']['template']): string[] =>
+  containersOf(spec).map(({ image }) => image);
+
+export function assertImagesAreKept(label: string, released: readonly string[], live: Deployment): void {
+  const images = imagesOf(live.spec.template);
+  if (released.some((image) => !images.includes(image)))
     throw new ZonewrightError(
       'GateFailed',
       `Another writer has changed the images of ${label} to ${images.join(', ')} during the release`,

@@ -19,7 +19,7 @@ import { listStatefulSets, patchStatefulSet } from '../service/stateful-sets.ts'
 import { whileReportingTraffic, type TrafficDetails } from '../service/traffic-readings.ts';
 import { pollCheck } from '../service/watch-changes.ts';
 import { bundledRef, CONCURRENT_REQUESTS } from './cluster.ts';
-import { assertImagesAreKept } from './deployment-watch.ts';
+import { assertImagesAreKept, imagesOf } from './deployment-watch.ts';
 import { deploymentRef, replicaSetRef, type ReplicaSet } from './deployments.ts';
 import { asInstalled } from './objects.ts';
 import type { ReleasedDeployment, RunningRelease, TrialSizes } from './running-release.ts';
@@ -172,7 +172,7 @@ export class ReleaseReadiness {
     const { content, live } = (await this.#running.versionOf(deployment)).wanted;
     if (deployment.service in this.#sizes || live === undefined)
       throw new ZonewrightError('GateFailed', `The trial of ${objectLabel(ref)} was deleted`);
-    assertImagesAreKept(objectLabel(ref), content.spec.template, live);
+    assertImagesAreKept(objectLabel(ref), imagesOf(content.spec.template), live);
   }
 
   /** Looks at the new pods of a Deployment that is not ready, and makes room for its trial if necessary. */

@@ -104,6 +104,24 @@ suite('capacity', { concurrency: 4 }, () => {
     await app.fails(version('3'), /Another writer .* to web:1/, { more });
   });
 
+  test('without a revision history, a soak notices another image after its ReplicaSet is gone', async () => {
+    const app = new TestApplication(lab, 'traceless');
+    const spec = { revisionHistoryLimit: 0, strategy: { type: 'Recreate' } };
+    await app.apply([deployment('traceless', { spec })]);
+    const handle = await app.start([deployment('traceless', { tag: '2', spec })], soaking);
+    await untilSoaking(handle);
+    const replaced = async (...command: string[]): Promise<void> => {
+      const [before] = await app.list('replicasets');
+      await app.kubectl(...command);
+      await until('another ReplicaSet alone', 60, async () =>
+        (await app.list('replicasets')).every(({ metadata }) => metadata.name !== before.metadata.name),
+      );
+    };
+    await replaced('rollout', 'restart', 'deployment/traceless');
+    await replaced('set', 'image', 'deployment/traceless', 'app=web:3');
+    await assert.rejects(handle.result(), ({ cause }) => /Another writer .* to web:3/.test(cause.message));
+  });
+
   test("an image that a person sets during the soak is not committed as the release's, and stays", async () => {
     const [app, spec] = [new TestApplication(lab, 'hotfix'), { strategy: { type: 'Recreate' } }];
     await app.apply([deployment('hotfix', { spec })]);

@@ -199,6 +199,9 @@ export class DeploymentRollout implements Workload {
   #watchOf(one: RolledDeployment, count = this.#trials[one.service] ?? one.change.count): Watch {
     const { service, spec, change, checks } = one;
     const [{ hash, formerCount, ingress }, { health }] = [change, servicePodSettingsOf(spec)];
+    const target = this.#plan.request.deployments.find((other) => other.service === service);
+    // During the soak of a trial, the Deployment still has its old template.
+    const hasNewTemplate = !change.keeps?.length && (!(service in this.#trials) || this.#soaksLater(one));
     const input = {
       zone: this.#plan.zone,
       service,
@@ -211,6 +214,7 @@ export class DeploymentRollout implements Workload {
           ? { ...health, type: 'tcp' as const, port: ingress.port }
           : health,
       deployment: { ...deploymentNameOf(one), hash, formerCount, count: change.count },
+      ...(hasNewTemplate && { images: Object.values(target?.images ?? {}) }),
       ...this.#routes.allowingForOutages(one, errorGuardOf(this.#operation, checks, this.traffic.attempt)),
     };
     const soaksLater = this.#soaksLater(one);
