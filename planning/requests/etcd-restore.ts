@@ -2,6 +2,7 @@ import { formatDuration } from '../../domain/durations.ts';
 import { isProven, type Backup } from '../../domain/etcd/catalogue.ts';
 import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
+import { monitoringDataOn } from '../../domain/zone/state/monitoring-data.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import { type RecoveryPlan, needsRecovery } from '../../domain/plans/etcd/restore-recovery.ts';
@@ -52,6 +53,10 @@ export async function prepare(
     controlPlane: async () => observed,
   });
   const { steps, recovery, ...shown } = plan;
+  const monitoringData = [
+    ...(recovery?.borders ?? []).map(({ remove }) => remove),
+    ...(recovery?.optional ?? []),
+  ].flatMap(({ machine }) => monitoringDataOn(machine, manifest.made));
   return {
     type: 'EtcdRestore',
     id: `restore-${zone}`,
@@ -59,6 +64,7 @@ export async function prepare(
     plan: planText(plan, backup, [
       ...warnings.map((warning) => `warning   ${warning}`),
       ...(await servicesLines(context, manifest, backup)),
+      ...monitoringData.map((data) => `deletes   ${data}`),
     ]),
     destroys: [
       `everything that was written to etcd after ${formatPlanTime(backup.startedAt)}, and the pods that are not in the backup`,
@@ -67,6 +73,7 @@ export async function prepare(
       ...(recovery?.optional ?? []).flatMap(({ machine, instanceId }) =>
         instanceId ? `machine ${machine}` : [],
       ),
+      ...monitoringData,
     ],
     document: {
       ...shown,

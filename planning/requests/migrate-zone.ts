@@ -7,6 +7,7 @@ import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { ruleDiffLines } from '../../domain/zone/state/amend.ts';
 import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
+import { monitoringDataLossLines } from '../../domain/zone/state/monitoring-data.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { MigratePlan, MigrateRequest } from '../../domain/plans/zone/migrate.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
@@ -150,7 +151,7 @@ function requestOf(
     id: `migrate-${zone}`,
     question: `Migrate ${domain}?`,
     plan: [...summary, ...operationLines(findings.oldOperations)].join('\n'),
-    destroys: plan.borders.flatMap(({ remove }) => machineDestructionLines(remove)),
+    destroys: plan.borders.flatMap(({ remove }) => machineDestructionLines(manifest, remove)),
     document: { ...wanted, ...plan, ...findings },
     hash: plan.hash,
     input,
@@ -168,7 +169,7 @@ const afterDirectorsReturn = (zone: string): string =>
   `Restore etcd or start the directors, then run "zonewright migrate ${zone}" again to finish registering the new borders.`;
 
 function changeLines(
-  { zone, imageId, facts, spec }: ZoneManifest,
+  { zone, imageId, facts, spec, made }: ZoneManifest,
   wanted: MigrateRequest,
   { authorities, rules, borders, register, bootstrap }: MigratePlan,
   { oldKeeper }: Findings,
@@ -196,6 +197,7 @@ function changeLines(
   for (const { remove, inSlot } of borders)
     lines.push(
       `replace ${remove.machine} (cannot be undone), ${sameAddressReplacementText(remove, inSlot, spec)}`,
+      ...monitoringDataLossLines(remove.machine, made),
     );
   if (bootstrap)
     lines.push('install cluster DNS (used by pods on new worker nodes) and the RBAC roles for users');

@@ -3,6 +3,8 @@ import { ClientError } from '../../connections/errors.ts';
 import type { ParsedShortInput, OperationResult } from '../../domain/operations.ts';
 import type { NodeDrainSummary } from '../../domain/zone/kubernetes/drain.ts';
 import type { RemovePlan } from '../../domain/plans/node/remove.ts';
+import { monitoringDataLossLines, monitoringDataOn } from '../../domain/zone/state/monitoring-data.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { durationMs } from '../input/short-input.ts';
 import { findZone } from '../zones/find-zone.ts';
 import {
@@ -58,8 +60,8 @@ export async function prepare(
     type: 'NodeRemove',
     id: `remove-${plan.zone}-${machine}`,
     question: `Remove ${machine} from ${domain}?`,
-    plan: formatNodeRemovalPlan(plan, state, load),
-    destroys: machineDestructionLines(plan, load),
+    plan: formatNodeRemovalPlan(manifest, plan, state, load),
+    destroys: machineDestructionLines(manifest, plan, load),
     document: { ...plan, state: state.state, load: load ? withDisruptionBudgetNames(load) : null },
     hash: plan.hash,
     input,
@@ -87,6 +89,7 @@ export async function previewDrain(
 
 /** Everything that is lost with a machine, for the `destroys` of a request. */
 export const machineDestructionLines = (
+  { made }: Pick<ZoneManifest, 'made'>,
   { machine, parts }: Pick<RemovePlan, 'machine' | 'parts'>,
   load?: NodeDrainSummary,
 ): string[] => [
@@ -94,6 +97,7 @@ export const machineDestructionLines = (
   ...(parts.some(({ kind }) => kind === 'elastic-ip')
     ? [`the public address of ${machine}: clients that use it directly lose the zone`]
     : []),
+  ...monitoringDataOn(machine, made),
   ...(load?.lost ?? []).map((pod) => `pod without a controller: ${pod}`),
   ...(load?.emptied ?? []).map((data) => `local data (emptyDir): ${data}`),
   ...(load?.stored ?? []).map((data) => `local data: ${data}`),
@@ -101,6 +105,7 @@ export const machineDestructionLines = (
 
 /** Renders a removal plan. Pods that will block the drain are listed first. */
 export function formatNodeRemovalPlan(
+  { made }: Pick<ZoneManifest, 'made'>,
   plan: RemovePlan,
   { state }: Pick<MachineState, 'state'>,
   load: NodeDrainSummary | undefined,
@@ -137,6 +142,7 @@ export function formatNodeRemovalPlan(
     ...(parts.some(({ step }) => step === dataVolumeStep(machine))
       ? ['cannot be undone: everything in its /srv/data is deleted']
       : []),
+    ...monitoringDataLossLines(machine, made),
   ].join('\n');
 }
 

@@ -76,7 +76,7 @@ export async function prepare(
   const costs = monthlyCosts(join.steps, manifest.region, prices);
   const [joinSection, removalSection] = [
     formatNodeJoinPlan(join, costs),
-    formatNodeRemovalPlan(remove, { state }, load),
+    formatNodeRemovalPlan(manifest, remove, { state }, load),
   ];
   const how = inSlot ? sameAddressReplacementText(remove, inSlot, manifest.spec) : 'as a new member of etcd';
   return {
@@ -94,8 +94,8 @@ export async function prepare(
       .concat(quorumLines(plan), fallback ? [fallbackLine(machine, fallback)] : [])
       .join('\n\n'),
     destroys: [
-      ...machineDestructionLines(remove, load),
-      ...(plan.together ?? []).flatMap((one) => machineDestructionLines(one.remove)),
+      ...machineDestructionLines(manifest, remove, load),
+      ...(plan.together ?? []).flatMap((one) => machineDestructionLines(manifest, one.remove)),
     ],
     document: { ...plan, costs, state, load: load ?? null },
     hash,

@@ -303,7 +303,7 @@ function requestOf(
       ...(plan.encryptSecrets === undefined ? [NOT_ENCRYPTED_NOTE] : []),
     ].join('\n'),
     destroys: [
-      ...moves.flatMap(({ remove }) => (remove ? machineDestructionLines(remove) : [])),
+      ...moves.flatMap(({ remove }) => (remove ? machineDestructionLines(manifest, remove) : [])),
       ...(consequences.lostData ?? []),
     ],
     drawing: { spec: wanted.spec, machines: machineChangesInUpdate(plan, manifest) },

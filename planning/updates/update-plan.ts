@@ -10,6 +10,7 @@ import { backupsChangeLines } from '../../domain/plans/zone/backup-settings.ts';
 import { labelsText } from '../../domain/plans/node/label.ts';
 import { zoneAddressesFromSpec } from '../../domain/zone/layout/layout.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
+import { monitoringDataLossLines } from '../../domain/zone/state/monitoring-data.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import type { PlannedMachineChange } from '../../domain/plans/zone/update-core.ts';
@@ -83,6 +84,7 @@ export function updatePlanText(
     ...(plan.encryption === undefined ? [] : ENCRYPTION_LINES),
     ...(quotas.length === 0 ? [] : [`quota usage with the new machines: ${formatQuotaUsage(quotas)}`]),
     ...(services.length === 0 ? [] : [`services on drained machines: ${services.join(', ')}`]),
+    ...moves.flatMap(({ remove }) => (remove ? monitoringDataLossLines(remove.machine, manifest.made) : [])),
     ...(moves.some(({ remove }) => remove)
       ? ['cannot be undone: removed and replaced machines are terminated']
       : []),
@@ -194,7 +196,7 @@ export function sameAddressReplacementText(
           : spec.border.loadBalancer
             ? 'the load balancer uses the other borders during the replacement'
             : 'its address does not answer during the replacement, and no DNS record moves its clients to the other borders';
-    return `keeping its addresses but losing its stored metrics and logs; ${meanwhile}`;
+    return `keeping its addresses; ${meanwhile}`;
   }
   return directors === 1
     ? 'keeping its address and data; the Kubernetes API is down until the new director is ready, because it is the only director'

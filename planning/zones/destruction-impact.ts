@@ -1,4 +1,5 @@
 /** Describes what is lost when a zone is destroyed, for the plans of `zone destroy` and `zone upgrade`. */
+import { monitoringDataLossLines } from '../../domain/zone/state/monitoring-data.ts';
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
 import { machineNames, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { queryClusterResources } from './inspect.ts';
@@ -23,6 +24,7 @@ export const describeZoneDestructionImpact = (
   `closes TCP ${spec.border.publicPorts.join(', ')} of ${hasPublicDomain(spec) ? `border.${domain}` : 'its borders'}`,
   'deletes all Kubernetes objects that are in no backup, and the data in emptyDir and hostPath volumes',
   ...clusterLines(inCluster),
+  ...machineNames({ made }).flatMap((machine) => monitoringDataLossLines(machine, made)),
   ...machineNames({ made: made.filter(({ kind }) => kind === 'host') }).map(
     (machine) =>
       `leaves programs, keys and data on ${machine}, a host outside EC2: afterwards, run its script there with "leave"`,

@@ -39,7 +39,7 @@ test('a partly proven backup can be restored by name, and the plan warns about i
     const put = (Key: string, document: unknown) =>
       cloud.clients.s3.send(new PutObjectCommand({ Bucket: bucket, Key, Body: JSON.stringify(document) }));
     const keys = backupKeys(folder);
-    const world = activeZone();
+    const world = activeZone({ monitoring: true });
     const manifest = { ...world.manifest, createdAt: CREATED };
     await put(manifestKey('zone03'), manifest);
     await put(keys.claim, claim);
@@ -65,6 +65,7 @@ test('a partly proven backup can be restored by name, and the plan warns about i
     assert.match(plan, /^services +changed since the backup, .* or removed: web\n +unchanged: db$/m);
     // The emulator does not know the manifest's instances, so they count as terminated.
     assert.match(plan, /^borders +border-0: not working, replaced first/m);
+    assert.match(plan, /^deletes +all stored logs of the zone/m);
     assert.match(plan, /^warning +there is no safety backup/m);
     assert.match(plan, /^replaces +director-0 \(i-\w+, terminated\)/m);
     const { ec2 } = cloud.clients;
@@ -83,6 +84,7 @@ test('a partly proven backup can be restored by name, and the plan warns about i
     await put(manifestKey('zone03'), JSON.parse(live));
     const swap = await prepare('1a2b3c4d');
     assert.match(swap.plan, /^cannot be undone once the zone is healthy again: director-0 is deleted/m);
+    assert.doesNotMatch(swap.plan, /stored logs/);
     assert.equal(swap.input.recover, undefined);
     await put(servicesRecordKey('zone03'), 'damaged');
     assert.match((await prepare('1a2b3c4d')).plan, /^services +unknown/m);

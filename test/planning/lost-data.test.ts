@@ -32,7 +32,7 @@ test('the removal of a node names its local volumes and the host paths that pods
     containers: [{ volumeMounts: paths.map((name) => ({ name, readOnly: name === '/var/log' })) }],
   };
   const stored = dataStoredOnNode('i-1', [{ metadata: { namespace: 'shop', name: 'db-0' }, spec }], VOLUMES);
-  assert.deepEqual(machineDestructionLines({ machine: 'worker-0', parts: [] }, { stored }), [
+  assert.deepEqual(machineDestructionLines({ made: [] }, { machine: 'worker-0', parts: [] }, { stored }), [
     'machine worker-0',
     ...['here', 'lvm', 'anywhere'].map((name) => `local data: PersistentVolume ${name} of shop/data`),
     'local data: host path /var/lib/db of shop/db-0',
@@ -50,4 +50,11 @@ test('the destruction of a zone does not claim that local volumes stay', () => {
     text,
     /^leaves volumes in the account: ebs\ndeletes the volumes .*: here, elsewhere, lvm, anywhere$/m,
   );
+});
+
+test('the destruction of a monitored zone names its logs', () => {
+  const textOf = (monitoring: boolean): string =>
+    describeZoneDestructionImpact(activeZone({ monitoring }).manifest!, [], undefined).join('\n');
+  assert.match(textOf(true), /^deletes all stored logs of the zone/m);
+  assert.doesNotMatch(textOf(false), /logs/);
 });

@@ -8,6 +8,7 @@ import { CreateTagsCommand } from '@aws-sdk/client-ec2';
 import { CreateAliasCommand, CreateKeyCommand } from '@aws-sdk/client-kms';
 import { findZoneImage } from '../../planning/images/source-image.ts';
 import { planOperation } from '../../planning/plan-operation.ts';
+import type { OperationRequest } from '../../planning/request.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { prepareSettingsUpdate, type SettingsOptions } from '../../planning/updates/update-settings.ts';
 import { readObjectText, writeObjectText } from '../../connections/zone-store.ts';
@@ -16,6 +17,7 @@ import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../domain/image/tags.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { operations } from '../../domain/operations.ts';
 import { assertServicesAllowSettings } from '../../domain/plans/service/needed-settings.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { renderedResourcesKey } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { withSettings } from '../../domain/zone/layout/former-settings.ts';
@@ -356,4 +358,43 @@ test('a changed chart runs its upgrade hooks, not its install hooks, and its sec
   assert.deepEqual(await appliedBy('one'), ['"name":"pre-install"']);
   assert.deepEqual(await appliedBy('two'), ['"name":"pre-upgrade"']);
   assert.equal(await appliedBy('two'), undefined);
+});
+
+const LOGS = 'all stored logs of the zone, and the metrics stored on border-0';
+const METRICS = 'the metrics stored on border-1';
+const twoBorders = { border: { ...zoneSpec().border, count: 2 } };
+
+/** The terminal shows only the plan, and Slack shows `destroys` above it. */
+function assertLosses({ plan: text, destroys = [] }: OperationRequest, ...expected: string[]): void {
+  const isAboutThem = (line: string): boolean => /stored/.test(line);
+  const inPlan = text.split('\n').filter(isAboutThem);
+  assert.deepEqual(
+    inPlan.toSorted(),
+    expected.map((data) => `deletes ${data}`),
+  );
+  assert.deepEqual(destroys.filter(isAboutThem).toSorted(), expected);
+}
+
+test('a plan names the logs and metrics on the borders that it deletes', async () => {
+  const monitored = { ...twoBorders, monitoring: true };
+  const zone = 'zone03';
+  await tagImage(ZONEWRIGHT_VERSION);
+  await store(zoneWith(monitored));
+  assertLosses(await planOperation(sources, 'NodeReplace', { zone, node: 'border-0' }), LOGS);
+  assertLosses(await planOperation(sources, 'NodeReplace', { zone, node: 'border-1' }), METRICS);
+  assertLosses(await planOperation(sources, 'NodeRemove', { zone, node: 'border-0', last: true }), LOGS);
+  assertLosses(await planOperation(sources, 'NodeRemove', { zone, node: 'director-0', last: true }));
+  assertLosses(await plan({ ...monitored, https }), LOGS, METRICS);
+  assertLosses(await plan({ monitoring: true }), METRICS);
+  assertLosses(await plan(twoBorders), LOGS, METRICS);
+});
+
+test('a border stores logs and metrics if it was launched with monitoring, whatever an unfinished update has recorded', async () => {
+  const replace = () => planOperation(sources, 'NodeReplace', { zone: 'zone03', node: 'border-0' });
+  await tagImage(ZONEWRIGHT_VERSION);
+  for (const monitoring of [true, false]) {
+    const zone = zoneWith({ monitoring });
+    await store(withSettings(zone, { spec: specWith({ monitoring: !monitoring }), imageId: zone.imageId }));
+    assertLosses(await replace(), ...(monitoring ? [LOGS] : []));
+  }
 });

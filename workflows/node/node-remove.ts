@@ -35,7 +35,7 @@ export const nodeRemove = (raw: unknown): Promise<NodeRemoveResult> =>
       const plan = await makePlan(operation, 'NodeRemove', input);
       const state = await describeMachine(operation, input, plan);
       await checkQuorumAfterRemoval(operation, plan);
-      return { plan: { plan, state }, hash: plan.hash, action: describeMachineRemoval(plan, state.seen) };
+      return { plan: { plan, state }, hash: plan.hash, action: describeMachineRemoval(plan, state) };
     },
     apply(operation, input, { plan, state }) {
       const remove = () => removeMachine(operation, input, plan, state);

@@ -15,6 +15,7 @@
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import { findDownMachines, isConfirmedDown, isSoleAndImpaired } from '../../domain/compat/watch-by-events.ts';
+import { monitoringDataLossLines } from '../../domain/zone/state/monitoring-data.ts';
 import type { DownMachine } from '../../domain/zone/state/witnesses.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
@@ -101,13 +102,16 @@ async function replaceMachine(
 
 function replacementText(
   { join, remove, inSlot, goesFirst, restart, joined }: NodeReplacePlan,
-  { seen }: StateOfMachineToRemove,
+  old: StateOfMachineToRemove,
 ): string {
   if (restart) return `start ${remove.machine} again`;
-  if (joined) return describeMachineRemoval(remove, seen);
+  if (joined) return describeMachineRemoval(remove, old);
   if (inSlot)
-    return `replace the machine of ${remove.machine}, which keeps ${describeInheritedResources(remove)}`;
-  const both = [`join ${join.machine.name}`, describeMachineRemoval(remove, seen)];
+    return [
+      `replace the machine of ${remove.machine}, which keeps ${describeInheritedResources(remove)}`,
+      ...monitoringDataLossLines(remove.machine, old.parts),
+    ].join(' but ');
+  const both = [`join ${join.machine.name}`, describeMachineRemoval(remove, old)];
   return (goesFirst ? both.toReversed() : both).join(', then ');
 }
 

@@ -9,6 +9,7 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import type { RefOf } from '../../domain/resources/index.ts';
 import { blockedPodsText } from '../../domain/zone/kubernetes/drain.ts';
 import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
+import { monitoringDataLossLines } from '../../domain/zone/state/monitoring-data.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { drainSteps, type RemovePlan } from '../../domain/plans/node/remove.ts';
 import { isPatched } from '../patches.ts';
@@ -135,9 +136,10 @@ async function describeNodeQuickly(
 /** Describes a machine's removal for the approval prompt, starting with the pods that will block the drain. */
 export function describeMachineRemoval(
   { machine, domain }: RemovePlan,
-  seen: NodeDescription | undefined,
+  { seen, parts }: StateOfMachineToRemove,
 ): string {
-  if (seen === undefined) return `remove ${machine} from ${domain}`;
+  if (seen === undefined)
+    return [`remove ${machine} from ${domain}`, ...monitoringDataLossLines(machine, parts)].join(', which ');
   const blocked = seen.blocked.length > 0 ? ` (${blockedPodsText(seen.blocked)})` : '';
   const lost = seen.lost.length > 0 ? `; no controller will recreate ${seen.lost.join(', ')}` : '';
   return `remove ${machine}${blocked} from ${domain}: ${seen.evict.length} pods are evicted${lost}`;

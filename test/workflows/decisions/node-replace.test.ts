@@ -273,3 +273,27 @@ decisionTable({ type: 'NodeReplace', world, input: only }, [
     changes: ['instance.switch-off', 'instance.switch-on'],
   },
 ]);
+
+const monitored = activeZone({ monitoring: true });
+const logStore = { machine: 'border-0', instanceId: monitored.idOf(`${BORDER}instance`) };
+const namesTheLogs = {
+  asks: { approve: NO_ANSWER },
+  questionText: /deletes all stored logs/,
+  then: 'Declined',
+} as const;
+
+decisionTable({ type: 'NodeReplace', world: monitored, input: logStore }, [
+  { ...namesTheLogs, when: 'the user wants to keep the logs on the border' },
+  {
+    ...namesTheLogs,
+    when: 'a repair would delete the logs on the border, and has to ask',
+    input: { repair: { afterMs: 60_000 } },
+    answers: {
+      'machines.watch': () => ({ active: true, machines: 3, off: [{ ...logStore, state: 'stopped' }] }),
+    },
+  },
+]);
+
+decisionTable({ type: 'NodeRemove', world: monitored, input: { ...logStore, last: true } }, [
+  { ...namesTheLogs, when: 'the user wants to keep the logs on the last border' },
+]);
