@@ -5,6 +5,7 @@ import { nodeAdmission } from '../../domain/resources/node-admission.ts';
 import { nodeAdmissionStepId } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
+import { checkDirectorHealth } from '../node/machine-health.ts';
 import { isPatched } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyMissedChangesToEtcd } from '../shared/catch-up.ts';
@@ -42,16 +43,14 @@ export async function verifyRestoredZone(
     what: 'the restored etcd to contain the expected data',
     zone,
   });
-  await operation.waitFor['etcd.health'](
-    { members: 1 },
-    { what: 'the restored etcd to pass a write and read check', zone },
-  );
+  const director = { name: machine.name };
+  await checkDirectorHealth(operation, director, 1, (check) => check === 'etcd');
   if (!isEtcdUp)
     operation.guardRollback(
       async () => 'The rollback would delete the restored etcd, but the old one was not responding',
     );
   await seed();
-  await operation.waitFor['apiserver.ready']({}, { what: 'the API server to be ready', zone });
+  await checkDirectorHealth(operation, director, 1, (check) => check !== 'etcd');
   await operation.waitFor['components.ready'](
     { instanceId },
     { what: 'controller-manager and scheduler', zone },

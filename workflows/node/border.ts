@@ -2,9 +2,8 @@
  * Moves traffic to and from a border through the zone's public DNS records and load balancer, and registers borders in
  * service discovery. A border receives traffic only while its router responds.
  */
-import { ApplicationFailure, isCancellation, sleep, TemporalFailure } from '@temporalio/workflow';
+import { isCancellation, sleep, TemporalFailure } from '@temporalio/workflow';
 import { borderKey } from '../../domain/discovery/keys.ts';
-import type { FailureType } from '../../domain/errors.ts';
 import { resolveOutputs, type PlannedStep, type StepOutputs } from '../../domain/plan.ts';
 import { discoveryMember } from '../../domain/resources/discovery-member.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
@@ -26,6 +25,7 @@ import type { StepRecorder } from '../runtime/steps.ts';
 import { applyMissedChangesToEtcd } from '../shared/catch-up.ts';
 import { updateResource } from '../shared/zone-manifest.ts';
 import { readManifestEntries } from '../shared/resources.ts';
+import { checkBorderHealth } from './machine-health.ts';
 
 export interface BorderIdentity {
   readonly bucket: string;
@@ -33,24 +33,6 @@ export interface BorderIdentity {
   readonly domain: string;
   /** The border's machine name, such as `border-1`. */
   readonly machine: string;
-}
-
-/** Health check of a border: its router has loaded the current routes. */
-export async function checkRouterHealth(
-  operation: Operation,
-  { zone, machine }: Pick<BorderIdentity, 'zone' | 'machine'>,
-  instanceId: string,
-): Promise<void> {
-  const what = `the HAProxy router of ${machine} to answer`;
-  await operation.askOnFailure(what, async () => {
-    const { silent } = await operation.waitOrThrow['discovery.loaded']({ revision: 0 }, { what, zone });
-    const type: FailureType = 'GateFailed';
-    if (silent.includes(instanceId))
-      throw ApplicationFailure.nonRetryable(
-        `Cannot use ${machine}: its HAProxy router is not responding`,
-        type,
-      );
-  });
 }
 
 export async function addBorderToTraffic(
@@ -225,7 +207,7 @@ export async function registerBorder(
     summary: `registering ${machine} in service discovery`,
     plans: [plan],
   });
-  await checkRouterHealth(operation, { zone, machine }, instanceId);
+  await checkBorderHealth(operation, { zone, machine }, instanceId);
   manifest.note({ step, kind, owner, plan, ref: { id: borderKey(instanceId) } });
   await manifest.written();
 }

@@ -1,4 +1,4 @@
-/** Health and quorum checks for adding and removing directors. */
+/** Quorum checks for adding and removing directors. */
 import { TemporalFailure } from '@temporalio/workflow';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { MINUTE } from '../../domain/durations.ts';
@@ -25,25 +25,6 @@ export async function checkEtcdAcceptsMember(operation: Operation, plan: JoinPla
   }
 }
 
-/**
- * Health check of a director that has become a voting member: its API server is ready, and etcd accepts writes.
- *
- * @param members expected number of etcd members
- */
-export async function checkDirectorHealth(
-  operation: Operation,
-  plan: JoinPlan,
-  members = membersAfter(plan),
-): Promise<void> {
-  const { zone = '' } = operation.input;
-  const { name, privateIp } = plan.machine;
-  await operation.waitFor['apiserver.ready'](
-    { address: privateIp },
-    { what: `the API server of ${name} to be ready`, zone },
-  );
-  await operation.waitFor['etcd.health']({ members }, { what: 'etcd to pass a write and read check', zone });
-}
-
 /** A new director that already votes may hold one of the last copies of etcd's data, if older directors have failed meanwhile. */
 export async function whyDirectorIsNeeded(
   { status }: Operation,
@@ -67,7 +48,8 @@ export async function whyDirectorIsNeeded(
   }
 }
 
-const membersAfter = (plan: JoinPlan): number => {
+/** The number of etcd members once a director has joined as a new member. */
+export const membersAfter = (plan: JoinPlan): number => {
   const [kubernetes] = membersOf(plan);
   return Object.keys(kubernetes?.others ?? {}).length + 1;
 };

@@ -1,5 +1,7 @@
 /**
- * NodeJoin: adds machines to an active zone. Every operation that adds a machine to such a zone runs the same `STAGES`.
+ * NodeJoin: adds machines to an active zone. Every operation that adds a machine in a free slot runs the same `STAGES`.
+ * A director or a border that takes over a slot (`replace-in-slot.ts`, `replace-only-machine.ts`) and the first director of a
+ * restore are launched without them, but get the same health checks from `machine-health.ts`.
  *
  * A policy says what happens if a machine fails:
  *
@@ -24,7 +26,10 @@ import type { Join, StageName, ZoneLocation } from './join/join.ts';
 const STAGES: Readonly<Record<StageName, (join: Join) => Promise<void>>> = {
   /** The API server is ready and, for a director, etcd can accept a member. */
   prepare: checkZoneAcceptsMachines,
-  /** Create the instances and their volumes. Undo, as for each later resource: delete them in reverse. */
+  /**
+   * Create the instances and their volumes. Undo, as for each later resource: delete them in reverse.
+   * `EveryMachineMustJoin` also does the work of the next two stages here.
+   */
   launch: (join) => join.launch(),
   /** Create their routes and memberships while they boot. */
   connect: (join) => join.createForAll({ except: ['machine-certificates', 'node', 'node-admission'] }),

@@ -12,7 +12,8 @@ import type { NodeReplacePlan } from '../../domain/plans/node/regain-quorum.ts';
 import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
-import { checkDirectorHealth } from './director.ts';
+import { membersAfter } from './director.ts';
+import { checkDirectorHealth } from './machine-health.ts';
 import { recordMachineWorks } from './proven-machine.ts';
 import { describeMachine, type StateOfMachineToRemove } from './remove-machine.ts';
 import { replaceWithoutHealthCheck } from './replace-in-slot.ts';
@@ -38,7 +39,7 @@ export async function regainQuorum(operation: Operation, input: Input, plan: Nod
   const result = await replace(plan);
   for (const director of others) await replace(director);
   for (const { join, inSlot } of [plan, ...others]) {
-    await checkDirectorHealth(operation, join, inSlot?.directors);
+    await checkDirectorHealth(operation, join.machine, inSlot?.directors ?? membersAfter(join));
     await recordMachineWorks(operation, { ...input, machine: join.machine.name });
   }
   return result;

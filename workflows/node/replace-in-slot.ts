@@ -6,8 +6,9 @@ import type { NodeReplaceResult } from '../../domain/operations/node.ts';
 import { isPatched } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
-import { addBorderToTraffic, checkRouterHealth } from './border.ts';
-import { checkDirectorHealth } from './director.ts';
+import { addBorderToTraffic } from './border.ts';
+import { membersAfter } from './director.ts';
+import { checkBorderHealth, checkDirectorHealth } from './machine-health.ts';
 import { joinMachine } from './node-join.ts';
 import { recordMachineWorks } from './proven-machine.ts';
 import type { StateOfMachineToRemove } from './remove-machine.ts';
@@ -49,13 +50,12 @@ export async function replaceMachineInPlace(
       relaunches: [fallback],
       wayOn,
     });
-    if (remove.role === 'director') await checkDirectorHealth(operation, join, 1);
     return resultOf(plan, found, made);
   }
   const result = await replaceWithoutHealthCheck(operation, input, plan, found);
   // This check depends on the other directors too, so it must not delay an abort or their repair.
   if (remove.role !== 'director') return result;
-  await checkDirectorHealth(operation, join, inSlot?.directors);
+  await checkDirectorHealth(operation, join.machine, inSlot?.directors ?? membersAfter(join));
   await recordMachineWorks(operation, { ...input, machine: remove.machine });
   return result;
 }
@@ -101,7 +101,7 @@ async function deleteAndRecreate(
       await registerNewBorder(operation, input, manifest, { join, remove, made, registered });
       if (!input.directorsDown) {
         operation.commit(commitReason);
-        await checkRouterHealth(operation, place, result.joined.instanceId);
+        await checkBorderHealth(operation, place, result.joined.instanceId);
         await recordMachineWorks(operation, place);
       }
       await addBorderToTraffic(operation, manifest, place);

@@ -5,6 +5,7 @@
  * 1. Commit point: delete the old machine. An abort and a pause wait until step 2 or 3 has ended.
  * 2. Launch the new machine, and wait until it works: a director's API server, or a border's Temporal worker and router.
  * 3. If it does not come up: delete it, launch a machine with the previous image and settings, and fail.
+ * 4. Run a new director's full health check. A failure keeps the machine.
  */
 import { ApplicationFailure, isCancellation, TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
@@ -25,7 +26,8 @@ import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { readManifestEntries } from '../shared/resources.ts';
 import type { ManifestEditor } from '../shared/zone-manifest.ts';
-import { addBorderToTraffic, checkRouterHealth } from './border.ts';
+import { addBorderToTraffic } from './border.ts';
+import { checkBorderHealth, checkDirectorHealth } from './machine-health.ts';
 import { recordMachineWorks } from './proven-machine.ts';
 import type { StateOfMachineToRemove } from './remove-machine.ts';
 import { emptySlot, hasNewMachine, isInDiscovery, registerNewBorder, type ReplacementInput } from './slot.ts';
@@ -60,13 +62,13 @@ export interface OnlyMachineReplacement<R extends Relaunch> {
 }
 
 /** Returns the outputs of the new machine's steps. If the new machine does not come up, this throws why. */
-export function replaceOnlyMachine<R extends Relaunch>(
+export async function replaceOnlyMachine<R extends Relaunch>(
   operation: Operation,
   input: Input,
   replacement: OnlyMachineReplacement<R>,
 ): Promise<StepOutputs> {
   const { join, remove, found, onceUp } = replacement;
-  return operation.stops.replaceWithoutStop(hasNewMachine(remove.machine), async () => {
+  const made = await operation.stops.replaceWithoutStop(hasNewMachine(remove.machine), async () => {
     const manifest = await emptySlot(operation, input, { join, remove }, found);
     const slot = new Slot(operation, input, manifest, remove);
     const failure = await slot.launch(join);
@@ -78,6 +80,8 @@ export function replaceOnlyMachine<R extends Relaunch>(
     await goBack(operation, slot, replacement);
     throw failure;
   });
+  if (remove.role === 'director') await checkDirectorHealth(operation, join.machine, 1);
+  return made;
 }
 
 const SERVES = { director: 'The Kubernetes API is available.', border: 'The zone has a border again.' };
@@ -257,7 +261,7 @@ class Slot {
     if (this.#input.directorsDown) return;
     const instanceId = requireOutput(made, instanceStep(place.machine));
     await this.#operation.withMachineGiveUp(BORDER_CHECK_MS, () =>
-      checkRouterHealth(operation, place, instanceId),
+      checkBorderHealth(operation, place, instanceId),
     );
   }
 

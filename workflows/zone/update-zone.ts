@@ -71,7 +71,6 @@ import {
   launchMissingBorders,
   replaceBorder,
 } from './update-borders.ts';
-import { checkDirectorHealth } from '../node/director.ts';
 import { replaceOnlyMachine } from '../node/replace-only-machine.ts';
 import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
 import { poolWatchesOf } from '../../domain/plans/zone/watches.ts';
@@ -498,5 +497,4 @@ async function replaceOnlyDirector(
     wayOn:
       'The zone manifest has these settings. Correct the zone file, and run "zonewright zone update" again.',
   });
-  await checkDirectorHealth(operation, join, 1);
 }

@@ -80,6 +80,17 @@ export function decisionTable<T extends OperationType>(setting: Setting<T>, case
   sweep(setting, cases, (one) => startCase(setting, one));
 }
 
+/** Runs an operation that must succeed, for a test that compares several runs. */
+export async function runToSuccess<T extends OperationType>(
+  setting: Setting<T>,
+  answers: Script = {},
+): Promise<Run> {
+  const run = await startCase(setting, { when: 'every step passes', answers, then: 'done' });
+  const { type, message } = await run.end();
+  assert.equal(type, 'done', message);
+  return run;
+}
+
 const startCase = <T extends OperationType>({ type, world, input }: Setting<T>, one: Case<T>) => {
   const { answers, asks, aborted, paused, cancelled, restored } = one;
   const during = aborted ?? paused ?? cancelled ?? restored;

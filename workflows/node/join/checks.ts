@@ -1,4 +1,4 @@
-/** The checks of a join, which differ by the machine's role. */
+/** The checks of a join, which differ by the machine's role. Add a director's or a border's health check to `machine-health.ts`. */
 import { MINUTE } from '../../../domain/durations.ts';
 import { isStartedByZoneWatch } from '../../../domain/operations/definition.ts';
 import type { NodeJoinResult } from '../../../domain/operations/node.ts';
@@ -7,8 +7,9 @@ import { requireOutput } from '../../../domain/plan.ts';
 import type { JoinPlan } from '../../../domain/plans/node/join.ts';
 import { instanceStep } from '../../../domain/zone/steps/machine-steps.ts';
 import type { Operation } from '../../runtime/operation.ts';
-import { addBorderToTraffic, checkRouterHealth } from '../border.ts';
-import { checkDirectorHealth, checkEtcdAcceptsMember, whyDirectorIsNeeded } from '../director.ts';
+import { addBorderToTraffic } from '../border.ts';
+import { checkEtcdAcceptsMember, membersAfter, whyDirectorIsNeeded } from '../director.ts';
+import { checkBorderHealth, checkDirectorHealth } from '../machine-health.ts';
 import { recordMachineWorks } from '../proven-machine.ts';
 import type { Join, JoiningMachine } from './join.ts';
 
@@ -37,8 +38,8 @@ export async function checkMachineHealth(
   wait: Operation['waitFor'],
 ): Promise<NodeJoinResult['answered']> {
   const instanceId = requireOutput(join.refs, instanceStep(one.machine.name));
-  if (hasRole(one, 'director')) await checkDirectorHealth(join.operation, one);
-  else if (hasRole(one, 'border')) await checkRouterHealth(join.operation, borderOf(join, one), instanceId);
+  if (hasRole(one, 'director')) await checkDirectorHealth(join.operation, one.machine, membersAfter(one));
+  else if (hasRole(one, 'border')) await checkBorderHealth(join.operation, borderOf(join, one), instanceId);
   else return checkWorkerNodeHealth(join, one, instanceId, wait);
   await recordMachineWorks(join.operation, { ...join.location, machine: one.machine.name });
   return undefined;
