@@ -1,9 +1,10 @@
-/** Runs the bake and boot test programs with the local python3, on a folder that stands in for a machine's root. */
+/** Runs the bake, boot test and join programs with the local python3, on a folder that stands in for a machine's root. */
 import assert from 'node:assert/strict';
-import { spawn, spawnSync } from 'node:child_process';
+import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chmodSync,
+  copyFileSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -18,6 +19,7 @@ import {
 import { tmpdir, userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { promisify } from 'node:util';
 import { parse } from 'yaml';
 import { packRecipe, type PackedRecipe } from '../../planning/recipes/pack.ts';
 import { uploadRecipe } from '../../planning/recipes/upload.ts';
@@ -25,7 +27,9 @@ import { bakeLogKey, bakeResultKey, bootTestResultKey } from '../../domain/image
 import { bakeResultSchema, bootTestResultSchema } from '../../domain/image/bake.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
+import { RECIPE_ARCHIVE_NAME, renderJoinScript } from '../../machine/join-script.ts';
 import { writeAptArchive } from './apt-archive.ts';
+import { MIRROR, openProxiedSite, type ProxiedSite } from './forward-proxy.ts';
 import { BUCKET, openMetadata, openTestStore, REGION, type StandIn, type TestStore } from './stand-ins.ts';
 import { AS_ROOT } from '../as-root.ts';
 
@@ -425,5 +429,90 @@ test(
     ]);
     const [error] = await bakeOn(makeRootWithOutdatedPackage('missing'), 'unreachable', { upgrade: true });
     assert.match(error ?? '', /"apt-get update .*" ended with 100/);
+  },
+);
+
+const WITH_DOWNLOADERS = {
+  skip:
+    ['apt-get', 'curl', 'openssl'].some((name) => !existsSync(`/usr/bin/${name}`)) &&
+    'needs apt, curl and openssl',
+};
+
+/** Serves the root's apt archive and one more file, and returns a recipe that installs from there. */
+async function packDownloads(
+  root: string,
+  { urls, certificatePath }: ProxiedSite,
+  more = '',
+): Promise<PackedRecipe> {
+  writeFileSync(join(root, 'etc/apt/sources.list'), `deb [trusted=yes] ${urls.http}/ ./\n`);
+  writeFileSync(join(root, 'archive/tool'), 'a tool\n');
+  const folder = mkdtempSync(join(home, 'downloads-'));
+  const downloads = Object.values(urls).map(
+    (url) => `curl -fsS --cacert ${certificatePath} ${url}/tool >> ${root}/tools`,
+  );
+  writeFileSync(join(folder, 'install.sh'), ['#!/bin/sh', 'set -e', ...downloads, ''].join('\n'));
+  const recipe = `name: web\ninstanceType: t3.small\npackages: [library]\ninstall: install.sh\n${more}`;
+  writeFileSync(join(folder, 'recipe.yaml'), recipe);
+  return upload(folder);
+}
+
+function assertDownloadedByProxy(root: string, { downloads }: ProxiedSite): void {
+  assert.deepEqual(downloads, [
+    'http Packages by proxy',
+    'http library.deb by proxy',
+    'http tool by proxy',
+    'https tool by proxy',
+    'mirror tool directly',
+  ]);
+  assert.equal(readFileSync(join(root, 'opt/library/version'), 'utf8'), '2');
+  assert.equal(readFileSync(join(root, 'tools'), 'utf8'), 'a tool\n'.repeat(3));
+}
+
+test("a bake downloads packages and files through the recipe's proxy", WITH_DOWNLOADERS, async () => {
+  const root = makeRootWithOutdatedPackage();
+  using site = await openProxiedSite(join(root, 'archive'));
+  const packed = await packDownloads(root, site, `proxy: { url: "${site.proxyUrl}", except: [${MIRROR}] }`);
+  await runUserData(bake('downloads', packed), root);
+  assert.equal((await bakeResult('downloads')).error, undefined);
+  assertDownloadedByProxy(root, site);
+});
+
+/** Runs a join without the steps that need a real host or a border. None of those downloads anything. */
+const JOIN_WITHOUT_ZONE = `
+import script
+script.validate = script.claim = script.joined = lambda _: None
+script.join(script.Session(None, None, None))`;
+
+test(
+  "a host's join script downloads packages and files through the zone's proxy",
+  WITH_DOWNLOADERS,
+  async () => {
+    const root = makeRootWithOutdatedPackage();
+    using site = await openProxiedSite(join(root, 'archive'));
+    const { archivePath, archiveSha256 } = await packDownloads(root, site);
+    const cluster = { podCidr: '10.64.0.0/16', serviceCidr: '10.96.0.0/24' };
+    const script = renderJoinScript({
+      config: {
+        role: 'worker',
+        slot: 1,
+        zone: 'zone03',
+        domain: 'zone03.prod.example.com',
+        cluster,
+        host: {},
+      },
+      hosts: { cidr: '192.168.10.0/24', packages: [], proxy: { url: site.proxyUrl, except: [MIRROR] } },
+      authority: '',
+      token: '',
+      expiresAt: new Date().toISOString(),
+      archiveSha256,
+      architecture: 'x86_64',
+    });
+    writeFileSync(join(root, 'script.py'), script);
+    writeFileSync(join(root, 'etc/resolv.conf'), '');
+    copyFileSync(archivePath, join(root, RECIPE_ARCHIVE_NAME));
+    const PATH = `${join(home, 'bin')}:${process.env['PATH']}`;
+    const env = { PATH, CALLS: join(root, 'calls'), ZONEWRIGHT_BAKE_ROOT: root };
+    await promisify(execFile)('python3', ['-c', JOIN_WITHOUT_ZONE], { cwd: root, env });
+    assertDownloadedByProxy(root, site);
   },
 );
