@@ -32,7 +32,7 @@ import {
 } from './serve-process.ts';
 import type { CloudWatch } from '@aws-sdk/client-cloudwatch';
 import { readUsage } from './usage.ts';
-import { METRIC_NAMESPACE, alarmMetricsOf } from '../../../domain/control-plane/alarms.ts';
+import { publishAlarmMetrics } from './alarm-metrics.ts';
 
 const CHECK_MS = 5_000;
 /** Operations in a restored database must not continue before the lost machine's last AWS requests have finished. */
@@ -180,9 +180,9 @@ export class Supervisor {
     await writeSealedDocument(this.#store, CONTROL_PLANE_KEYS.report, report);
     this.#reported = { at: Date.now(), summary };
     if (this.#hasAlarms)
-      await this.#cloudWatch
-        .putMetricData({ Namespace: METRIC_NAMESPACE, MetricData: alarmMetricsOf(health) })
-        .catch((error: unknown) => this.#log(`cannot report to CloudWatch: ${reasonOf(error)}`));
+      await publishAlarmMetrics(this.#cloudWatch, health).catch((error: unknown) =>
+        this.#log(`cannot report to CloudWatch: ${reasonOf(error)}`),
+      );
   }
 
   readonly #log = (line: string): void => {
