@@ -297,7 +297,15 @@ const RULES: readonly Rule[] = [
     to(arn('iam', ':ACCOUNT:role/zonewright/*'), arn('iam', ':ACCOUNT:instance-profile/zonewright/*')),
   ],
   [/^elasticloadbalancing:Describe|^ec2:GetSubnetCidrReservations/, ANYWHERE],
-  [/^elasticloadbalancing:/, to(arn('elasticloadbalancing', `REGION:ACCOUNT:*/${BALANCER_PREFIX}*`))],
+  // IAM's documentation forbids a wildcard in place of these types.
+  [
+    /^elasticloadbalancing:/,
+    to(
+      ...['loadbalancer/*', 'listener/*', 'targetgroup'].map((type) =>
+        arn('elasticloadbalancing', `REGION:ACCOUNT:${type}/${BALANCER_PREFIX}*`),
+      ),
+    ),
+  ],
   [/^ec2:Describe|^servicequotas:Get/, ANYWHERE],
   [/^route53:(Create|List(?!ResourceRecordSets|TagsForResource))/, ANYWHERE],
   [/^route53:ChangeResourceRecordSets$/, changeableRecords],

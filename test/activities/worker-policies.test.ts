@@ -42,7 +42,9 @@ import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { builderPolicyHandler } from '../../activities/iam/builder-policy-handler.ts';
 import { findBuilderProfile } from '../../activities/cloud/aws/builder-role.ts';
 import { untilValue } from '../waiting.ts';
+import { assertEvaluatorsAgree, logDecisions } from '../sandbox/second-evaluator.ts';
 
+const decisions = logDecisions();
 const domain = 'prod.example.com';
 const place = { region: REGION, accountId: ACCOUNT, bucket: 'zone-store', domain };
 
@@ -344,4 +346,8 @@ suite('AWS calls other services as the caller', () => {
       assert.equal(await errorCodeOf(ec2.send(command)), 'no error');
     }
   });
+});
+
+test('a second IAM evaluator agrees with every authorization above', async () => {
+  await assertEvaluatorsAgree(decisions, 100);
 });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { evaluatePolicies, type PolicyStatement, type PolicyDecision } from '../../sandbox/aws/iam/policy.ts';
+import { decideByText } from './second-evaluator.ts';
 
 const bucket = 'arn:aws:s3:::store';
 const userId = 'AROAEXAMPLE:i-0123456789abcdef0';
@@ -176,8 +177,14 @@ const ROWS: readonly Row[] = [
   },
   {
     title: 'an unknown operator never matches',
-    statements: [conditional('BinaryEquals', 'aws:userid', userId)],
+    statements: [conditional('StringResembles', 'aws:userid', userId)],
     expected: 'not allowed',
+  },
+  {
+    title: 'BinaryEquals compares base64 texts',
+    statements: [conditional('BinaryEquals', 'test:bytes', 'AQID')],
+    context: { 'test:bytes': 'AQID' },
+    expected: 'allowed',
   },
 ];
 
@@ -192,5 +199,12 @@ for (const {
   test(title, () => {
     const request = { action, resource, context: { 'aws:userid': userId, ...context } };
     assert.equal(evaluatePolicies([{ Statement: statements }], request), expected);
+    const caller = { accountId: '123456789012', principal: 'arn:aws:iam::123456789012:role/worker' };
+    const policies = { own: [{ Statement: statements }] };
+    assert.equal(
+      decideByText({ ...caller, policies, request, decision: expected }),
+      expected,
+      'the second evaluator',
+    );
   });
 }

@@ -31,7 +31,8 @@ import {
 import { startLoad } from './like-aws/load.ts';
 import { watchMemory } from './like-aws/memory.ts';
 import { OFFICE_ADDRESS } from './like-aws/office.ts';
-import { OWN_KERNEL_FILE } from './like-aws/settings.ts';
+import { IAM_LOG_FILE, OWN_KERNEL_FILE } from './like-aws/settings.ts';
+import { assertEvaluatorsAgree } from '../sandbox/second-evaluator.ts';
 import { RealBot, sectionsText } from '../clients/slack/real-bot.ts';
 import { CHANNEL } from '../clients/slack/stand-in.ts';
 import { TemporalUiPage } from '../clients/cli/temporal-ui-page.ts';
@@ -448,4 +449,9 @@ test('"down" leaves only what it names', async () => {
     ({ kind, id, parent }) => ![...named, ...inStack].includes(kind === 's3-prefix' ? parent : id),
   );
   assert.deepEqual(unnamed, []);
+});
+
+test('a second IAM evaluator agrees with every authorization of the day', async (t) => {
+  const { judged, untyped } = await assertEvaluatorsAgree(IAM_LOG_FILE, 500);
+  t.diagnostic(`${judged} distinct decisions; judged by the policies' text alone: ${untyped.join(', ')}`);
 });

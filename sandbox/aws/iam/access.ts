@@ -3,14 +3,26 @@ import { balancerTags } from '../proxy/balancer-inventory.ts';
 import { AwsError, type AwsCall, type CallerIdentity } from '../proxy/call.ts';
 import type { Emulator } from '../proxy/emulator.ts';
 import { ec2ResourceKindOfId, type Ec2ResourceKind } from '../proxy/kinds.ts';
+import { logDecision } from './decision-log.ts';
 import type { EmulatedAccount, ConditionKeys, RequiredPermission } from './permission.ts';
 import { requiredPermissions } from './required-permissions.ts';
-import { evaluatePolicies, type PolicyStatement, type PolicyDecision } from './policy.ts';
+import {
+  evaluatePolicies,
+  missingContextKeys,
+  type PolicyDocument,
+  type PolicyStatement,
+  type PolicyDecision,
+} from './policy.ts';
 import { parsePolicy, readRolePolicies, evaluateRolePolicies, type RolePolicies } from './role-policies.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText } from '../proxy/xml.ts';
 
 type Role = Extract<CallerIdentity, { readonly kind: 'role' }>;
+
+const ADMINISTRATOR: RolePolicies = {
+  arn: '',
+  own: [{ Statement: [{ Effect: 'Allow', Action: '*', Resource: '*' }] }],
+};
 
 export interface AuthorizerOptions extends EmulatedAccount {
   /** IAM propagation delay: how long a role's old policies stay in effect after a change. */
@@ -55,11 +67,16 @@ export class Authorizer {
   async #authoriseAssumeRole({ identity, params }: AwsCall): Promise<void> {
     const { emulator, accountId } = this.#parts;
     const resource = params.get('RoleArn') ?? '';
-    const role = identity.kind === 'role' ? [(await this.#policiesOf(identity.roleName)).arn] : [];
-    const verdict = await this.verdict(identity, { action: 'sts:AssumeRole', resource });
+    const policies = identity.kind === 'role' ? await this.#policiesOf(identity.roleName) : ADMINISTRATOR;
+    const request = { action: 'sts:AssumeRole', resource, context: {} };
+    const verdict = await this.verdict(identity, request);
     const account = verdict === 'allowed' ? [accountId, `arn:aws:iam::${accountId}:root`] : [];
-    if (verdict !== 'denied' && (await trusts(emulator, resource, [identity.arn, ...role, ...account])))
-      return;
+    const trust = await readTrustPolicy(emulator, resource);
+    const role = identity.kind === 'role' ? [policies.arn] : [];
+    const isAllowed = verdict !== 'denied' && trusts(trust, resource, [identity.arn, ...role, ...account]);
+    const decision = isAllowed ? 'allowed' : 'not allowed';
+    logDecision({ accountId, principal: identity.arn, policies: { ...policies, trust }, request, decision });
+    if (isAllowed) return;
     const message = `User: ${identity.arn} is not authorized to perform: sts:AssumeRole on resource: ${resource}`;
     throw new AwsError('AccessDenied', message, 403);
   }
@@ -84,22 +101,39 @@ export class Authorizer {
     context: ConditionKeys = {},
   ): Promise<PolicyDecision> {
     const request = { 'aws:RequestedRegion': this.#parts.region, 'aws:SecureTransport': 'false' };
-    return this.simulate(identity, permission, { ...request, ...context });
+    return this.#evaluate(identity, permission, { ...request, ...context }, logDecision);
   }
 
   /** Evaluates an identity's policies with the given condition keys, as the IAM policy simulator does. */
-  async simulate(
+  simulate(
     identity: CallerIdentity,
     permission: RequiredPermission,
     context: ConditionKeys,
   ): Promise<PolicyDecision> {
+    return this.#evaluate(identity, permission, context);
+  }
+
+  async #evaluate(
+    identity: CallerIdentity,
+    permission: RequiredPermission,
+    context: ConditionKeys,
+    log?: typeof logDecision,
+  ): Promise<PolicyDecision> {
     if (identity.kind === 'admin') return 'allowed';
     const policies = await this.#policiesOf(identity.roleName);
     const caller = callerContext(identity, policies.arn, this.#parts.accountId);
-    return evaluateRolePolicies(policies, {
-      ...permission,
-      context: { ...caller, ...context, ...permission.context },
-    });
+    const request = { ...permission, context: { ...caller, ...context, ...permission.context } };
+    const decision = evaluateRolePolicies(policies, request);
+    log?.({ accountId: this.#parts.accountId, principal: identity.arn, policies, request, decision });
+    return decision;
+  }
+
+  /** The keys that a simulation with this context lacks, also those of statements about other actions. */
+  async missingKeys(identity: CallerIdentity, context: ConditionKeys): Promise<string[]> {
+    if (identity.kind === 'admin') return [];
+    const { arn, own, boundary } = await this.#policiesOf(identity.roleName);
+    const caller = callerContext(identity, arn, this.#parts.accountId);
+    return missingContextKeys(boundary ? [...own, boundary] : own, { ...caller, ...context });
   }
 
   #policiesOf(roleName: string): Promise<RolePolicies> {
@@ -199,15 +233,19 @@ interface TrustStatement extends PolicyStatement {
   readonly Principal?: '*' | { readonly AWS?: string | readonly string[] };
 }
 
+/** A role that does not exist trusts no principal. */
+async function readTrustPolicy(emulator: Emulator, roleArn: string): Promise<PolicyDocument> {
+  const RoleName = roleArn.split('/').at(-1) ?? '';
+  const role = await emulator.query('iam', 'GetRole', { RoleName }).catch(() => ({}));
+  return parsePolicy(xmlText(role, 'Role', 'AssumeRolePolicyDocument'));
+}
+
 /**
- * Whether the role's trust policy allows one of these principals. False if the role does not exist.
+ * Whether the role's trust policy allows one of these principals.
  * A role does not trust itself unless its policy names it.
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_principal.html
  */
-async function trusts(emulator: Emulator, roleArn: string, principals: readonly string[]): Promise<boolean> {
-  const RoleName = roleArn.split('/').at(-1) ?? '';
-  const role = await emulator.query('iam', 'GetRole', { RoleName }).catch(() => ({}));
-  const { Statement = [] } = parsePolicy(xmlText(role, 'Role', 'AssumeRolePolicyDocument'));
+function trusts({ Statement = [] }: PolicyDocument, roleArn: string, principals: readonly string[]): boolean {
   const naming = [Statement].flat().filter(({ Principal }: TrustStatement) => {
     const named = Principal === '*' ? ['*'] : [Principal?.AWS ?? []].flat();
     return named.some((one) => one === '*' || principals.includes(one));

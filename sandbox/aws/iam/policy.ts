@@ -41,6 +41,21 @@ export function evaluatePolicies(
   return matching.some((statement) => statement.Effect === 'Allow') ? 'allowed' : 'not allowed';
 }
 
+/** Returns the condition keys and policy variables that the policies use anywhere, and that the context lacks. */
+export function missingContextKeys(
+  policies: readonly PolicyDocument[],
+  context: AccessRequest['context'],
+): string[] {
+  const statements = policies.flatMap((policy) => toArray(policy.Statement));
+  const keys = statements.flatMap(({ Condition = {} }) =>
+    Object.values(Condition).flatMap((block) => Object.keys(block)),
+  );
+  const variables = [...JSON.stringify(statements).matchAll(/\$\{([\w-]+:[^},]+)/g)].map(
+    ([, name = '']) => name,
+  );
+  return [...new Set([...keys, ...variables])].filter((key) => lookUp(context, key) === undefined);
+}
+
 function matches(statement: PolicyStatement, request: AccessRequest): boolean {
   const { Action, NotAction, Resource, NotResource, Condition } = statement;
   const isAction = (pattern: string): boolean => like(pattern.toLowerCase(), request.action.toLowerCase());
@@ -93,6 +108,7 @@ const OPERATORS: Readonly<Record<string, Compare>> = {
   StringLike: (expected, actual) => like(expected, actual),
   ArnEquals: (expected, actual) => like(expected, actual),
   ArnLike: (expected, actual) => like(expected, actual),
+  BinaryEquals: (expected, actual) => expected === actual,
   Bool: (expected, actual) => expected.toLowerCase() === actual.toLowerCase(),
   NumericEquals: (expected, actual) => Number(actual) === Number(expected),
   NumericLessThan: (expected, actual) => Number(actual) < Number(expected),

@@ -8,6 +8,7 @@ import { z } from 'zod';
 import { AwsError } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
+import { logDecision } from './decision-log.ts';
 import { evaluatePolicies, type PolicyStatement } from './policy.ts';
 import { parsePolicy } from './role-policies.ts';
 
@@ -101,7 +102,7 @@ interface TrustStatement extends PolicyStatement {
 }
 
 async function assertRoleTrusts(
-  { emulator }: SimulatedAccount,
+  { emulator, accountId }: SimulatedAccount,
   params: URLSearchParams,
   provider: string,
   context: Readonly<Record<string, string>>,
@@ -110,12 +111,15 @@ async function assertRoleTrusts(
   const role = await emulator
     .query('iam', 'GetRole', { RoleName: resource.split('/').at(-1) ?? '' })
     .catch(() => ({}));
-  const Statement = [parsePolicy(xmlText(role, 'Role', 'AssumeRolePolicyDocument')).Statement]
+  const trust = parsePolicy(xmlText(role, 'Role', 'AssumeRolePolicyDocument'));
+  const Statement = [trust.Statement]
     .flat()
     .filter(({ Principal }: TrustStatement) => [Principal?.Federated].flat().includes(provider))
     .map((one) => ({ ...one, Resource: xmlText(role, 'Role', 'Arn') ?? '' }));
-  if (evaluatePolicies([{ Statement }], { action, resource, context }) !== 'allowed')
-    throw new AwsError('AccessDenied', `Not authorized to perform ${action}`, 403);
+  const request = { action, resource, context };
+  const decision = evaluatePolicies([{ Statement }], request);
+  logDecision({ accountId, principal: provider, policies: { own: [], trust }, request, decision });
+  if (decision !== 'allowed') throw new AwsError('AccessDenied', `Not authorized to perform ${action}`, 403);
   const seconds = Number(params.get('DurationSeconds') ?? 3_600);
   if (!(seconds >= 900 && seconds <= Number(xmlText(role, 'Role', 'MaxSessionDuration') ?? 3_600)))
     throw new AwsError(

@@ -35,17 +35,20 @@ export function iamPolicySimulatorEmulation(
       const identity = await principal(world, params.get('PolicySourceArn') ?? '');
       const context = contextOf(params);
       const resources = parseListParameter(params, 'ResourceArns.member');
+      const missing = await access.missingKeys(identity, context);
       const results = parseListParameter(params, 'ActionNames.member').flatMap((action) =>
-        (resources.length === 0 ? ['*'] : resources).map(async (resource) => ({
-          EvalActionName: action,
-          EvalResourceName: resource,
-          EvalDecision:
-            DECISIONS[
-              supportsResource(action, resource)
-                ? await access.simulate(identity, { action, resource }, context)
-                : 'not allowed'
-            ],
-        })),
+        (resources.length === 0 ? ['*'] : resources).map(async (resource) => {
+          const decision = supportsResource(action, resource)
+            ? await access.simulate(identity, { action, resource }, context)
+            : 'not allowed';
+          return {
+            EvalActionName: action,
+            EvalResourceName: resource,
+            EvalDecision: DECISIONS[decision],
+            // AWS lists keys for an implicit denial, including those of unrelated statements.
+            MissingContextValues: decision === 'not allowed' && missing.length > 0 ? { member: missing } : '',
+          };
+        }),
       );
       const fields = {
         '@xmlns': 'https://iam.amazonaws.com/doc/2010-05-08/',

@@ -12,7 +12,15 @@ import { cleanUps, openEmptyAccount, scratch } from '../account.ts';
 import { RUNTIME_LIST, serveDownloads } from './downloads.ts';
 import { ensureCa, serveHosts } from './hosts.ts';
 import { openOffice } from './office.ts';
-import { CA_FILE, OTHER_HOSTS, OWN_KERNEL_FILE, SANDBOX_HOME, SCALED_WAITS, SPEED } from './settings.ts';
+import {
+  CA_FILE,
+  IAM_LOG_FILE,
+  OTHER_HOSTS,
+  OWN_KERNEL_FILE,
+  SANDBOX_HOME,
+  SCALED_WAITS,
+  SPEED,
+} from './settings.ts';
 import { obtainToolByName } from '../../../toolchain/index.ts';
 import { prefetchRecipeTools } from '../../../clients/cli/shared/tools.ts';
 import { BUILTIN_RECIPE } from '../../../domain/recipe.ts';
@@ -28,7 +36,7 @@ await prefetchRecipeTools({
 });
 
 ensureCa();
-rmSync(OWN_KERNEL_FILE, { force: true });
+for (const file of [OWN_KERNEL_FILE, IAM_LOG_FILE]) rmSync(file, { force: true });
 const account = await openEmptyAccount(
   { home: SANDBOX_HOME, aws: 'hostile', speed: SPEED },
   join(import.meta.dirname, 'aws-process.ts'),

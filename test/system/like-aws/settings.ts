@@ -10,6 +10,8 @@ export const KEPT_FOLDER = '/var/lib/zonewright/like-aws-files';
 export const CA_FILE = join(KEPT_FOLDER, 'ca.crt');
 /** Holds a pattern. The next instance whose `Name` tag matches it boots in QEMU. */
 export const OWN_KERNEL_FILE = join(KEPT_FOLDER, 'own-kernel');
+/** The emulator's authorizations, for `test/sandbox/second-evaluator.ts`. */
+export const IAM_LOG_FILE = join(KEPT_FOLDER, 'iam-decisions.jsonl');
 
 /** AWS's delays and zonewright's waits for them are shortened alike, so a wait that is too short stays too short. */
 export const SPEED = 10;
