@@ -1,7 +1,8 @@
 import { createRequire } from 'node:module';
-import type { ServiceQuotasServiceException } from '@aws-sdk/client-service-quotas';
+import type { ServiceQuotas, ServiceQuotasServiceException } from '@aws-sdk/client-service-quotas';
 import { awsClientConfig, type AwsClients } from './aws.ts';
 import type { ZonewrightContext } from './contexts.ts';
+import { collectPages } from './pagination.ts';
 
 export interface QuotaName {
   readonly ServiceCode: string;
@@ -49,4 +50,44 @@ export async function getServiceQuota(
   } finally {
     client.destroy();
   }
+}
+
+function withServiceQuotas<T>(
+  { sts }: Pick<AwsClients, 'sts'>,
+  context: Pick<ZonewrightContext, 'aws'>,
+  body: (client: ServiceQuotas) => Promise<T>,
+): Promise<T> {
+  const client = new (loadServiceQuotas().ServiceQuotas)({
+    ...awsClientConfig(context),
+    credentials: sts.config.credentials,
+  });
+  return body(client).finally(() => client.destroy());
+}
+
+/** Returns the value of the request for this quota that AWS has not answered yet, if there is one. */
+export function findOpenQuotaRequest(
+  aws: Pick<AwsClients, 'sts'>,
+  context: Pick<ZonewrightContext, 'aws'>,
+  name: QuotaName,
+): Promise<number | undefined> {
+  return withServiceQuotas(aws, context, async (client) => {
+    const pages = loadServiceQuotas().paginateListRequestedServiceQuotaChangeHistoryByQuota(
+      { client },
+      { ...name },
+    );
+    const requests = await collectPages(pages, ({ RequestedQuotas }) => RequestedQuotas);
+    return requests.find(({ Status }) => Status === 'PENDING' || Status === 'CASE_OPENED')?.DesiredValue;
+  });
+}
+
+/** @throws {Error} the SDK's error; `ResourceAlreadyExistsException` if a request for this quota is open */
+export async function requestQuota(
+  aws: Pick<AwsClients, 'sts'>,
+  context: Pick<ZonewrightContext, 'aws'>,
+  name: QuotaName,
+  DesiredValue: number,
+): Promise<void> {
+  await withServiceQuotas(aws, context, (client) =>
+    client.requestServiceQuotaIncrease({ ...name, DesiredValue }),
+  );
 }

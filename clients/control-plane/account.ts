@@ -4,7 +4,8 @@ import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { awsConnectionOf } from '../../connections/roles.ts';
 import { resources, type Kind } from '../../domain/resources/index.ts';
-import { deniedToCaller } from '../doctor/permissions.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { deniedToCaller, inconclusiveDenialsText, type SimulatedDenial } from '../doctor/permissions.ts';
 import { createSetupChangeSet, planAccountSetup } from '../setup/account.ts';
 import { discardChangeSet, executeChangeSet } from '../setup/change-set.ts';
 import type { ControlPlaneAccount, Installer } from './installer.ts';
@@ -49,7 +50,7 @@ export function actionsDeniedToAdministrator({
   aws,
   context,
   caller,
-}: ControlPlaneAccount): Promise<string[]> {
+}: ControlPlaneAccount): Promise<SimulatedDenial[]> {
   const actions = new Set([
     ...SETUP_ACTIONS,
     ...(context.alerts ? ALERT_ACTIONS : []),
@@ -57,23 +58,51 @@ export function actionsDeniedToAdministrator({
   ]);
   if (context.environment.publicDomain === false) actions.delete('route53:CreateHostedZone');
   return deniedToCaller(aws, context.aws.region, caller.arn, [...actions]).catch((error: unknown) => {
-    if (isAccessDenied(error)) return ['iam:GetRole or iam:SimulatePrincipalPolicy'];
+    if (isAccessDenied(error))
+      return [{ action: 'iam:GetRole or iam:SimulatePrincipalPolicy', isExplicit: false, missingKeys: [] }];
     throw error;
   });
 }
 
-/** @throws {ClientError} naming the actions that IAM's simulator denies */
-export async function assertAdministrator(account: ControlPlaneAccount): Promise<void> {
+export interface PermissionFindings {
+  /** Names the actions that are denied whatever the session is. */
+  readonly refusal: string | undefined;
+  readonly doubts: readonly string[];
+}
+
+/** The simulator knows nothing of the caller's session, such as its MFA or its address, so a denial that lacks context proves nothing. */
+export function judgeDenials(callerArn: string, denials: readonly SimulatedDenial[]): PermissionFindings {
+  const inconclusive = denials.filter(({ isExplicit, missingKeys }) => isExplicit || missingKeys.length > 0);
+  const denied = new Set(denials.filter((one) => !inconclusive.includes(one)).map(({ action }) => action));
+  return {
+    refusal: denied.size === 0 ? undefined : `${callerArn} may not call ${[...denied].toSorted().join(', ')}`,
+    doubts: inconclusive.length === 0 ? [] : [inconclusiveDenialsText(callerArn, inconclusive)],
+  };
+}
+
+/**
+ * Returns warnings about the denials that prove nothing.
+ *
+ * @throws {ClientError} naming the other actions that IAM's simulator denies
+ */
+export async function assertAdministrator(account: ControlPlaneAccount): Promise<string[]> {
   const { caller } = account;
-  const denied = await actionsDeniedToAdministrator(account);
-  if (denied.length === 0) return;
-  throw new ClientError(
-    'refused',
-    `Cannot change the control plane: ${caller.arn} may not call ${denied.toSorted().join(', ')}`,
-    {
-      expectation: `the credentials of an administrator of account ${caller.accountId}`,
-    },
-  );
+  const { refusal, doubts } = judgeDenials(caller.arn, await actionsDeniedToAdministrator(account));
+  if (refusal === undefined) return doubts.map((text) => `warning: ${text}`);
+  throw new ClientError('refused', `Cannot change the control plane: ${refusal}`, {
+    expectation: `the credentials of an administrator of account ${caller.accountId}`,
+  });
+}
+
+/** For a recovery and for `down`, which neither a denial nor a failure of the simulator may block. */
+export async function permissionWarnings(account: ControlPlaneAccount): Promise<string[]> {
+  try {
+    const { refusal, doubts } = judgeDenials(account.caller.arn, await actionsDeniedToAdministrator(account));
+    const denied = refusal === undefined ? [] : [`${refusal}, so this command may fail halfway`];
+    return [...denied, ...doubts].map((text) => `warning: ${text}`);
+  } catch (error) {
+    return [`warning: cannot check your permissions: ${reasonOf(error)}`];
+  }
 }
 
 export interface AccountChange {

@@ -5,7 +5,7 @@ import { CONTROL_PLANE_KEYS } from '../../domain/control-plane/installation.ts';
 import { LOGIN_SETTINGS_KEY } from '../../domain/users/login-settings.ts';
 import { removeImage } from '../../planning/images/catalog.ts';
 import { listOperations } from '../../planning/runs/operations.ts';
-import { assertAdministrator } from './account.ts';
+import { permissionWarnings } from './account.ts';
 import { assertRunsNoOperation, assertServesNoZone } from './down-refusals.ts';
 import type { ControlPlaneAccount, ControlPlaneChange, Installer } from './installer.ts';
 import { disconnectContextFile } from './local-context.ts';
@@ -21,7 +21,7 @@ import { changeAlertEmail, alertEmailOf } from './alerts.ts';
 export async function planDown(installer: Installer): Promise<ControlPlaneChange<readonly Remaining[]>> {
   const { account } = installer;
   const { aws, found, hasBucket } = account;
-  await assertAdministrator(account);
+  const warnings = await permissionWarnings(account);
   await refuseWhileInUse(account);
   // Without the bucket there is no lock, and an image could belong to the control plane of another bucket.
   const images = hasBucket ? await listServerImages(account) : [];
@@ -36,7 +36,7 @@ export async function planDown(installer: Installer): Promise<ControlPlaneChange
     ...bakes.map((operation) => `delete what the interrupted ${operation} has left`),
   ];
   return {
-    plan: plan.length > 0 ? plan : ['no control plane is installed'],
+    plan: [...(plan.length > 0 ? plan : ['no control plane is installed']), ...warnings],
     question: 'Delete the control plane?',
     async apply() {
       await refuseWhileInUse(account);

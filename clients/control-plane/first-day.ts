@@ -1,7 +1,7 @@
 /** One check for all that the first day needs of the account, because AWS can take days to answer each request for more. */
 import { selfTestZoneFile, withExtraDirector } from '../self-test/zone.ts';
-import { actionsDeniedToAdministrator } from './account.ts';
-import { type QuotaNeeds, quotaNeedsOf, quotaUses } from '../../planning/account/quotas.ts';
+import { actionsDeniedToAdministrator, judgeDenials } from './account.ts';
+import { type QuotaNeeds, quotaNameOf, quotaNeedsOf, quotaUses } from '../../planning/account/quotas.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { isOnFreePlan } from '../../connections/account-plan.ts';
@@ -13,6 +13,7 @@ import type { ControlPlaneAccount } from './installer.ts';
 import { readFirstZone, FIRST_ZONE_FILE } from './first-zone.ts';
 import { controlPlaneQuotaNeeds } from './placement.ts';
 import { deniedToCaller } from '../doctor/permissions.ts';
+import { offerQuotaRequest, type AskUser, type MissingQuota } from './quota-requests.ts';
 import { existingZones } from './zones.ts';
 import { GROUP_ACTIONS } from './replacement-group.ts';
 import { isAccessDenied } from '../../connections/aws.ts';
@@ -43,14 +44,19 @@ interface Shortfall {
   readonly text: string;
   /** Set if even the control plane cannot be installed. */
   readonly blocks?: 'refused' | 'usage' | undefined;
+  readonly quota?: MissingQuota;
 }
 
 /**
- * Returns warnings about what a zone or the self-test would lack.
+ * Returns warnings about what a zone or the self-test would lack. With `ask`, offers to request each missing quota.
  *
  * @throws {ClientError} with everything that is lacking, if the control plane itself lacks something
  */
-export async function checkFirstDay(account: ControlPlaneAccount, instanceType: string): Promise<string[]> {
+export async function checkFirstDay(
+  account: ControlPlaneAccount,
+  instanceType: string,
+  ask?: AskUser,
+): Promise<string[]> {
   const unchecked =
     (what: string) =>
     (error: unknown): Shortfall[] => [{ text: `cannot check ${what}: ${reasonOf(error)}` }];
@@ -59,7 +65,11 @@ export async function checkFirstDay(account: ControlPlaneAccount, instanceType: 
     planShortfalls(account).catch(unchecked("the account's plan")),
     quotaShortfalls(account, instanceType).catch(unchecked('the quotas')),
   ]);
-  const all = found.flat();
+  const all: Shortfall[] = [];
+  for (const shortfall of found.flat()) {
+    const request = shortfall.quota && (await offerQuotaRequest(account, shortfall.quota, ask));
+    all.push(request ? { ...shortfall, text: `${shortfall.text}; ${request}` } : shortfall);
+  }
   const kind = all.find(({ blocks }) => blocks)?.blocks;
   if (kind === undefined) return all.map(({ text }) => `warning: ${text}`);
   const lines = all.map(({ text }) => `\n  ${text}`);
@@ -80,9 +90,14 @@ async function permissionShortfalls(account: ControlPlaneAccount): Promise<Short
   const later = await deniedToCaller(aws, context.aws.region, caller.arn, actions).catch((error: unknown) =>
     isAccessDenied(error) ? [] : Promise.reject(error),
   );
-  const denied = [...new Set([...now, ...later])].toSorted();
-  const text = `${caller.arn} may not call ${denied.join(', ')}: use the credentials of an administrator`;
-  return denied.length === 0 ? [] : [{ text, blocks: now.length > 0 ? 'refused' : undefined }];
+  const { refusal, doubts } = judgeDenials(caller.arn, [...now, ...later]);
+  const blocks = judgeDenials(caller.arn, now).refusal === undefined ? undefined : ('refused' as const);
+  return [
+    ...(refusal === undefined
+      ? []
+      : [{ text: `${refusal}: use the credentials of an administrator`, blocks }]),
+    ...doubts.map((text) => ({ text })),
+  ];
 }
 
 async function firstZone(account: ControlPlaneAccount): Promise<readonly [name: string, needs: QuotaNeeds]> {
@@ -117,6 +132,7 @@ async function quotaShortfalls(account: ControlPlaneAccount, instanceType: strin
     return {
       text: `the quota of ${what} is ${most}: request ${total} in Service Quotas (${quotaCode}), which is ${shares.join(', ')}`,
       blocks: first.name === 'the control plane' && used + first.needed > most ? 'usage' : undefined,
+      quota: { name: quotaNameOf(quotaCode), what, present: most, wanted: total },
     };
   });
 }

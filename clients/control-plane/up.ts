@@ -17,7 +17,7 @@ import {
 import { CONTROL_PLANE_MACHINE, CONTROL_PLANE_ROLE } from '../../domain/control-plane/machine.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { dnsDelegationIssues } from '../../planning/account/delegation.ts';
-import { assertAdministrator, planAccountChange } from './account.ts';
+import { permissionWarnings, planAccountChange } from './account.ts';
 import { deployOnNewInstance, finish } from './deploy.ts';
 import type { ControlPlaneAccount, ControlPlaneChange, Installer } from './installer.ts';
 import { machineLines, planPlacement, type Placement } from './placement.ts';
@@ -30,6 +30,7 @@ import { existingZones, reconnect } from './zones.ts';
 import type { UpResult } from '../../domain/control-plane/results.ts';
 import { planFirstUser } from './first-user.ts';
 import { checkFirstDay } from './first-day.ts';
+import type { AskUser } from './quota-requests.ts';
 import { planAvailabilityZones } from './first-zone.ts';
 import { listObjects } from '../../connections/zone-store.ts';
 
@@ -39,6 +40,8 @@ export interface UpOptions {
   readonly files?: string;
   readonly takeOver?: boolean;
   readonly restoreDatabase?: boolean;
+  /** Asks the user whether to request a quota. Without it, no request is filed. */
+  readonly ask?: AskUser;
 }
 
 export async function planUp(
@@ -64,7 +67,7 @@ async function planInstallation(
   if (found === undefined) await refuseSecondControlPlane(account, options);
   const files = options.files === undefined ? {} : readServerFiles(options.files);
   const { instanceType = CONTROL_PLANE_MACHINE.instanceType } = options;
-  const warnings = await checkFirstDay(account, instanceType);
+  const warnings = await checkFirstDay(account, instanceType, options.ask);
   const placement = await planPlacement(account, instanceType, options.availabilityZone);
   const zoneFile = await planAvailabilityZones(account);
   const user = await planFirstUser(account);
@@ -163,7 +166,7 @@ async function planRecovery(
   options: UpOptions,
 ): Promise<ControlPlaneChange<UpResult>> {
   const { account, record } = installer;
-  await assertAdministrator(account);
+  const warnings = await permissionWarnings(account);
   const { healthy, problems } = await readStatus(account, record);
   if (healthy && record.unfinished === undefined && !options.restoreDatabase)
     throw new ClientError('refused', `The control plane is already up and healthy at ${record.address}`, {
@@ -194,6 +197,7 @@ async function planRecovery(
         `image     ${lastHealthy.imageId}, release ${lastHealthy.release}, with the stored settings`,
       ]),
       ...(await machineLines(account, instanceType, placement)),
+      ...warnings,
     ],
     question: "Replace the control plane's instance?",
     apply: async () =>

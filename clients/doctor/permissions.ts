@@ -25,6 +25,46 @@ export interface DoctorContext {
   readonly onWorker: boolean;
 }
 
+/** An action that IAM's simulator does not allow. */
+export interface SimulatedDenial {
+  readonly action: string;
+  /** A Deny statement matched. It may have matched only for lack of context, because AWS then need not list the missing keys. */
+  readonly isExplicit: boolean;
+  /** Condition keys for which the simulator had no value. It also lists the keys of statements that do not apply. */
+  readonly missingKeys: readonly string[];
+}
+
+/** Keys that a real request gets from its session or its network. zonewright's own policies use none of them. */
+const SESSION_KEY = /^aws:(MultiFactorAuth|SourceIp|SourceVpc|VpcSourceIp)/i;
+const MAX_NAMED_ACTIONS = 10;
+
+/** Describes denials that a lack of context may have caused. */
+export function inconclusiveDenialsText(principal: string, denials: readonly SimulatedDenial[]): string {
+  const actions = [...new Set(denials.map(({ action }) => action))].toSorted();
+  const keys = [...new Set(denials.flatMap(({ missingKeys }) => missingKeys))].toSorted();
+  const more = actions.length > MAX_NAMED_ACTIONS ? ` and ${actions.length - MAX_NAMED_ACTIONS} more` : '';
+  const unknown =
+    keys.length > 0
+      ? `has no value for ${keys.join(', ')}`
+      : 'knows nothing of your session, such as its MFA or its address';
+  return `cannot tell whether ${principal} may call ${actions.slice(0, MAX_NAMED_ACTIONS).join(', ')}${more}: IAM's simulator denies that, but ${unknown}`;
+}
+
+/** Returns the denied actions. Those that can depend on MFA or on a source address are reported as skipped instead. */
+function conclusiveDenials(
+  principal: string,
+  denials: readonly SimulatedDenial[],
+  skip: SkippedCheckReporter,
+  isCaller: boolean,
+): string[] {
+  const inconclusive = denials.filter(
+    ({ isExplicit, missingKeys }) =>
+      (isCaller && isExplicit) || missingKeys.some((key) => SESSION_KEY.test(key)),
+  );
+  if (inconclusive.length > 0) skip(inconclusiveDenialsText(principal, inconclusive));
+  return denials.filter((denial) => !inconclusive.includes(denial)).map(({ action }) => action);
+}
+
 /**
  * Finds the actions that a worker needs but its principal is denied. The principal is the role named in the context. If
  * none is named, a worker runs as the caller or with the instance profile from `aws setup`, and both are checked.
@@ -59,14 +99,18 @@ export async function findMissingTemporalWorkerPermissions(
     const value = [...new Set(actions)].toSorted();
     return value.length === 0 ? [] : [{ path: `permissions of ${principal}`, value, expected }];
   };
+  const denied = async (
+    principal: string,
+    wanted: readonly PolicyStatement[],
+    isCaller: boolean,
+  ): Promise<string[]> =>
+    conclusiveDenials(principal, await simulateAll(aws, place, principal, wanted), skip, isCaller);
   try {
     const [principal = caller.arn, stackRole] = await temporalWorkerPrincipalArns(doctor, host);
     return [
       ...issues,
-      ...lacking(principal, [...refused, ...(await simulateAll(aws, place, principal, untested))]),
-      ...(stackRole === undefined
-        ? []
-        : lacking(stackRole, await simulateAll(aws, place, stackRole, statements))),
+      ...lacking(principal, [...refused, ...(await denied(principal, untested, named === undefined))]),
+      ...(stackRole === undefined ? [] : lacking(stackRole, await denied(stackRole, statements, false))),
     ];
   } catch (error) {
     if (!isAccessDenied(error) || (!onWorker && issues.length === 0)) throw error;
@@ -80,9 +124,11 @@ export async function findMissingTemporalWorkerPermissions(
 export async function findActionsDeniedToCaller(
   { aws, context, caller }: DoctorContext,
   statements: readonly PolicyStatement[],
+  skip: SkippedCheckReporter,
 ): Promise<string[]> {
   const place = { region: context.aws.region, accountId: caller.accountId, bucket: context.store.bucket };
-  return simulateAll(aws, place, await principalOf(aws, caller.arn), statements);
+  const denials = await simulateAll(aws, place, await principalOf(aws, caller.arn), statements);
+  return conclusiveDenials(caller.arn, denials, skip, true);
 }
 
 async function mayAssume(context: ZonewrightContext, host: WorkerRole): Promise<boolean> {
@@ -178,7 +224,7 @@ export async function deniedToCaller(
   region: string,
   callerArn: string,
   Action: readonly string[],
-): Promise<string[]> {
+): Promise<SimulatedDenial[]> {
   if (callerArn.endsWith(':root')) return [];
   return simulate(aws, region, await principalOf(aws, callerArn), {
     Effect: 'Allow',
@@ -193,8 +239,8 @@ async function simulateAll(
   place: PolicyAccountContext,
   principal: string,
   statements: readonly PolicyStatement[],
-): Promise<string[]> {
-  const refused: string[] = [];
+): Promise<SimulatedDenial[]> {
+  const refused: SimulatedDenial[] = [];
   // The simulator rejects the root user, which no IAM policy restricts.
   if (principal.endsWith(':root')) return refused;
   for (const statement of statements) {
@@ -226,7 +272,7 @@ async function simulate(
   region: string,
   PolicySourceArn: string,
   { Action, Resource, Condition = {} }: PolicyStatement,
-): Promise<string[]> {
+): Promise<SimulatedDenial[]> {
   const entry = (ContextKeyName: string, value: string, many = false) => ({
     ContextKeyName,
     ContextKeyValues: [value],
@@ -252,7 +298,11 @@ async function simulate(
     ({ EvalDecision, OrganizationsDecisionDetail: organization }) =>
       // Ignore denials by service control policies: the simulator does not evaluate their conditions.
       EvalDecision !== 'allowed' && organization?.AllowedByOrganizations !== false,
-  ).map(({ EvalActionName = '' }) => EvalActionName);
+  ).map(({ EvalActionName = '', EvalDecision, MissingContextValues = [] }) => ({
+    action: EvalActionName,
+    isExplicit: EvalDecision === 'explicitDeny',
+    missingKeys: MissingContextValues,
+  }));
 }
 
 // EC2 dry runs.

@@ -36,7 +36,7 @@ export async function assertPermissions(session: SelfTestSession, zone: string):
     const ofWorkers = WORKER_ROLES.map((role) =>
       findMissingTemporalWorkerPermissions(doctor, role, progress),
     );
-    return (await Promise.all([cleanUpIssues(doctor), ...ofWorkers])).flat();
+    return (await Promise.all([cleanUpIssues(doctor, progress), ...ofWorkers])).flat();
   });
   if (issues.length > 0) throw new InvalidInput('the account for a self-test', issues);
 }
@@ -90,18 +90,22 @@ function assertNeedsNoOtherUser(
 }
 
 /** The CLI deletes the image and the backups itself, with the user's credentials. */
-async function cleanUpIssues(doctor: DoctorContext): Promise<InputIssue[]> {
+async function cleanUpIssues(doctor: DoctorContext, skip: (reason: string) => void): Promise<InputIssue[]> {
   const { context, caller } = doctor;
   const bucket = `arn:${partitionOf(context.aws.region)}:s3:::${context.store.bucket}`;
-  const value = await findActionsDeniedToCaller(doctor, [
-    {
-      Effect: 'Allow',
-      Action: ['ec2:DeregisterImage', 'ec2:DeleteSnapshot', 'ec2:DescribeSnapshots'],
-      Resource: ['*'],
-    },
-    { Effect: 'Allow', Action: ['s3:ListBucketVersions'], Resource: [bucket] },
-    { Effect: 'Allow', Action: ['s3:PutObject', 's3:DeleteObjectVersion'], Resource: [`${bucket}/*`] },
-  ]);
+  const value = await findActionsDeniedToCaller(
+    doctor,
+    [
+      {
+        Effect: 'Allow',
+        Action: ['ec2:DeregisterImage', 'ec2:DeleteSnapshot', 'ec2:DescribeSnapshots'],
+        Resource: ['*'],
+      },
+      { Effect: 'Allow', Action: ['s3:ListBucketVersions'], Resource: [bucket] },
+      { Effect: 'Allow', Action: ['s3:PutObject', 's3:DeleteObjectVersion'], Resource: [`${bucket}/*`] },
+    ],
+    skip,
+  );
   const expected = "an administrator's credentials, which allow these actions";
   return value.length === 0 ? [] : [{ path: `permissions of ${caller.arn}`, value, expected }];
 }

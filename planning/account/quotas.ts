@@ -67,6 +67,12 @@ const QUOTAS = {
   io2: { ServiceCode: 'ebs', QuotaCode: 'L-09BD8365', what: 'TiB of io2 volumes' },
 } as const satisfies Record<string, QuotaName & { readonly what: string }>;
 
+/** The quotas that the table leaves out are EC2's vCPU quotas. */
+export const quotaNameOf = (QuotaCode: string): QuotaName => ({
+  ServiceCode: Object.values(QUOTAS).find((quota) => quota.QuotaCode === QuotaCode)?.ServiceCode ?? 'ec2',
+  QuotaCode,
+});
+
 const UNREADABLE = [
   'AccessDeniedException',
   'ServiceException',

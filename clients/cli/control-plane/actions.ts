@@ -18,7 +18,7 @@ import { readStatus, statusText, withSafeguardWarnings } from '../../control-pla
 import { planUp, type UpOptions } from '../../control-plane/up.ts';
 import { planUpdate, type UpdateOptions } from '../../control-plane/update.ts';
 import { planUpgrade, type UpgradeOptions } from '../../control-plane/upgrade.ts';
-import { confirm } from '../../terminal/confirm.ts';
+import { ask, canAsk, confirm } from '../../terminal/confirm.ts';
 import type { Output } from '../../terminal/output.ts';
 import { selectOnlyContext } from '../../project/only-context.ts';
 import type { ControlPlaneStatus, UpResult } from '../../../domain/control-plane/results.ts';
@@ -86,7 +86,9 @@ function printStatus(
 export const up: Action<UpOptions> = (output, options) => {
   const selected = selectOnlyContext();
   if (selected !== undefined) output.progress(`selected context "${selected}"`);
-  return changing('up', planUp, printStatus)(output, options);
+  // --yes approves the installation, not a request to AWS in the user's name.
+  const isInteractive = canAsk(output) && !options.yes && !options.plan;
+  return changing('up', planUp, printStatus)(output, { ...options, ...(isInteractive && { ask }) });
 };
 export const update: Action<UpdateOptions> = changing('update', planUpdate, printStatus);
 export const upgrade: Action<UpgradeOptions> = changing('upgrade', planUpgrade, printStatus);
