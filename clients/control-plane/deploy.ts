@@ -1,8 +1,6 @@
 /** Makes the control plane run a deployment. Each step is in the record before it begins. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError } from '../../connections/errors.ts';
 import type { Deployment, Installation } from '../../domain/control-plane/installation.ts';
-import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { Installer, ControlPlaneAccount } from './installer.ts';
 import { readStatus, withSafeguardWarnings } from './status.ts';
@@ -14,11 +12,7 @@ import { planPlacement, machineLines } from './placement.ts';
 import { changeAlertEmail, alertEmailOf } from './alerts.ts';
 import { assertAdministrator } from './account.ts';
 import { ensureGroup, removeGroups } from './replacement-group.ts';
-
-const POLL_MS = 3_000;
-const GIVE_UP_MS = 10 * MINUTE;
-const MAX_RESTARTS = 3;
-const LOG_LINES_IN_ERROR = 25;
+import { waitForHealth } from './health-wait.ts';
 
 /** Replaces the instance, whether or not there is one, and waits until the control plane is healthy. */
 export async function deployOnNewInstance(
@@ -102,25 +96,12 @@ export async function deployOrGoBack(
   return complete(status);
 }
 
-async function waitUntilHealthy({ account, record, progress }: Installer): Promise<ControlPlaneStatus> {
-  const deadline = performance.now() + GIVE_UP_MS;
-  for (let shown = ''; ; await sleep(POLL_MS)) {
-    const status = await readStatus(account, record).catch((error: unknown) => {
-      // A failed request to AWS says nothing about the new release.
-      if (performance.now() >= deadline) throw error;
-      progress(`waiting: ${reasonOf(error)}`);
-    });
-    if (status === undefined) continue;
-    if (status.healthy) return status;
-    const problems = status.problems.join('; ');
-    if (problems !== shown) progress(`waiting: ${problems}`);
-    shown = problems;
-    const hasEnded = ['stopped', 'terminated'].includes(status.instanceState);
-    if (!hasEnded && status.restarts < MAX_RESTARTS && performance.now() < deadline) continue;
-    for (const line of (await readMachineLog(account, record)).slice(-LOG_LINES_IN_ERROR)) progress(line);
-    throw new ClientError('failed', `The control plane is not healthy: ${problems}`);
-  }
-}
+const waitUntilHealthy = ({ account, record, progress }: Installer): Promise<ControlPlaneStatus> =>
+  waitForHealth({
+    readStatus: () => readStatus(account, record),
+    readLog: () => readMachineLog(account, record),
+    progress,
+  });
 
 export const needsUpError = (command: string, why: string): ClientError =>
   new ClientError('refused', `Cannot ${command} the control plane: ${why}`, {
@@ -144,9 +125,9 @@ export async function planNewInstance(
   command: string,
   instanceType: string,
 ): Promise<string[]> {
-  await assertAdministrator(account);
+  const warnings = await assertAdministrator(account);
   const placement = await planPlacement(account, instanceType);
   if (!placement.keepsVolume || !placement.keepsAddress)
     throw needsUpError(command, 'its volume or its address is lost');
-  return machineLines(account, instanceType, placement);
+  return [...(await machineLines(account, instanceType, placement)), ...warnings];
 }
