@@ -5,6 +5,8 @@ import { after, before, test } from 'node:test';
 import {
   AllocateAddressCommand,
   AssociateAddressCommand,
+  AttachInternetGatewayCommand,
+  CreateInternetGatewayCommand,
   CreateImageCommand,
   CreateNetworkInterfaceCommand,
   CreateSecurityGroupCommand,
@@ -40,6 +42,8 @@ before(async () => {
   front = await startAwsProxy();
   const { Vpc } = await front.ec2.send(new CreateVpcCommand({ CidrBlock: '172.16.0.0/23' }));
   const { VpcId } = Vpc!;
+  const { InternetGatewayId } = (await front.ec2.send(new CreateInternetGatewayCommand({}))).InternetGateway!;
+  await front.ec2.send(new AttachInternetGatewayCommand({ VpcId, InternetGatewayId }));
   const { Subnet } = await front.ec2.send(
     new CreateSubnetCommand({ VpcId, CidrBlock: '172.16.0.0/26', AvailabilityZone: 'us-east-1a' }),
   );

@@ -71,7 +71,9 @@ export const reboot = (machines: readonly Machine[]): Promise<unknown> =>
 
 /** Stops a machine without a shutdown, like a power failure. */
 export const powerCut = ({ id }: Machine): Promise<unknown> =>
-  withEc2((ec2) => ec2.send(new StopInstancesCommand({ InstanceIds: [id], Force: true })));
+  withEc2((ec2) =>
+    ec2.send(new StopInstancesCommand({ InstanceIds: [id], Force: true, SkipOsShutdown: true })),
+  );
 
 export const powerOn = ({ id }: Machine): Promise<unknown> =>
   withEc2((ec2) => ec2.send(new StartInstancesCommand({ InstanceIds: [id] })));

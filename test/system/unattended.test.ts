@@ -39,7 +39,7 @@ async function instancesOf(step) {
 }
 
 const FAULTS = {
-  'is stopped': (id) => ec2.stopInstances({ InstanceIds: [id], Force: true }),
+  'is stopped': (id) => ec2.stopInstances({ InstanceIds: [id], Force: true, SkipOsShutdown: true }),
   'is terminated': (id) => ec2.terminateInstances({ InstanceIds: [id] }),
   'stops answering': (id) => sandboxCall('links', { instances: [id], up: false }),
   // A start brings the link up again.

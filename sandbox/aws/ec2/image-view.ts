@@ -21,7 +21,7 @@ export const imageState = (image: StoredImage): string =>
 export function describeImages(world: SimulatedAccount, call: AwsCall): AwsResponse {
   const ids = parseListParameter(call.params, 'ImageId');
   for (const id of ids) {
-    if (world.images.image(id) === undefined)
+    if (world.images.image(id) === undefined && !world.images.deregistered.has(id))
       throw new AwsError('InvalidAMIID.NotFound', `The image id '[${id}]' does not exist`);
   }
   const owners = parseListParameter(call.params, 'Owner');

@@ -57,6 +57,8 @@ export const ROOT_VOLUME_GIB = '8';
 export const newEc2Id = (prefix: string): string => `${prefix}${randomBytes(9).toString('hex').slice(0, 17)}`;
 
 export class ImageStore {
+  /** As recorded on AWS, EC2 tells the id of a deregistered image from an unknown id for a while. */
+  readonly deregistered = new Set<string>();
   readonly #folder: string;
   readonly #file: string;
   readonly #contents: Contents;
@@ -141,6 +143,7 @@ export class ImageStore {
   }
 
   removeImage(id: string): void {
+    this.deregistered.add(id);
     this.#contents.images = this.images.filter((image) => image.id !== id);
     this.save();
   }

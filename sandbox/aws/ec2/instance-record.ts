@@ -49,6 +49,8 @@ export interface InstanceRecord {
   lastConsole?: string;
   /** The network link is down: the instance is running but fails its status checks. */
   isCutOff?: boolean;
+  /** EC2 reports that a volume cannot complete I/O. The machine's disks still work. */
+  isDiskStalled?: boolean;
   /** When EC2 terminates this spot instance, once it has given notice. */
   reclaimedAt?: number;
   terminatedAt?: number;

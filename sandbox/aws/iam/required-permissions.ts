@@ -8,6 +8,7 @@ import { EC2_RESOURCE_KINDS } from '../proxy/kinds.ts';
 import type { EmulatedAccount, ConditionKeys, RequiredPermission } from './permission.ts';
 import { parseXml, xmlItems, xmlChild, xmlText } from '../proxy/xml.ts';
 import { isSpotLaunch } from '../ec2/capacity.ts';
+import { attachedKeyPermissions } from '../ec2/volume-key.ts';
 import { parseChangeBatch } from '../route53/records.ts';
 import { existingEc2Resources } from './ec2-resources.ts';
 
@@ -136,6 +137,7 @@ async function ec2Permissions(call: AwsCall, account: EmulatedAccount): Promise<
     ...(permissions.length === 0 ? [{ action, resource: '*' }] : permissions),
     ...tagOnCreatePermissions(call, account),
     ...volumeKeyPermissions(call, account),
+    ...(await attachedKeyPermissions(call, account)),
     ...(call.action === 'RunInstances' ? await passRolePermissions(call, account) : []),
     ...(isSpotLaunch(call.params) ? [spotRolePermission(account)] : []),
   ];

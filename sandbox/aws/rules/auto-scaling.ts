@@ -1,5 +1,5 @@
 /**
- * Auto Scaling groups with EC2 health checks: an instance that is not running, or stays impaired, is terminated, and
+ * Auto Scaling groups with EC2 and EBS health checks: an instance that is not running, or stays impaired, is terminated, and
  * its replacement is launched without waiting for that. The emulator's own groups boot no machines.
  * https://docs.aws.amazon.com/autoscaling/ec2/userguide/health-checks-overview.html
  * https://docs.aws.amazon.com/autoscaling/ec2/APIReference/API_AttachInstances.html
@@ -26,6 +26,7 @@ interface Group {
   readonly template: string;
   readonly subnetId: string;
   readonly max: number;
+  readonly checksVolumes: boolean;
   readonly tags: Readonly<Record<string, string>>;
   desired: number;
   /** For each member, the number of health checks in a row at which it was impaired. */
@@ -39,6 +40,8 @@ export class AutoScalingEmulation implements AwsBehaviorMiddleware {
   readonly actions = ['autoscaling:*', 'ec2:CreateLaunchTemplate'];
   readonly #world: SimulatedAccount;
   readonly #groups = new Map<string, Group>();
+  /** A deleted group stays listed for a few seconds, as recorded on AWS. */
+  readonly #deleted = new Set<Group>();
   /** By name, as parameters of RunInstances. */
   readonly #templates = new Map<string, Record<string, string>>();
 
@@ -66,6 +69,8 @@ export class AutoScalingEmulation implements AwsBehaviorMiddleware {
     if (action === 'DescribeAutoScalingGroups') return this.#describe(params);
     if (action === 'CreateAutoScalingGroup') return this.#create(name, params);
     const group = this.#groups.get(name);
+    const isDeleted = [...this.#deleted].some((one) => one.name === name);
+    if (group === undefined && isDeleted && action === 'DeleteAutoScalingGroup') return;
     if (group === undefined) throw invalid(`AutoScalingGroup name not found - ${name}`);
     if (action === 'AttachInstances')
       return this.#attach(group, parseListParameter(params, 'InstanceIds.member'));
@@ -74,22 +79,25 @@ export class AutoScalingEmulation implements AwsBehaviorMiddleware {
     if (group.members.size > 0 && params.get('ForceDelete') !== 'true')
       throw new AwsError('ResourceInUse', 'The group still has instances');
     this.#groups.delete(name);
+    this.#deleted.add(group);
+    setTimeout(() => this.#deleted.delete(group), CHECK_MS).unref();
     for (const id of group.members.keys()) this.#terminate(group, id);
   }
 
   #describe(params: URLSearchParams): XmlObject {
     const filters = parseStructListParameter(params, 'Filters.member');
-    const member = [...this.#groups.values()]
+    const member = [...this.#groups.values(), ...this.#deleted]
       .filter(({ tags }) =>
         filters.every(
           (one) => tags[one.get('Name')?.replace('tag:', '') ?? ''] === one.get('Values.member.1'),
         ),
       )
-      .map(({ name, desired, max, members }) => ({
-        AutoScalingGroupName: name,
-        DesiredCapacity: String(desired),
-        MaxSize: String(max),
-        Instances: { member: [...members.keys()].map((InstanceId) => ({ InstanceId })) },
+      .map((group) => ({
+        AutoScalingGroupName: group.name,
+        DesiredCapacity: String(group.desired),
+        MaxSize: String(group.max),
+        Instances: { member: [...group.members.keys()].map((InstanceId) => ({ InstanceId })) },
+        ...(this.#deleted.has(group) && { Status: 'Delete in progress', DesiredCapacity: '0', MaxSize: '0' }),
       }));
     return { AutoScalingGroups: { member } };
   }
@@ -104,6 +112,7 @@ export class AutoScalingEmulation implements AwsBehaviorMiddleware {
       template,
       subnetId: params.get('VPCZoneIdentifier') ?? '',
       max: Number(params.get('MaxSize')),
+      checksVolumes: (params.get('HealthCheckType') ?? '').split(',').includes('EBS'),
       desired: Number(params.get('DesiredCapacity') ?? params.get('MinSize')),
       tags: Object.fromEntries(
         parseStructListParameter(params, 'Tags.member').map((tag) => [tag.get('Key'), tag.get('Value')]),
@@ -132,8 +141,9 @@ export class AutoScalingEmulation implements AwsBehaviorMiddleware {
   async #check(group: Group): Promise<void> {
     const { instances, mirror, read } = this.#world;
     for (const [id, impaired] of group.members) {
-      const { state = 'terminated', isCutOff } = instances.get(id) ?? {};
-      group.members.set(id, isCutOff ? impaired + 1 : 0);
+      const { state = 'terminated', isCutOff, isDiskStalled } = instances.get(id) ?? {};
+      const isImpaired = isCutOff === true || (isDiskStalled === true && group.checksVolumes);
+      group.members.set(id, isImpaired ? impaired + 1 : 0);
       if (!['pending', 'running'].includes(state) || impaired >= IMPAIRED_CHECKS) this.#terminate(group, id);
     }
     if (group.members.size >= group.desired) return;

@@ -1,6 +1,8 @@
 /**
  * Implements idempotency by client token. A repeated request returns the resource that the first one created. Reusing a
  * token with different parameters, or for a terminated instance, is an error.
+ * AWS has been recorded refusing a repeated CreateNetworkInterface with a fixed address as `InvalidIPAddress.InUse`.
+ * That contradicts the documentation, which this rule follows.
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html
  */
 import {
@@ -25,6 +27,9 @@ const CREATED: Readonly<Record<string, { readonly field: string | undefined; rea
   CreateNetworkInterface: { field: 'networkInterface', id: 'networkInterfaceId' },
   CopyImage: { field: undefined, id: 'imageId' },
 };
+
+/** As recorded on AWS, these actions refuse the token of a deleted resource. */
+const SINGLE_USE = new Set(['CreateNetworkInterface', 'CreateRouteTable', 'CreateVolume']);
 
 interface Remembered {
   readonly fingerprint: string;
@@ -91,11 +96,16 @@ async function repeat(
   if (call.action === 'RunInstances') refuseTerminated(world, known.ids);
   const params = Object.fromEntries(known.ids.map((id, i) => [`${idParameter(kind.idField)}.${i + 1}`, id]));
   const described = await world.read(kind.describe, params).catch((error: unknown) => {
-    // If the resource has since been deleted, return the original response.
+    // The resource has since been deleted.
     if (error instanceof AwsError) return undefined;
     throw error;
   });
   const now = described === undefined ? undefined : currentResponseFields(call, described, kind.set);
+  if (now === undefined && SINGLE_USE.has(call.action)) {
+    const message =
+      'The client token you have provided is associated with a resource that is already deleted.';
+    throw new AwsError('IdempotentParameterMismatch', message);
+  }
   return now === undefined
     ? known.answer
     : { ...known.answer, document: { name, fields: { ...known.answer.document?.fields, ...now } } };

@@ -65,6 +65,7 @@ export function describeInstancesEmulation(world: SimulatedAccount): AwsBehavior
               item: [{ ...RETIREMENT, notBefore: new Date(record.retiresAt).toISOString() }],
             };
           if (record.isCutOff && record.state === 'running') status['instanceStatus'] = UNREACHABLE;
+          if (record.isDiskStalled && record.state === 'running') status['attachedEbsStatus'] = UNREACHABLE;
         }
         const shown = statuses.filter(
           (each) => all || world.instances.get(String(each['instanceId']))?.state === 'running',

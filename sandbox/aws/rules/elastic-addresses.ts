@@ -16,6 +16,7 @@ import {
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlText, type XmlObject } from '../proxy/xml.ts';
 import { requireInstance } from './describe-instances.ts';
+import { missingInternetGatewayFailure } from './nat-gateways.ts';
 
 type Handler = (world: SimulatedAccount, call: AwsCall, next: NextHandler) => Promise<AwsResponse>;
 
@@ -51,6 +52,7 @@ async function associate(world: SimulatedAccount, call: AwsCall, next: NextHandl
   const { params } = call;
   const address = await requireAddress(world, call);
   const interfaceId = targetInterface(world, params);
+  await requireInternetGateway(world, interfaceId);
   const associationId = xmlText(address, 'associationId');
   if (associationId !== undefined && address['networkInterfaceId'] === interfaceId) {
     return ec2Response(call, { return: 'true', associationId });
@@ -72,6 +74,15 @@ async function associate(world: SimulatedAccount, call: AwsCall, next: NextHandl
   params.delete(record === undefined ? 'InstanceId' : 'NetworkInterfaceId');
   if (record !== undefined) params.set('InstanceId', record.id);
   return next(call);
+}
+
+async function requireInternetGateway(world: SimulatedAccount, interfaceId: string): Promise<void> {
+  const found = await world.emulator.ec2('DescribeNetworkInterfaces', {
+    'NetworkInterfaceId.1': interfaceId,
+  });
+  const subnetId = xmlText(xmlItems(found, 'networkInterfaceSet')[0], 'subnetId') ?? '';
+  const failure = await missingInternetGatewayFailure(world, subnetId);
+  if (failure !== undefined) throw new AwsError(failure.code, failure.message);
 }
 
 function targetInterface(world: SimulatedAccount, params: URLSearchParams): string {

@@ -126,11 +126,17 @@ function copyImage(world: SimulatedAccount, call: AwsCall): AwsResponse {
 }
 
 async function deregisterImage(world: SimulatedAccount, call: AwsCall): Promise<AwsResponse> {
-  const image = requireOwnedImage(world, call.params.get('ImageId') ?? '');
-  world.images.removeImage(image.id);
-  if (call.params.get('DeleteAssociatedSnapshots') === 'true') world.images.removeSnapshot(image.snapshotId);
+  const id = call.params.get('ImageId') ?? '';
+  if (world.images.deregistered.has(id))
+    throw new AwsError('InvalidAMIID.Unavailable', `The image ID '${id}' is no longer available`);
+  const { snapshotId } = requireOwnedImage(world, id);
+  world.images.removeImage(id);
+  const deletes = call.params.get('DeleteAssociatedSnapshots') === 'true';
+  const isShared = world.images.images.some((other) => other.snapshotId === snapshotId);
+  if (deletes && !isShared) world.images.removeSnapshot(snapshotId);
   await world.images.removeUnused(world.instances.layersInUse());
-  return ec2Response(call, { return: 'true' });
+  const item = [{ snapshotId, returnCode: isShared ? 'skipped' : 'success' }];
+  return ec2Response(call, { return: 'true', ...(deletes && { deleteSnapshotResultSet: { item } }) });
 }
 
 function modifyImageAttribute(world: SimulatedAccount, call: AwsCall): AwsResponse {

@@ -18,6 +18,7 @@ import { kmsKeyStateEmulation } from './kms-keys.ts';
 import { loadBalancerEmulation } from './load-balancers.ts';
 import { natGatewayEmulation } from './nat-gateways.ts';
 import { networkInterfaceEmulation } from './network-interfaces.ts';
+import { networkRequestEmulation } from './network-requests.ts';
 import { instanceTypeOfferingEmulation } from './offerings.ts';
 import { quotaEnforcementEmulation } from './quotas.ts';
 import { apiThrottlingEmulation } from './request-rates.ts';
@@ -43,6 +44,7 @@ export const createAwsProxyMiddlewares = (world: SimulatedAccount): AwsBehaviorM
   accountPlanEmulation(world),
   world.route53,
   clientTokenEmulation(world),
+  networkRequestEmulation(world),
   new AutoScalingEmulation(world),
   instanceProfileEmulation(world),
   runInstancesEmulation(world),

@@ -49,12 +49,13 @@ const TRANSITIONS: Readonly<Record<string, Transition>> = {
     verb: 'stopped',
     run: async (world, record, call) => {
       await world.emulator.ec2('StopInstances', { 'InstanceId.1': record.id });
-      world.instances.stop(record, call.params.get('Force') === 'true');
+      // `Force` alone still tries a graceful shutdown first.
+      world.instances.stop(record, call.params.get('SkipOsShutdown') === 'true');
     },
   },
   RebootInstances: {
     from: ['pending', 'running'],
-    idle: [],
+    idle: ['shutting-down', 'terminated'],
     verb: 'rebooted',
     run: (world, record) => world.instances.reboot(record),
   },
@@ -103,7 +104,10 @@ async function checkTransition(
   }
   if (!transition.from.includes(state) && !transition.idle.includes(state)) {
     const message = `The instance '${id}' is not in a state from which it can be ${transition.verb}.`;
-    throw new AwsError('IncorrectInstanceState', message);
+    throw new AwsError(
+      call.action === 'RebootInstances' ? 'IncorrectState' : 'IncorrectInstanceState',
+      message,
+    );
   }
   if (call.action !== 'TerminateInstances' || !transition.from.includes(state)) return;
   const Attribute = 'disableApiTermination';

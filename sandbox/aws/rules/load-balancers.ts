@@ -14,7 +14,7 @@ import {
   type AwsBehaviorMiddleware,
 } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
-import { xmlItems, xmlTextOrEmpty, xmlChild } from '../proxy/xml.ts';
+import { xmlItems, xmlTextOrEmpty, xmlChild, type XmlObject } from '../proxy/xml.ts';
 import { missingInternetGatewayFailure } from './nat-gateways.ts';
 
 export function loadBalancerEmulation(world: SimulatedAccount): AwsBehaviorMiddleware {
@@ -71,6 +71,11 @@ async function change(
 ): Promise<AwsResponse> {
   const { action, params } = call;
   if (action === 'CreateLoadBalancer') return create(world, balancers, call, next);
+  const repeated = await repeatedGroupCall(balancers, call);
+  if (repeated !== undefined) {
+    const fields = { [`${action}Result`]: repeated, ResponseMetadata: { RequestId: call.id } };
+    return { status: 200, headers: {}, document: { name: `${action}Response`, fields } };
+  }
   const answer = await next(call);
   if (action === 'DeleteLoadBalancer')
     balancers
@@ -86,6 +91,20 @@ async function change(
   }
   await balancers.sync();
   return answer;
+}
+
+/** Returns the result of a call that creates an identical target group, or deletes a missing one. Both succeed on AWS. */
+async function repeatedGroupCall(
+  balancers: SimulatedLoadBalancers,
+  { action, params }: AwsCall,
+): Promise<XmlObject | undefined> {
+  if (action !== 'CreateTargetGroup' && action !== 'DeleteTargetGroup') return undefined;
+  const groups = await balancers.list('DescribeTargetGroups', 'TargetGroups');
+  if (action === 'DeleteTargetGroup')
+    return groups.some((one) => one['TargetGroupArn'] === params.get('TargetGroupArn')) ? undefined : {};
+  const group = groups.find((one) => one['TargetGroupName'] === params.get('Name'));
+  const isSame = group && [...params].every(([name, value]) => (group[name] ?? value) === value);
+  return isSame ? { TargetGroups: { member: [group] } } : undefined;
 }
 
 async function create(

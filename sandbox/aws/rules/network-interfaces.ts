@@ -28,6 +28,11 @@ export function networkInterfaceEmulation(world: SimulatedAccount): AwsBehaviorM
         if (xmlText(xmlItems(found, 'networkInterfaceSet')[0], 'status') === 'in-use') {
           throw new AwsError('InvalidParameterValue', `Network interface '${id}' is currently in use.`);
         }
+        const addresses = xmlItems(await world.emulator.ec2('DescribeAddresses'), 'addressesSet');
+        for (const address of addresses.filter(({ networkInterfaceId }) => networkInterfaceId === id))
+          await world.emulator.ec2('DisassociateAddress', {
+            AssociationId: xmlText(address, 'associationId') ?? '',
+          });
         return next(call);
       }
       const answer = await next(call);

@@ -53,7 +53,7 @@ function exhaust(exhausted) {
 async function stop(day, [name, machine]) {
   // A spot instance cannot be stopped, so it is reclaimed without notice.
   if (machine.isSpot) return interrupt(day, [machine], 0);
-  record(`aws ec2 stop-instances --force --instance-ids ${machine.id}  # ${name}`);
+  record(`aws ec2 stop-instances --force --skip-os-shutdown --instance-ids ${machine.id}  # ${name}`);
   await powerCut(machine);
 }
 
