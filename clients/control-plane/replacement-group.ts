@@ -139,7 +139,7 @@ function copyOf(
   };
 }
 
-async function createGroup(
+export async function createGroup(
   client: AutoScaling,
   record: Installation,
   { SubnetId }: Instance,
@@ -152,7 +152,8 @@ async function createGroup(
       MinSize: 0,
       MaxSize: 1,
       VPCZoneIdentifier: SubnetId,
-      HealthCheckType: 'EC2',
+      // This adds the status check of the attached volumes to EC2's other two, which are always on.
+      HealthCheckType: 'EBS',
       Tags: [{ Key: OWNER_TAG, Value: record.id, PropagateAtLaunch: false }],
     });
   } catch (error) {

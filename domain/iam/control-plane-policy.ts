@@ -1,6 +1,7 @@
 /** The IAM policy of the control plane's machine. Its servers assume the workers' roles for everything else. */
 import { workerRoleArn, slackRoleArn } from '../aws/account-names.ts';
 import { partitionOf } from '../aws/partitions.ts';
+import { ebsKmsPolicyStatement } from '../aws/volume-keys.ts';
 import { workerRolesFor } from '../aws/worker-roles.ts';
 import {
   CONTROL_PLANE_FOLDER,
@@ -37,6 +38,8 @@ export function controlPlanePolicy(place: PolicyAccountContext): Policy {
         Resource: [`arn:${partitionOf(region)}:ec2:${region}:${accountId}:*/*`],
         Condition: { StringLike: { [`aws:ResourceTag/${CONTROL_PLANE_TAG}`]: '*' } },
       },
+      // EC2 uses the volume's key with the permissions of the role that attaches it.
+      ebsKmsPolicyStatement(place),
       {
         Effect: 'Allow',
         Action: ['cloudwatch:PutMetricData'],
