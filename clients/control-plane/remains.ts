@@ -2,6 +2,7 @@
 import { CloudFormationClient } from '@aws-sdk/client-cloudformation';
 import { paginateDescribeVpcs } from '@aws-sdk/client-ec2';
 import { DescribeKeyCommand, NotFoundException } from '@aws-sdk/client-kms';
+import { isAccessDenied } from '../../connections/aws.ts';
 import { collectPages } from '../../connections/pagination.ts';
 import { awsConnectionOf } from '../../connections/roles.ts';
 import { tokenIssuerBucket, tokenIssuerProviderArn } from '../../domain/aws/token-issuer.ts';
@@ -9,7 +10,7 @@ import { STACK_NAME } from '../../domain/iam/account-stack.ts';
 import { TAG_PREFIX } from '../../domain/resources/resource.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { findHostedZoneId } from '../../planning/account/delegation.ts';
-import { listImages } from '../../planning/images/catalog.ts';
+import { listImages, listOrphanedSnapshots } from '../../planning/images/catalog.ts';
 import { listDelegationSets } from '../../planning/zones/naming.ts';
 import { bucketStatus } from '../setup/account.ts';
 import { waitForStableStack } from '../setup/change-set.ts';
@@ -45,12 +46,26 @@ async function vpcs({ aws, context }: ControlPlaneAccount): Promise<Remaining[]>
   }));
 }
 
-const images = async ({ aws }: ControlPlaneAccount): Promise<Remaining[]> =>
-  (await listImages(aws)).map(({ id, snapshots }) => ({
-    what: 'image and its snapshots',
-    ids: [id, ...snapshots],
-    howToDelete: `zonewright image rm ${id}`,
-  }));
+async function images(account: ControlPlaneAccount): Promise<Remaining[]> {
+  const found = await listImages(account.aws);
+  // Installing and deleting the control plane need no permission to list snapshots.
+  const orphans = await listOrphanedSnapshots(account.aws, found).catch((error: unknown) => {
+    if (isAccessDenied(error)) return [];
+    throw error;
+  });
+  return [
+    ...found.map(({ id, snapshots }) => ({
+      what: 'image and its snapshots',
+      ids: [id, ...snapshots],
+      howToDelete: `zonewright image rm ${id}`,
+    })),
+    ...orphans.map((id) => ({
+      what: 'snapshot of a deleted image',
+      ids: [id],
+      howToDelete: `${awsCli(account)} ec2 delete-snapshot --snapshot-id ${id}`,
+    })),
+  ];
+}
 
 async function dns(account: ControlPlaneAccount): Promise<Remaining[]> {
   const { aws, context, caller } = account;

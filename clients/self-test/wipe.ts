@@ -8,7 +8,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { BAKE_TAG } from '../../domain/image/tags.ts';
 import type { RemainingResource } from '../../domain/operations/environment.ts';
-import { listImages, removeImage } from '../../planning/images/catalog.ts';
+import { listImages, removeImage, removeSnapshot } from '../../planning/images/catalog.ts';
 import { listOperations } from '../../planning/runs/operations.ts';
 import { runQueryWorkflow } from '../../planning/zones/inspect.ts';
 import { readZoneManifest } from '../../planning/zones/zone-manifests.ts';
@@ -85,12 +85,12 @@ async function destroyZone(runner: OperationRunner, { zone, expiresAt }: SelfTes
 /** Finds the snapshots by their tag, because an earlier attempt may have deregistered their image. */
 const deleteImage = ({ context }: OperationRunner, { bakeId }: SelfTestRecord): Promise<void> =>
   withAws(context, async ({ ec2 }) => {
-    const { DeleteSnapshotCommand, DescribeSnapshotsCommand } = loadEc2Sdk();
+    const { DescribeSnapshotsCommand } = loadEc2Sdk();
     const images = (await listImages({ ec2 })).filter(({ bake }) => bake === bakeId);
     for (const image of images) await removeImage({ ec2 }, { ...image, snapshots: [] });
     const Filters = [{ Name: `tag:${BAKE_TAG}`, Values: [bakeId] }];
     const { Snapshots = [] } = await ec2.send(new DescribeSnapshotsCommand({ OwnerIds: ['self'], Filters }));
-    for (const { SnapshotId } of Snapshots) await ec2.send(new DeleteSnapshotCommand({ SnapshotId }));
+    for (const { SnapshotId = '' } of Snapshots) await removeSnapshot({ ec2 }, SnapshotId);
   });
 
 /** A bake sweeps for its own resources, unless it is terminated or AWS refuses to delete them. */

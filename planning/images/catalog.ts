@@ -1,4 +1,5 @@
 /** Lists and removes baked images, which are identified by their tags, and finds what uses them. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Image } from '@aws-sdk/client-ec2';
 import { SELF_TEST_RECIPE } from '../../domain/image/bake.ts';
 import { SECURITY_UPDATES_TAG } from '../../domain/image/tags.ts';
@@ -9,7 +10,15 @@ import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { describeInstances } from '../../connections/ec2-readers.ts';
 
-const { DeleteSnapshotCommand, DeregisterImageCommand, paginateDescribeImages } = loadEc2Sdk();
+const {
+  DeleteSnapshotCommand,
+  DeregisterImageCommand,
+  DescribeImagesCommand,
+  paginateDescribeImages,
+  paginateDescribeSnapshots,
+} = loadEc2Sdk();
+
+const BAKED = [{ Name: 'tag-key', Values: ['zonewright:bake'] }];
 
 export interface BakedImage {
   readonly id: string;
@@ -54,8 +63,7 @@ function bakedImage(image: Image): BakedImage {
 
 /** Lists the account's baked images, newest first. */
 export async function listImages({ ec2 }: Pick<AwsClients, 'ec2'>): Promise<BakedImage[]> {
-  const Filters = [{ Name: 'tag-key', Values: ['zonewright:bake'] }];
-  const pages = paginateDescribeImages({ client: ec2 }, { Owners: ['self'], Filters });
+  const pages = paginateDescribeImages({ client: ec2 }, { Owners: ['self'], Filters: BAKED });
   const images = await collectPages(pages, (page) => page.Images);
   return images.map(bakedImage).toSorted((a, b) => b.createdAt.localeCompare(a.createdAt));
 }
@@ -102,17 +110,51 @@ export async function findResourcesUsingImage(
 
 /** Deregisters an AMI and deletes its snapshots. Ignores anything that is already gone or used by another image. */
 export async function removeImage({ ec2 }: Pick<AwsClients, 'ec2'>, image: BakedImage): Promise<void> {
-  await unlessGone(ec2.send(new DeregisterImageCommand({ ImageId: image.id })));
-  for (const SnapshotId of image.snapshots)
-    await unlessGone(ec2.send(new DeleteSnapshotCommand({ SnapshotId })));
+  const command = new DeregisterImageCommand({ ImageId: image.id, DeleteAssociatedSnapshots: true });
+  const { DeleteSnapshotResults = [] } = (await unlessGone(ec2.send(command))) ?? {};
+  // The call succeeds even if EC2 could not delete a snapshot.
+  const deleted = DeleteSnapshotResults.filter(({ ReturnCode }) => ReturnCode === 'success');
+  for (const id of image.snapshots)
+    if (!deleted.some(({ SnapshotId }) => SnapshotId === id)) await removeSnapshot({ ec2 }, id);
 }
 
-async function unlessGone(removal: Promise<unknown>): Promise<void> {
+/** Deletes a snapshot unless an image uses it. For a moment, EC2 can still count a deregistered image as a user. */
+export async function removeSnapshot(
+  { ec2 }: Pick<AwsClients, 'ec2'>,
+  SnapshotId: string,
+  retries = 15,
+): Promise<void> {
   try {
-    await removal;
+    await unlessGone(ec2.send(new DeleteSnapshotCommand({ SnapshotId })));
   } catch (error) {
-    const gone = error instanceof Error && /\.(NotFound|Unavailable|InUse)$/.test(error.name);
+    if ((error as Error).name !== 'InvalidSnapshot.InUse' || retries === 0) throw error;
+    await sleep(2_000);
+    const Filters = [{ Name: 'block-device-mapping.snapshot-id', Values: [SnapshotId] }];
+    const request = { Owners: ['self'], Filters, IncludeDisabled: true };
+    const { Images = [] } = await ec2.send(new DescribeImagesCommand(request));
+    if (!Images.some(({ State }) => State !== 'deregistered'))
+      await removeSnapshot({ ec2 }, SnapshotId, retries - 1);
+  }
+}
+
+/** Lists the snapshots of bakes that belong to none of these images. */
+export async function listOrphanedSnapshots(
+  { ec2 }: Pick<AwsClients, 'ec2'>,
+  images: readonly BakedImage[],
+): Promise<string[]> {
+  const pages = paginateDescribeSnapshots({ client: ec2 }, { OwnerIds: ['self'], Filters: BAKED });
+  const used = new Set(images.flatMap(({ snapshots }) => snapshots));
+  const all = await collectPages(pages, (page) => page.Snapshots);
+  return all.map(({ SnapshotId = '' }) => SnapshotId).filter((id) => !used.has(id));
+}
+
+async function unlessGone<T>(removal: Promise<T>): Promise<T | undefined> {
+  try {
+    return await removal;
+  } catch (error) {
+    const gone = error instanceof Error && /\.(NotFound|Unavailable)$/.test(error.name);
     if (!gone) throw error;
+    return undefined;
   }
 }
 
