@@ -14,9 +14,9 @@ export const instanceMutations = ({ ec2 }: Pick<WorkerAwsClients, 'ec2'>) => ({
     'stop the instance',
     async ({ instanceId, isGraceful }: { readonly instanceId: string; readonly isGraceful?: boolean }) => {
       const abortSignal = Context.current().cancellationSignal;
-      await ec2.send(new StopInstancesCommand({ InstanceIds: [instanceId], Force: !isGraceful }), {
-        abortSignal,
-      });
+      // With `Force` alone, EC2 still waits for a graceful shutdown until its timeout.
+      const manner = { Force: !isGraceful, SkipOsShutdown: !isGraceful };
+      await ec2.send(new StopInstancesCommand({ InstanceIds: [instanceId], ...manner }), { abortSignal });
     },
   ),
 

@@ -17,10 +17,11 @@ import {
 } from '@aws-sdk/client-ec2';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { collectPages } from '../../connections/pagination.ts';
+import { sha256Hex } from '../../domain/hash.ts';
 import { withRemedy } from '../../domain/failures/remedies.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
+import { cloudErrorCode, undefinedIfNotFound, ignoreNotFound } from '../cloud/aws/errors.ts';
 import {
   describeDifferences,
   missingComponentsField,
@@ -29,7 +30,7 @@ import {
 } from '../cloud/aws/tags.ts';
 import { tagLookupMethods } from '../runtime/by-tags.ts';
 import { readWithDriftCheckCache } from '../runtime/handler-context.ts';
-import type { ResourceHandler } from '../runtime/handler-types.ts';
+import type { HandlerContext, ResourceHandler } from '../runtime/handler-types.ts';
 
 /** Handler for route tables. `complete` associates the subnets, with one call each. */
 export function routeTableHandler({
@@ -50,15 +51,7 @@ export function routeTableHandler({
       lacks: (table, { subnetIds }) => subnetIds.filter((id) => !subnetsOf(table).includes(id)),
     }),
 
-    async create(plan, { tags, token, signal }) {
-      const command = new CreateRouteTableCommand({
-        VpcId: plan.vpcId,
-        ClientToken: token,
-        TagSpecifications: tagSpecificationsFor(tags, 'route-table'),
-      });
-      const { RouteTable } = await ec2.send(command, { abortSignal: signal });
-      return { id: requireAwsResponseField(RouteTable?.RouteTableId, 'RouteTableId') };
-    },
+    create: (plan, context) => createRouteTable(ec2, plan.vpcId, context),
 
     async complete(ref, plan, { signal }) {
       const [table] = await list({ RouteTableIds: [ref.id] }, signal);
@@ -81,6 +74,28 @@ export function routeTableHandler({
       await ignoreNotFound(ec2.send(command, { abortSignal: signal }));
     },
   };
+}
+
+/**
+ * The control plane's step has one client token for life, and EC2 refuses the token of a deleted table. Every attempt
+ * derives the same sequence of further tokens, so a retry still creates no second table.
+ */
+async function createRouteTable(
+  ec2: WorkerAwsClients['ec2'],
+  VpcId: string,
+  context: HandlerContext,
+  retries = 20,
+): Promise<RefOf<'route-table'>> {
+  const { tags, token, signal } = context;
+  const TagSpecifications = tagSpecificationsFor(tags, 'route-table');
+  try {
+    const command = new CreateRouteTableCommand({ VpcId, ClientToken: token, TagSpecifications });
+    const { RouteTable } = await ec2.send(command, { abortSignal: signal });
+    return { id: requireAwsResponseField(RouteTable?.RouteTableId, 'RouteTableId') };
+  } catch (error) {
+    if (cloudErrorCode(error) !== 'IdempotentParameterMismatch' || retries === 0) throw error;
+    return createRouteTable(ec2, VpcId, { ...context, token: sha256Hex(token) }, retries - 1);
+  }
 }
 
 const subnetsOf = (table: RouteTable): string[] =>

@@ -76,10 +76,13 @@ async function imageOf(ec2: EC2Client, imageId: string, signal: AbortSignal): Pr
   const last = lastImage.get(ec2);
   if (last?.ImageId === imageId) return last;
   const command = new DescribeImagesCommand({ ImageIds: [imageId] });
-  const image = requireAwsResponseField(
-    (await ec2.send(command, { abortSignal: signal })).Images?.[0],
-    'Images',
-  );
+  const [image] = (await ec2.send(command, { abortSignal: signal })).Images ?? [];
+  // For a while after its deregistration, EC2 omits an image instead of returning this error.
+  if (image === undefined)
+    throw Object.assign(new Error(`The image id '[${imageId}]' does not exist`), {
+      name: 'InvalidAMIID.NotFound',
+      $metadata: { httpStatusCode: 400 },
+    });
   // A pending image does not list all of its volumes yet.
   if (image.State === 'available') lastImage.set(ec2, image);
   return image;
