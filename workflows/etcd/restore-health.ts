@@ -5,7 +5,7 @@ import { nodeAdmission } from '../../domain/resources/node-admission.ts';
 import { nodeAdmissionStepId } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
-import { checkDirectorHealth } from '../node/machine-health.ts';
+import { checkDirectorHealth } from '../shared/machine-health.ts';
 import { isPatched } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyMissedChangesToEtcd } from '../shared/catch-up.ts';

@@ -25,7 +25,7 @@ import type { StepRecorder } from '../runtime/steps.ts';
 import { applyMissedChangesToEtcd } from '../shared/catch-up.ts';
 import { updateResource } from '../shared/zone-manifest.ts';
 import { readManifestEntries } from '../shared/resources.ts';
-import { checkBorderHealth } from './machine-health.ts';
+import { checkBorderHealth } from '../shared/machine-health.ts';
 
 export interface BorderIdentity {
   readonly bucket: string;

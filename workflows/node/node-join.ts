@@ -1,7 +1,7 @@
 /**
  * NodeJoin: adds machines to an active zone. Every operation that adds a machine in a free slot runs the same `STAGES`.
  * A director or a border that takes over a slot (`replace-in-slot.ts`, `replace-only-machine.ts`) and the first director of a
- * restore are launched without them, but get the same health checks from `machine-health.ts`.
+ * restore are launched without them, but get the same health checks from `shared/machine-health.ts`.
  *
  * A policy says what happens if a machine fails:
  *

@@ -13,7 +13,7 @@ import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { membersAfter } from './director.ts';
-import { checkDirectorHealth } from './machine-health.ts';
+import { checkDirectorHealth } from '../shared/machine-health.ts';
 import { recordMachineWorks } from './proven-machine.ts';
 import { describeMachine, type StateOfMachineToRemove } from './remove-machine.ts';
 import { replaceWithoutHealthCheck } from './replace-in-slot.ts';

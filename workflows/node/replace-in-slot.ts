@@ -8,7 +8,7 @@ import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { addBorderToTraffic } from './border.ts';
 import { membersAfter } from './director.ts';
-import { checkBorderHealth, checkDirectorHealth } from './machine-health.ts';
+import { checkBorderHealth, checkDirectorHealth } from '../shared/machine-health.ts';
 import { joinMachine } from './node-join.ts';
 import { recordMachineWorks } from './proven-machine.ts';
 import type { StateOfMachineToRemove } from './remove-machine.ts';

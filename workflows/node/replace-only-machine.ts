@@ -27,7 +27,7 @@ import { applyPlan } from '../runtime/steps.ts';
 import { readManifestEntries } from '../shared/resources.ts';
 import type { ManifestEditor } from '../shared/zone-manifest.ts';
 import { addBorderToTraffic } from './border.ts';
-import { checkBorderHealth, checkDirectorHealth } from './machine-health.ts';
+import { checkBorderHealth, checkDirectorHealth } from '../shared/machine-health.ts';
 import { recordMachineWorks } from './proven-machine.ts';
 import type { StateOfMachineToRemove } from './remove-machine.ts';
 import { emptySlot, hasNewMachine, isInDiscovery, registerNewBorder, type ReplacementInput } from './slot.ts';

@@ -1,4 +1,4 @@
-/** The checks of a join, which differ by the machine's role. Add a director's or a border's health check to `machine-health.ts`. */
+/** The checks of a join, which differ by the machine's role. Add a director's or a border's health check to `shared/machine-health.ts`. */
 import { MINUTE } from '../../../domain/durations.ts';
 import { isStartedByZoneWatch } from '../../../domain/operations/definition.ts';
 import type { NodeJoinResult } from '../../../domain/operations/node.ts';
@@ -9,7 +9,7 @@ import { instanceStep } from '../../../domain/zone/steps/machine-steps.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import { addBorderToTraffic } from '../border.ts';
 import { checkEtcdAcceptsMember, membersAfter, whyDirectorIsNeeded } from '../director.ts';
-import { checkBorderHealth, checkDirectorHealth } from '../machine-health.ts';
+import { checkBorderHealth, checkDirectorHealth } from '../../shared/machine-health.ts';
 import { recordMachineWorks } from '../proven-machine.ts';
 import type { Join, JoiningMachine } from './join.ts';
 
