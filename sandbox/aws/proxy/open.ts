@@ -18,6 +18,8 @@ import { cloudFormationEmulation } from '../rules/cloudformation.ts';
 import { requireInstance } from '../rules/describe-instances.ts';
 import { createAwsProxyMiddlewares } from '../rules/index.ts';
 import { iamPolicySimulatorEmulation } from '../rules/simulations.ts';
+import { ConditionalWrites } from '../s3/conditional-writes.ts';
+import { ObjectKeyStates } from '../s3/key-states.ts';
 import { S3Server } from '../s3/server.ts';
 import { BucketSettings } from '../s3/settings.ts';
 import { CallLog } from './call-log.ts';
@@ -120,7 +122,16 @@ export async function openAwsProxy(options: AwsProxyOptions): Promise<AwsProxy> 
       alarms,
       createAwsProxyMiddlewares(world),
     ].flat(),
-    s3: { identities, access, faults, server, settings, copyBytes: options.profile.copyBytes },
+    s3: {
+      identities,
+      access,
+      faults,
+      server,
+      settings,
+      writes: new ConditionalWrites(server),
+      keyStates: new ObjectKeyStates(emulator, settings),
+      copyBytes: options.profile.copyBytes,
+    },
     control: (request, response) => handleControlRequest(controlParts, request, response),
   });
   await removeDefaultVpcs(emulator);
@@ -163,7 +174,9 @@ function createWorld(
   const ec2Lock = pLimit(1);
   const { haltSeconds } = delays;
   const instances: Instances = new Instances({ emulator, machines, images, mirror, ec2Lock, haltSeconds });
-  const route53 = new Route53(addresses, delays.changeMs);
+  const route53 = new Route53(addresses, delays.changeMs, async (id) =>
+    xmlItems(await emulator.ec2('DescribeVpcs'), 'vpcSet').some((vpc) => xmlText(vpc, 'vpcId') === id),
+  );
   return {
     profile,
     delays,

@@ -4,7 +4,13 @@
  * https://docs.aws.amazon.com/Route53/latest/APIReference/Welcome.html
  */
 import type { SandboxAddresses } from '../../network/model.ts';
-import type { AwsResponse, AwsCall, NextHandler, AwsBehaviorMiddleware } from '../proxy/call.ts';
+import {
+  AwsError,
+  type AwsResponse,
+  type AwsCall,
+  type NextHandler,
+  type AwsBehaviorMiddleware,
+} from '../proxy/call.ts';
 import {
   requireHealthCheck,
   createHealthCheck,
@@ -34,9 +40,11 @@ export class Route53 implements AwsBehaviorMiddleware {
   readonly actions = ['route53:*'];
   readonly store: Route53Store;
   readonly #changeMs: number;
+  readonly #hasVpc: (id: string) => Promise<boolean>;
   readonly #listeners: Array<() => void> = [];
 
-  constructor(addresses: SandboxAddresses, changeMs: number) {
+  constructor(addresses: SandboxAddresses, changeMs: number, hasVpc: (id: string) => Promise<boolean>) {
+    this.#hasVpc = hasVpc;
     this.store = new Route53Store(addresses);
     this.#changeMs = changeMs;
   }
@@ -51,6 +59,9 @@ export class Route53 implements AwsBehaviorMiddleware {
     if (handler === undefined) return next(call);
     const id = /\/(?:hostedzone|change|delegationset|healthcheck)\/([^/]+)/.exec(call.path)?.[1] ?? '';
     const fields = call.body.length > 0 ? parseXml(call.body.toString()).fields : {};
+    const vpcId = xmlText(fields, 'VPC', 'VPCId');
+    if (vpcId !== undefined && !(await this.#hasVpc(vpcId)))
+      throw new AwsError('InvalidVPCId', `The VPC ID "${vpcId}" is invalid.`);
     const answer = handler(this.store, { call, id, fields, changeMs: this.#changeMs });
     if (CHANGES.has(call.action)) for (const listener of this.#listeners) listener();
     return answer;

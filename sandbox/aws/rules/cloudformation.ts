@@ -21,12 +21,20 @@ import { isEqualJson } from '../../../domain/hash.ts';
 import type { XmlObject } from '../proxy/xml.ts';
 
 interface ChangeSet {
-  readonly stack: string;
+  readonly id: string;
+  readonly name: string;
+  readonly stack: Stack;
   readonly body: string;
   readonly parameters: Readonly<Record<string, string>>;
+  readonly deletesStackOnFailure: boolean;
+  /** The change set that the stack had deployed when this change set was created. */
+  readonly base: ChangeSet | undefined;
+  execution?: 'EXECUTE_IN_PROGRESS' | 'EXECUTE_COMPLETE' | 'EXECUTE_FAILED';
 }
 
 interface Stack {
+  readonly id: string;
+  readonly name: string;
   status: string;
   /** The change set that was executed last. */
   deployed?: ChangeSet;
@@ -64,28 +72,28 @@ class CloudFormation {
     this.#account = account;
   }
 
-  async answer({ action, params, headers }: AwsCall): Promise<XmlObject> {
+  async answer(call: AwsCall): Promise<XmlObject> {
+    const { action, params, headers } = call;
     const name = params.get('StackName') ?? '';
     const id = params.get('ChangeSetName') ?? '';
     switch (action) {
       case 'CreateChangeSet':
-        return this.#createChangeSet(name, params);
+        return this.#createChangeSet(call);
       case 'DescribeChangeSet':
-        return this.#describeChangeSet(this.#changeSet(id));
+        return describeChangeSet(this.#changeSet(id, name));
       case 'ExecuteChangeSet':
-        return this.#execute(this.#changeSet(id), `http://${headers.host}`);
+        return this.#execute(this.#changeSet(id, name), `http://${headers.host}`);
       case 'DeleteChangeSet':
-        this.#changeSets.delete(id);
+        return this.#deleteChangeSet(this.#findChangeSet(id, name));
+      case 'DeleteStack': {
+        const stack = this.#findStack(name);
+        if (stack !== undefined) stack.status = 'DELETE_COMPLETE';
         return {};
-      case 'DeleteStack':
-        this.#stacks.delete(name);
-        return {};
+      }
       case 'DescribeStacks': {
-        const { status, outputs } = this.#stack(name);
+        const { id: StackId, name: StackName, status, outputs } = this.#stack(name);
         return {
-          Stacks: {
-            member: [{ StackId: name, StackName: name, StackStatus: status, Outputs: { member: outputs } }],
-          },
+          Stacks: { member: [{ StackId, StackName, StackStatus: status, Outputs: { member: outputs } }] },
         };
       }
       case 'DescribeStackEvents':
@@ -97,49 +105,80 @@ class CloudFormation {
     }
   }
 
-  #createChangeSet(stack: string, params: URLSearchParams): XmlObject {
-    if (params.get('ChangeSetType') === 'CREATE')
-      this.#stacks.set(stack, {
-        status: 'REVIEW_IN_PROGRESS',
-        created: new Map(),
-        resources: [],
-        outputs: [],
-        events: [],
-      });
+  #createChangeSet({ params, identity }: AwsCall): XmlObject {
+    const arn = `arn:aws:cloudformation:${this.#account.region}:${identity.arn.split(':')[4]}`;
+    const [stackName, name] = [params.get('StackName') ?? '', params.get('ChangeSetName') ?? ''];
+    const stack =
+      params.get('ChangeSetType') === 'CREATE' ? this.#stackInReview(stackName, arn) : this.#stack(stackName);
+    if (stack.status === 'DELETE_COMPLETE')
+      throw new AwsError(
+        'ValidationError',
+        `Stack:${stack.id} is in DELETE_COMPLETE state and can not be updated.`,
+      );
     const given = parseStructListParameter(params, 'Parameters.member').filter((one) =>
       one.has('ParameterValue'),
     );
     const parameters = {
-      ...this.#stacks.get(stack)?.deployed?.parameters,
+      ...stack.deployed?.parameters,
       ...Object.fromEntries(
         given.map((one) => [one.get('ParameterKey') ?? '', one.get('ParameterValue') ?? '']),
       ),
     };
-    const Id = randomUUID();
-    this.#changeSets.set(Id, { stack, body: params.get('TemplateBody') ?? '', parameters });
-    return { Id, StackId: stack };
+    const id = `${arn}:changeSet/${name}/${randomUUID()}`;
+    const body = params.get('TemplateBody') ?? '';
+    const deletesStackOnFailure = params.get('OnStackFailure') === 'DELETE';
+    this.#changeSets.set(id, {
+      id,
+      name,
+      stack,
+      body,
+      parameters,
+      deletesStackOnFailure,
+      base: stack.deployed,
+    });
+    return { Id: id, StackId: stack.id };
   }
 
-  #describeChangeSet(changeSet: ChangeSet): XmlObject {
-    const { deployed } = this.#stack(changeSet.stack);
-    const changes = changesBetween(deployed, changeSet);
-    const refused = changes.find(
-      ({ Action, ResourceType }) =>
-        Action === 'Remove' || (Action === 'Modify' && !CLOUDFORMATION_RESOURCE_UPDATERS[ResourceType]),
-    );
-    if (refused || (deployed && !isEqualJson(deployed.parameters, changeSet.parameters)))
-      return {
-        Status: 'FAILED',
-        StatusReason: `The sandbox cannot update ${refused?.LogicalResourceId ?? 'the parameters'} of a stack.`,
-      };
-    if (changes.length === 0)
-      return { Status: 'FAILED', StatusReason: "The submitted information didn't contain changes." };
-    const member = changes.map((change) => ({ Type: 'Resource', ResourceChange: { ...change } }));
-    return { Status: 'CREATE_COMPLETE', Changes: { member } };
+  #stackInReview(name: string, arn: string): Stack {
+    const existing = this.#findStack(name);
+    if (existing?.status === 'REVIEW_IN_PROGRESS') return existing;
+    if (existing !== undefined)
+      throw new AwsError('ValidationError', `Stack [${name}] already exists and cannot be created again.`);
+    const id = `${arn}:stack/${name}/${randomUUID()}`;
+    const stack: Stack = {
+      id,
+      name,
+      status: 'REVIEW_IN_PROGRESS',
+      created: new Map(),
+      resources: [],
+      outputs: [],
+      events: [],
+    };
+    this.#stacks.set(id, stack);
+    return stack;
+  }
+
+  #deleteChangeSet(changeSet: ChangeSet | undefined): XmlObject {
+    if (changeSet?.execution !== undefined) throw invalidStatus(changeSet, 'deleted');
+    if (changeSet !== undefined) this.#changeSets.delete(changeSet.id);
+    return {};
   }
 
   async #execute(changeSet: ChangeSet, endpoint: string): Promise<XmlObject> {
-    const [stack, template] = [this.#stack(changeSet.stack), templateOf(changeSet)];
+    if (executionStatusOf(changeSet) !== 'AVAILABLE') throw invalidStatus(changeSet, 'executed');
+    changeSet.execution = 'EXECUTE_IN_PROGRESS';
+    try {
+      await this.#deploy(changeSet, endpoint);
+    } finally {
+      const isDeployed = changeSet.stack.deployed === changeSet;
+      changeSet.execution = isDeployed ? 'EXECUTE_COMPLETE' : 'EXECUTE_FAILED';
+      if (!isDeployed && changeSet.deletesStackOnFailure) changeSet.stack.status = 'DELETE_COMPLETE';
+    }
+    return {};
+  }
+
+  async #deploy(changeSet: ChangeSet, endpoint: string): Promise<void> {
+    const [{ stack }, template] = [changeSet, templateOf(changeSet)];
     const { region, credentials } = this.#account;
     // Pass a copy, because the SDK mutates the credentials object.
     const connection = { region, endpoint, credentials: { ...credentials } };
@@ -170,7 +209,7 @@ class CloudFormation {
           ResourceStatusReason: String(error),
         });
         stack.status = `${ofStack}_FAILED`;
-        return {};
+        return;
       }
     }
     stack.outputs = [];
@@ -178,22 +217,75 @@ class CloudFormation {
       stack.outputs.push({ OutputKey, OutputValue: (await creation.evaluate(Value)) as string });
     stack.deployed = changeSet;
     stack.status = `${ofStack}_COMPLETE`;
-    return {};
+  }
+
+  /** A deleted stack is found only by its id. */
+  #findStack(nameOrId: string): Stack | undefined {
+    return (
+      this.#stacks.get(nameOrId) ??
+      [...this.#stacks.values()].find(({ name, status }) => name === nameOrId && status !== 'DELETE_COMPLETE')
+    );
   }
 
   #stack(name: string): Stack {
-    const stack = this.#stacks.get(name);
+    const stack = this.#findStack(name);
     if (stack === undefined) throw new AwsError('ValidationError', `Stack with id ${name} does not exist`);
     return stack;
   }
 
-  #changeSet(id: string): ChangeSet {
-    const changeSet = this.#changeSets.get(id);
+  /** An executed change set is found only by its id. */
+  #findChangeSet(nameOrId: string, stackName: string): ChangeSet | undefined {
+    const ofStack = this.#findStack(stackName);
+    return (
+      this.#changeSets.get(nameOrId) ??
+      [...this.#changeSets.values()].find(
+        ({ name, stack, execution }) => name === nameOrId && stack === ofStack && execution === undefined,
+      )
+    );
+  }
+
+  #changeSet(id: string, stackName: string): ChangeSet {
+    const changeSet = this.#findChangeSet(id, stackName);
     if (changeSet === undefined)
       throw new AwsError('ChangeSetNotFound', `ChangeSet [${id}] does not exist`, 404);
     return changeSet;
   }
 }
+
+function describeChangeSet(changeSet: ChangeSet): XmlObject {
+  const [StatusReason, ExecutionStatus] = [whyFailed(changeSet), executionStatusOf(changeSet)];
+  if (StatusReason !== undefined) return { Status: 'FAILED', StatusReason, ExecutionStatus };
+  const member = changesBetween(changeSet.base, changeSet).map((change) => ({
+    Type: 'Resource',
+    ResourceChange: { ...change },
+  }));
+  return { Status: 'CREATE_COMPLETE', ExecutionStatus, Changes: { member } };
+}
+
+function whyFailed(changeSet: ChangeSet): string | undefined {
+  const { base, parameters } = changeSet;
+  const changes = changesBetween(base, changeSet);
+  const refused = changes.find(
+    ({ Action, ResourceType }) =>
+      Action === 'Remove' || (Action === 'Modify' && !CLOUDFORMATION_RESOURCE_UPDATERS[ResourceType]),
+  );
+  if (refused || (base && !isEqualJson(base.parameters, parameters)))
+    return `The sandbox cannot update ${refused?.LogicalResourceId ?? 'the parameters'} of a stack.`;
+  return changes.length === 0 ? "The submitted information didn't contain changes." : undefined;
+}
+
+function executionStatusOf(changeSet: ChangeSet): string {
+  const { execution, stack, base } = changeSet;
+  if (execution !== undefined) return execution;
+  if (whyFailed(changeSet) !== undefined) return 'UNAVAILABLE';
+  return stack.deployed === base && stack.status !== 'DELETE_COMPLETE' ? 'AVAILABLE' : 'OBSOLETE';
+}
+
+const invalidStatus = (changeSet: ChangeSet, verb: string): AwsError =>
+  new AwsError(
+    'InvalidChangeSetStatus',
+    `ChangeSet [${changeSet.id}] cannot be ${verb} in its current execution status of [${executionStatusOf(changeSet)}]`,
+  );
 
 const templateOf = ({ body }: ChangeSet): CloudFormationTemplate =>
   JSON.parse(body) as CloudFormationTemplate;

@@ -6,8 +6,15 @@ import { KEY_ID_LENGTH } from '../iam/required-permissions.ts';
 import { AwsError, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 
-interface DescribedKey {
+export interface DescribedKey {
   readonly KeyMetadata?: { readonly Arn: string; readonly KeyState: string };
+}
+
+/** The error that KMS gives for a key in this state, if any. */
+export function keyStateError(key: DescribedKey['KeyMetadata']): AwsError | undefined {
+  if (key?.KeyState === 'Disabled') return new AwsError('DisabledException', `${key.Arn} is disabled.`);
+  if (key?.KeyState !== 'PendingDeletion') return undefined;
+  return new AwsError('KMSInvalidStateException', `${key.Arn} is pending deletion.`);
 }
 
 export const kmsKeyStateEmulation = ({ emulator }: SimulatedAccount): AwsBehaviorMiddleware => ({
@@ -21,9 +28,8 @@ export const kmsKeyStateEmulation = ({ emulator }: SimulatedAccount): AwsBehavio
     const { KeyMetadata: key } = await emulator
       .kms<DescribedKey>('DescribeKey', { KeyId }, call.region)
       .catch((): DescribedKey => ({}));
-    if (key?.KeyState === 'Disabled') throw new AwsError('DisabledException', `${key.Arn} is disabled.`);
-    if (key?.KeyState === 'PendingDeletion')
-      throw new AwsError('KMSInvalidStateException', `${key.Arn} is pending deletion.`);
+    const refusal = keyStateError(key);
+    if (refusal !== undefined) throw refusal;
     return next(call);
   },
 });

@@ -84,6 +84,8 @@ export const CLOUDFORMATION_RESOURCE_CREATORS: Readonly<Record<string, Create>> 
     using(s3At(connection), async (s3) => {
       const Bucket = properties['BucketName'] as string;
       const ObjectLockEnabledForBucket = properties['ObjectLockEnabled'] as boolean | undefined;
+      // In us-east-1, CreateBucket succeeds for an existing bucket. CloudFormation refuses it in every region.
+      if (await s3.headBucket({ Bucket }).catch(() => false)) throw new Error(`${Bucket} already exists`);
       await s3.createBucket({ Bucket, ObjectLockEnabledForBucket });
       await s3.putBucketVersioning({
         Bucket,

@@ -3,7 +3,7 @@
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_GetCallerIdentity.html
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html
  */
-import type { AwsResponse, AwsCall, AwsBehaviorMiddleware } from '../proxy/call.ts';
+import { AwsError, type AwsResponse, type AwsCall, type AwsBehaviorMiddleware } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlText, type XmlObject } from '../proxy/xml.ts';
 
@@ -31,6 +31,11 @@ export async function assumeRole(
 ): Promise<AwsResponse> {
   const roleArn = call.params.get('RoleArn') ?? '';
   const sessionName = call.params.get('RoleSessionName') ?? '';
+  if (!/^[\w+=,.@-]{2,64}$/.test(sessionName))
+    throw new AwsError(
+      'ValidationError',
+      `Value '${sessionName}' at 'roleSessionName' failed to satisfy constraint`,
+    );
   const roleName = roleArn.split('/').at(-1) ?? '';
   const found = await world.emulator.query('iam', 'GetRole', { RoleName: roleName });
   const id = xmlText(found, 'Role', 'RoleId') ?? '';

@@ -160,11 +160,15 @@ export function conditionKeysOfS3ListRequest(query: URLSearchParams): Record<str
   return context;
 }
 
+/** Parses the body of a DeleteObjects request. */
+export function objectsToDelete(body: Buffer): Array<{ Key?: string; VersionId?: string }> {
+  const { Object: objects } = parseXml(body.toString()).fields;
+  return (Array.isArray(objects) ? objects : [objects]) as Array<{ Key?: string; VersionId?: string }>;
+}
+
 /** Returns the permissions for a DeleteObjects request: one delete permission per object. */
 export function permissionsForDeleteObjects(operation: S3Operation, body: Buffer): S3Operation['needs'] {
-  const { Object: objects } = parseXml(body.toString()).fields;
-  const list = (Array.isArray(objects) ? objects : [objects]) as Array<{ Key?: string; VersionId?: string }>;
-  return list.map(({ Key = '', VersionId }) => ({
+  return objectsToDelete(body).map(({ Key = '', VersionId }) => ({
     action: VersionId === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion',
     resource: `arn:aws:s3:::${operation.bucket}/${Key}`,
   }));

@@ -13,7 +13,9 @@ import {
   s3Operation,
   type S3Operation,
 } from './operations.ts';
-import type { S3Server } from './server.ts';
+import type { ConditionalWrites } from './conditional-writes.ts';
+import type { ObjectKeyStates } from './key-states.ts';
+import type { S3Request, S3Server } from './server.ts';
 import { bucketSettingName, type BucketSettings } from './settings.ts';
 import { UNSIGNED_PAYLOAD, type ParsedSignature } from '../iam/signature.ts';
 import { runWithFaults } from '../proxy/fault-injection.ts';
@@ -24,6 +26,8 @@ export interface S3ProxyDependencies {
   readonly faults: Faults;
   readonly server: S3Server;
   readonly settings: BucketSettings;
+  readonly writes: ConditionalWrites;
+  readonly keyStates: ObjectKeyStates;
   /** Maximum size of a single copy request. */
   readonly copyBytes: number;
 }
@@ -67,9 +71,9 @@ export async function handleS3Request(
       const setting = bucketSettingName(operation.key, query);
       if (setting !== undefined)
         return handleSettingRequest(parts, operation, method, setting, await readMessageBody(request));
-      if (operation.name === 'CreateBucket') return createBucket(parts, operation, request);
+      if (operation.name === 'CreateBucket') return createBucket(parts, operation, request, claim);
       await checkCopy(parts.server, operation, path, request.headers, parts.copyBytes);
-      return parts.server.send({ method, path, query, headers: request.headers, body });
+      return forward(parts, operation, { method, path, query, headers: request.headers, body }, claim);
     },
     discard: async (discarded) => {
       if ('body' in discarded) return;
@@ -79,6 +83,34 @@ export async function handleS3Request(
   });
   await reply(parts, state, operation, result, response);
 }
+
+async function forward(
+  { writes, keyStates }: S3ProxyDependencies,
+  operation: S3Operation,
+  request: S3Request,
+  { region }: ParsedSignature,
+): Promise<BufferedResponse | IncomingMessage> {
+  const kmsKey = await keyStates.checkWrite(operation, request.headers, region);
+  const response = await writes.send(operation, request);
+  if ((response.statusCode ?? 502) >= 300) return response;
+  if (operation.name === 'DeleteObjects')
+    return { status: 200, body: withUnknownVersions(String(await readMessageBody(response))) };
+  await keyStates.checkResponse(operation, response.headers, kmsKey).catch((error: unknown) => {
+    response.resume();
+    throw error;
+  });
+  return response;
+}
+
+/** DeleteObjects reports an unknown version as `NoSuchVersion`, although DeleteObject gives `InvalidArgument`. */
+const withUnknownVersions = (result: string): string =>
+  result.replaceAll(/<Error>.*?<\/Error>/gs, (entry) =>
+    entry.includes('Invalid version id')
+      ? entry
+          .replace('>InvalidArgument<', '>NoSuchVersion<')
+          .replace(/Invalid version id[^<]*/, 'The specified version does not exist.')
+      : entry,
+  );
 
 /** Reads an object by its public URL, as an anonymous client. Returns `undefined` if S3 would refuse. */
 export async function readPublicObject(
@@ -146,12 +178,17 @@ function requireRegion(settings: BucketSettings, { bucket }: S3Operation, { regi
   throw new AwsError('PermanentRedirect', 'The bucket must be addressed using its own endpoint.', 301);
 }
 
-/** Creates a bucket in any region. The S3 server has only one, so the proxy keeps the location constraint. */
+/**
+ * Creates a bucket in any region. The S3 server has only one, so the proxy keeps the location constraint. In us-east-1,
+ * the owner of a bucket can create it again.
+ * https://docs.aws.amazon.com/AmazonS3/latest/API/API_CreateBucket.html#API_CreateBucket_Errors
+ */
 async function createBucket(
   { server, settings }: S3ProxyDependencies,
   { bucket }: S3Operation,
   request: IncomingMessage,
-): Promise<IncomingMessage> {
+  claim: ParsedSignature,
+): Promise<BufferedResponse | IncomingMessage> {
   const [, region] = /<LocationConstraint>([^<]+)</.exec(String(await readMessageBody(request))) ?? [];
   const headers = Object.entries(request.headers).filter(([name]) => name.startsWith('x-amz-bucket-'));
   const created = await server.send({
@@ -161,7 +198,9 @@ async function createBucket(
     headers: Object.fromEntries(headers),
   });
   if (created.statusCode === 200 && region !== undefined) settings.setRegion(bucket, region);
-  return created;
+  if (created.statusCode !== 409 || (region ?? claim.region) !== 'us-east-1') return created;
+  created.resume();
+  return { status: 200, body: '' };
 }
 
 function verify(
@@ -195,7 +234,7 @@ async function handleSettingRequest(
   method: string,
   setting: string,
   body: Buffer,
-): Promise<BucketSettingResponse> {
+): Promise<BufferedResponse> {
   const head = await parts.server.sendBuffered({
     method: 'HEAD',
     path: `/${bucket}`,
@@ -282,8 +321,8 @@ async function requireKey(
   await access.require('s3', identity, needs, context);
 }
 
-/** A response from the bucket settings that the proxy stores, as opposed to one streamed from the S3 server. */
-export interface BucketSettingResponse {
+/** A response that the proxy has written, as opposed to one streamed from the S3 server. */
+export interface BufferedResponse {
   readonly status: number;
   readonly body: string;
 }
@@ -292,7 +331,7 @@ async function reply(
   parts: S3ProxyDependencies,
   state: RequestState,
   operation: S3Operation,
-  result: BucketSettingResponse | IncomingMessage,
+  result: BufferedResponse | IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
   if ('body' in result) {
