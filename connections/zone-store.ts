@@ -12,6 +12,7 @@ import type { z } from 'zod';
 import { FORMAT_METADATA, parseStoredJsonText, refuseNewerObjectFormat } from '../domain/store/formats.ts';
 import type { AwsClients } from './aws.ts';
 import { deleteUnlessLocked } from './backups/object-lock.ts';
+import { isLostWriteRace } from '../domain/store/conditional-writes.ts';
 
 type S3 = Pick<AwsClients, 's3'>;
 
@@ -59,7 +60,7 @@ export async function writeTextIfUnchanged(
     await s3.send(new PutObjectCommand(object));
     return true;
   } catch (error) {
-    if (isFailedCondition(error)) return false;
+    if (isLostWriteRace(error)) return false;
     throw error;
   }
 }
@@ -78,7 +79,7 @@ export async function writeHashedObject(
   try {
     await s3.send(new PutObjectCommand({ ...object, IfNoneMatch: '*' }));
   } catch (error) {
-    if (!isFailedCondition(error)) throw error;
+    if (!isLostWriteRace(error)) throw error;
     await s3.send(new PutObjectCommand(object)).catch((refusal: unknown) => {
       if (httpStatusOf(refusal) !== 403) throw refusal;
     });
@@ -87,8 +88,6 @@ export async function writeHashedObject(
 
 const httpStatusOf = (error: unknown): number | undefined =>
   error instanceof S3ServiceException ? error.$metadata.httpStatusCode : undefined;
-
-const isFailedCondition = (error: unknown): boolean => [409, 412].includes(httpStatusOf(error) ?? 0);
 
 /**
  * Reads and validates a JSON document; `undefined` if it does not exist.
@@ -114,7 +113,10 @@ export async function deleteObject({ s3 }: S3, Bucket: string, Key: string): Pro
     const page = await s3.send(new ListObjectVersionsCommand({ Bucket, Prefix: Key }));
     const all = [...(page.Versions ?? []), ...(page.DeleteMarkers ?? [])].filter((one) => one.Key === Key);
     if (all.length === 0) return;
-    for (const { VersionId } of all)
+    // The current version goes last, after all pages. Otherwise an older version would become current.
+    const older = all.filter(({ IsLatest }) => !IsLatest).toReversed();
+    const current = page.IsTruncated && older.length > 0 ? [] : all.filter(({ IsLatest }) => IsLatest);
+    for (const { VersionId } of [...older, ...current])
       if (!(await deleteUnlessLocked(s3, { Bucket, Key, VersionId })))
         return void (await s3.send(new DeleteObjectCommand({ Bucket, Key })));
   }

@@ -11,7 +11,7 @@ import {
 } from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pMap from 'p-map';
-import { isAlreadyExists } from '../activities/cloud/aws/errors.ts';
+import { isLostWriteRace } from '../domain/store/conditional-writes.ts';
 import {
   deleteVersionUnlessLocked,
   etagWriteCondition,
@@ -160,7 +160,7 @@ export class RestoreDetector {
     try {
       await putObject(this.#s3, name, JSON.stringify(marker), etagWriteCondition(previous?.etag), { signal });
     } catch (error) {
-      if (isAlreadyExists(error)) return;
+      if (isLostWriteRace(error)) return;
       throw error;
     }
     if (previous && previous.versionId !== 'null')

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { WorkerAwsClients } from '../activities/cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../activities/cloud/store/zone-manifests.ts';
 import { readObject } from '../activities/cloud/store/objects.ts';
-import { isAlreadyExists } from '../activities/cloud/aws/errors.ts';
+import { isLostWriteRace } from '../domain/store/conditional-writes.ts';
 import { deliverMetricGateSecrets } from '../activities/pki/gate-secrets.ts';
 import { signMachineAgain } from '../activities/pki/machine-renewal.ts';
 import { secretsForMachine } from '../activities/pki/placed-services.ts';
@@ -127,7 +127,7 @@ export async function signCertificateRenewalRequests(
       signed += 1;
     } catch (error) {
       // A write conflict means that another worker signed first.
-      if (!isAlreadyExists(error)) problems.push(`"${key}": ${(error as Error).message}`);
+      if (!isLostWriteRace(error)) problems.push(`"${key}": ${(error as Error).message}`);
     }
   }
   return { signed, problems };

@@ -37,7 +37,7 @@ export async function pruneStore(
       : expiredRecords([...zones, ...(await list(OPERATIONS_FOLDER))], keepRecordsDays, now);
   const replaced =
     keepOldVersionsDays === undefined ? [] : supersededVersions(zones, keepOldVersionsDays, now);
-  // An object from before versioning was enabled has no version id. Deleting it by key would hide the current version.
+  // An object from before versioning was enabled has no version id, and some stores can delete it only by key.
   const versions = [...replaced, ...records, ...unneededManifests(manifests, named, now)].filter(
     ({ versionId }) => versionId !== 'null',
   );

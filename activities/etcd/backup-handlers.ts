@@ -18,6 +18,7 @@ import {
   readObject,
   tagsOfMetadata,
   listObjectVersions,
+  oldestVersionsFirst,
   deleteVersionUnlessLocked,
 } from '../cloud/store/objects.ts';
 import { listObjectsInSweepScope } from '../cloud/store/owned-objects.ts';
@@ -92,7 +93,7 @@ export async function removeBackup(
   await abortUploads(s3, bucket, folder, signal);
   const { record, claim } = backupKeys(folder);
   const rank = (key: string): number => (key === record ? 0 : key === claim ? 2 : 1);
-  const versions = await listObjectVersions(s3, bucket, folder, signal);
+  const versions = oldestVersionsFirst(await listObjectVersions(s3, bucket, folder, signal));
   for (const { key, versionId } of versions.toSorted((a, b) => rank(a.key) - rank(b.key))) {
     if (!(await deleteVersionUnlessLocked(s3, { bucket, key }, versionId, signal))) return false;
   }

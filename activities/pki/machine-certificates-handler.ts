@@ -10,6 +10,7 @@ import {
   putObject,
   readObject,
   listObjectVersions,
+  oldestVersionsFirst,
 } from '../cloud/store/objects.ts';
 import { listObjectsInSweepScope } from '../cloud/store/owned-objects.ts';
 import { describeDifferences, toLeftoverResource } from '../cloud/aws/tags.ts';
@@ -87,7 +88,7 @@ export const machineCertificatesHandler = (
   async remove(ref, plan, { signal }) {
     const from = plan?.bucket ?? bucket;
     const folder = ref.id.slice(0, ref.id.lastIndexOf('/') + 1);
-    const versions = await listObjectVersions(clients.s3, from, folder, signal);
+    const versions = oldestVersionsFirst(await listObjectVersions(clients.s3, from, folder, signal));
     const below = ['secrets/', 'csr/'].flatMap((name) =>
       versions.filter(({ key }) => key.startsWith(folder + name)),
     );

@@ -26,6 +26,7 @@ import {
   putObject,
   readObject,
   listObjectVersions,
+  oldestVersionsFirst,
   type S3ObjectLocation,
 } from '../cloud/store/objects.ts';
 import { encryptWithKmsDataKey, decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
@@ -132,7 +133,8 @@ export async function deleteUnusedOAuth2Clients(
       if (await isUsed(store, name, signal)) continue;
       const found = await readRegistration(store, name, signal);
       const isGone = found === undefined || (await unregister(found));
-      for (const { versionId } of all) await deleteS3ObjectVersion(store.s3, name, versionId, signal);
+      for (const { versionId } of oldestVersionsFirst(all))
+        await deleteS3ObjectVersion(store.s3, name, versionId, signal);
       if (!isGone) problems.push(`"${key}": remove client "${found.clientId}" at its provider by hand`);
     } catch (error) {
       problems.push((error as Error).message);

@@ -22,6 +22,7 @@ import { certificateAuthorityStepId } from '../../domain/zone/steps/access-steps
 import { certificatesStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { isAlreadyExists } from '../cloud/aws/errors.ts';
+import { isLostWriteRace } from '../../domain/store/conditional-writes.ts';
 import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { etagWriteCondition, putObject, readObject } from '../cloud/store/objects.ts';
 import { encryptWithKmsDataKey } from '../cloud/store/sealing.ts';
@@ -69,7 +70,7 @@ export const rotationMutations = (
         const { step, plan } = entryOf(manifest, certificateAuthorityStepId(id));
         const location = parseStoredDocument(authority.plan, plan, `the plan of step "${step}"`);
         const { certificate } = await advanceKeyset(clients, location, readPhase).catch((error: unknown) => {
-          if (!isAlreadyExists(error)) throw error;
+          if (!isLostWriteRace(error)) throw error;
           throw new NotYet(`retrying the change of "${step}": it was modified concurrently`, pollMs);
         });
         fingerprints[step] = parseCertificate(certificate).fingerprint;

@@ -38,7 +38,7 @@ import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { findLiveRecords } from '../../connections/state/dns.ts';
 import { whyDnsRecordsBlockDestroy } from '../../domain/zone/dns/live-records.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { isAlreadyExists } from '../cloud/aws/errors.ts';
+import { isLostWriteRace } from '../../domain/store/conditional-writes.ts';
 import { readEnvironmentDnsState } from '../cloud/store/environment.ts';
 import { readManifestOrThrow, readManifest } from '../cloud/store/zone-manifests.ts';
 import { etagWriteCondition, putObject, type S3ObjectLocation } from '../cloud/store/objects.ts';
@@ -79,7 +79,7 @@ export const manifestMutations = (
     try {
       await putObject(s3, name, JSON.stringify(manifest), { ifMatch: etag }, { signal: signalOf() });
     } catch (error) {
-      throw isAlreadyExists(error) ? new NotYet(`"${name.key}" was modified concurrently`, 100) : error;
+      throw isLostWriteRace(error) ? new NotYet(`"${name.key}" was modified concurrently`, 100) : error;
     }
   };
   const change = async (input: ManifestChange, next: (manifest: ZoneManifest) => ZoneManifest) => {

@@ -1,6 +1,7 @@
 /** Seals the documents of an imported recovery set under the context's KMS key, and puts them back. */
-import { PutObjectCommand, S3ServiceException } from '@aws-sdk/client-s3';
+import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { loadKmsSdk, type AwsClients } from '../../connections/aws.ts';
+import { isLostWriteRace } from '../../domain/store/conditional-writes.ts';
 import { readTextWithEtag } from '../../connections/zone-store.ts';
 import {
   kmsCiphertextsOf,
@@ -198,8 +199,7 @@ async function putIfUnchanged(
     await aws.s3.send(command);
     return true;
   } catch (error) {
-    const status = error instanceof S3ServiceException ? error.$metadata.httpStatusCode : undefined;
-    if (status === 409 || status === 412) return false;
+    if (isLostWriteRace(error)) return false;
     throw error;
   }
 }

@@ -12,6 +12,8 @@ export interface ObjectVersion {
   readonly VersionId: string | undefined;
 }
 
+export const namesObjectLock = ({ message }: Error): boolean => /object lock|WORM/i.test(message);
+
 /** Returns false if Object Lock protects the version. */
 export async function deleteUnlessLocked(
   s3: S3Client,
@@ -24,7 +26,7 @@ export async function deleteUnlessLocked(
     return true;
   } catch (error) {
     if (!(error instanceof S3ServiceException) || version.VersionId === undefined) throw error;
-    if (/object lock|WORM/i.test(error.message)) return false;
+    if (namesObjectLock(error)) return false;
     if (error.name !== 'AccessDenied') throw error;
     // Some stores report a locked version as a plain AccessDenied, so check the version's lock.
     const head = await s3.send(new HeadObjectCommand(version), options).catch(() => undefined);

@@ -1,7 +1,8 @@
-/** Lets an S3 client work with stores that lack versioning or the `x-amz-checksum-*` headers. AWS triggers no fallback. */
+/** Lets an S3 client work with stores that lack versioning or the `x-amz-checksum-*` headers. */
 import { hash } from 'node:crypto';
 import {
   ListObjectsV2Command,
+  NotFound,
   S3ServiceException,
   type ListObjectVersionsCommandInput,
   type S3Client,
@@ -12,12 +13,14 @@ import {
 } from '@aws-sdk/client-s3';
 import type { HttpRequest } from '@smithy/types';
 import { addBucketFolders } from './bucket-folder.ts';
+import { namesObjectLock } from './object-lock.ts';
 
 export function withS3Fallbacks(s3: S3Client): S3Client {
   addBucketFolders(s3);
   addChecksumFallback(s3);
   addVersionListFallback(s3);
   addVersionIdFallback(s3);
+  addNullVersionFallback(s3);
   return s3;
 }
 
@@ -93,6 +96,8 @@ function addVersionIdFallback(s3: S3Client): void {
         } catch (error) {
           const { VersionId, ...object } = args.input as GetObjectCommandInput;
           if (VersionId === undefined || !isNotImplemented(error)) throw error;
+          if (VersionId === 'null' && commandName === 'DeleteObjectCommand')
+            return { response: undefined, output: await s3.send(new DeleteObjectCommand(object)) };
           const current = await s3.send(new HeadObjectCommand(object));
           const isCurrent = current.VersionId === VersionId;
           const reply = (output: typeof current) => ({ response: undefined, output });
@@ -106,4 +111,41 @@ function addVersionIdFallback(s3: S3Client): void {
       },
     { name: 'versionIdFallback', step: 'initialize' },
   );
+}
+
+/**
+ * Deletes an unversioned object by key, if the store rejects the version id `null` or the caller may not delete versions.
+ * In a versioned bucket that would only add a delete marker, so the error stands.
+ */
+function addNullVersionFallback(s3: S3Client): void {
+  s3.middlewareStack.add(
+    (next, { commandName }) =>
+      async (args) => {
+        const { VersionId, ...object } = args.input as GetObjectCommandInput;
+        if (commandName !== 'DeleteObjectCommand' || VersionId !== 'null') return next(args);
+        try {
+          return await next(args);
+        } catch (error) {
+          const status = error instanceof S3ServiceException ? error.$metadata.httpStatusCode : undefined;
+          if ((status !== 400 && status !== 403) || namesObjectLock(error as Error)) throw error;
+          if (!(await isUnversioned(s3, object, status === 400))) throw error;
+          return { response: undefined, output: await s3.send(new DeleteObjectCommand(object)) };
+        }
+      },
+    { name: 'nullVersionFallback', step: 'initialize' },
+  );
+}
+
+/** @param acceptsNull whether a current version with the id `null` counts as unversioned */
+async function isUnversioned(
+  s3: S3Client,
+  object: GetObjectCommandInput,
+  acceptsNull: boolean,
+): Promise<boolean> {
+  try {
+    const { VersionId } = await s3.send(new HeadObjectCommand(object));
+    return VersionId === undefined || (acceptsNull && VersionId === 'null');
+  } catch (error) {
+    return error instanceof NotFound && error.$response?.headers['x-amz-delete-marker'] !== 'true';
+  }
 }

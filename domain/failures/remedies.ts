@@ -53,6 +53,10 @@ const REMEDIES: readonly (readonly [code: RegExp, remedy: string, words?: RegExp
     'EC2 cannot use the KMS key that encrypts the volumes: check its state and its policy',
   ],
   [
+    /^KMS\.(NotFound|Disabled|KMSInvalidState)$/,
+    'S3 cannot use the KMS key that encrypts the object: check that the key exists and is enabled',
+  ],
+  [
     /^ConflictingDomainExists$/,
     'If a parent domain has one of the same name servers, roll back and draw new ones with "aws route53 create-reusable-delegation-set --caller-reference zonewright-<account>-2"',
   ],

@@ -52,6 +52,8 @@ const RULES: readonly Rule[] = [
     /^(DependencyViolation|DeleteConflict|ConcurrentModification|EntityTemporarilyUnmodifiable|OperationAborted|HostedZoneNotEmpty)$/,
   ],
   ['wait', /InUse$|^Incorrect(Instance)?State$|^Concurrent|^SnapshotCreationPerVolumeRateExceeded$/],
+  // S3 passes on the errors of an object's KMS key. The object itself may well exist.
+  ['ask', /^KMS\.(NotFound|Disabled|KMSInvalidState)$/],
   ['gone', /NotFound|NoSuch|^InvalidAssociationID|^404$|^Gateway\.NotAttached$/],
   [
     'there',

@@ -2,7 +2,7 @@ import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
 import { ZonewrightError } from '../../../domain/errors.ts';
 import { readBackups, type BackupStore } from '../../../connections/backups/catalogue.ts';
 import type { Backup } from '../../../domain/etcd/catalogue.ts';
-import { isAlreadyExists } from '../aws/errors.ts';
+import { isLostWriteRace } from '../../../domain/store/conditional-writes.ts';
 import { etagWriteCondition, putObject, readObject } from './objects.ts';
 import { allPages } from '../../../connections/pagination.ts';
 import { versionReaders } from '../../../connections/backups/versions.ts';
@@ -27,7 +27,7 @@ export const s3BackupStore = (s3: S3Client, bucket: string, signal: AbortSignal)
         await putObject(s3, { bucket, key }, text, etagWriteCondition(seen), { signal });
         return true;
       } catch (error) {
-        if (isAlreadyExists(error)) return false;
+        if (isLostWriteRace(error)) return false;
         throw error;
       }
     },

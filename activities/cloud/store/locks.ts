@@ -3,7 +3,7 @@ import { NotYet } from '../../../domain/errors.ts';
 import { zoneLockDocumentKey } from '../../../domain/lock/fence.ts';
 import { lockStateSchema, initialLockState, type LockState } from '../../../domain/lock/leases.ts';
 import { parseStoredJsonText } from '../../../domain/store/formats.ts';
-import { isAlreadyExists, isNotFound } from '../aws/errors.ts';
+import { isLostWriteRace } from '../../../domain/store/conditional-writes.ts';
 import { etagWriteCondition, putObject, readObject, deleteVersionUnlessLocked } from './objects.ts';
 
 /** A zone's lock record as read from the zone store, with the ETag for a conditional write. */
@@ -55,7 +55,7 @@ export async function writeLockRecord(
     },
   );
   const written = await put.catch((error: unknown) => {
-    if (!isAlreadyExists(error) && !isNotFound(error)) throw error;
+    if (!isLostWriteRace(error)) throw error;
     throw new NotYet(`"${name.key}" was modified concurrently`, 100, {});
   });
   if (previous.versionId !== undefined) await deleteVersionUnlessLocked(s3, name, previous.versionId, signal);

@@ -21,6 +21,7 @@ import {
 } from '../../../domain/resources/resource.ts';
 import { refuseNewerObjectFormat, type ObjectMetadata } from '../../../domain/store/formats.ts';
 import { ignoreNotFound, isAlreadyExists, undefinedIfNotFound } from '../aws/errors.ts';
+import { isLostWriteRace } from '../../../domain/store/conditional-writes.ts';
 import { withMutationGuard } from '../mutation-guard.ts';
 import { deleteUnlessLocked } from '../../../connections/backups/object-lock.ts';
 
@@ -60,7 +61,7 @@ export const attemptThatWroteObject = (object: Pick<StoredObject, 'tags'>): numb
 export const MAX_LARGE_OBJECT_BYTES = 64 * 1_048_576;
 
 /**
- * Reads a small object as text. Returns `undefined` if it does not exist.
+ * Reads a small object as text. Returns `undefined` if it or its bucket does not exist.
  *
  * @throws {ZonewrightError} `GateFailed` when it is larger than `maxBytes`
  * @throws {InvalidInput} when its metadata names a newer format
@@ -166,11 +167,7 @@ export async function deleteS3ObjectVersion(
   versionId: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const command = new DeleteObjectCommand({
-    Bucket,
-    Key,
-    ...(versionId === 'null' ? {} : { VersionId: versionId }),
-  });
+  const command = new DeleteObjectCommand({ Bucket, Key, VersionId: versionId });
   await ignoreNotFound(s3.send(command, { abortSignal: signal }));
 }
 
@@ -181,8 +178,9 @@ export async function deleteVersionUnlessLocked(
   versionId: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const VersionId = versionId === 'null' ? undefined : versionId;
-  return (await undefinedIfNotFound(deleteUnlessLocked(s3, { Bucket, Key, VersionId }, signal))) ?? true;
+  return (
+    (await undefinedIfNotFound(deleteUnlessLocked(s3, { Bucket, Key, VersionId: versionId }, signal))) ?? true
+  );
 }
 
 /** Lists all versions of all objects with a prefix, excluding delete markers. */
@@ -191,6 +189,10 @@ export const listObjectVersions = async (s3: S3Client, bucket: string, prefix: s
     key,
     versionId,
   }));
+
+/** Reorders a listing so that each key's current version is deleted last. Otherwise an older version becomes current. */
+export const oldestVersionsFirst = <T extends { readonly key: string }>(versions: readonly T[]): T[] =>
+  [...Map.groupBy(versions, ({ key }) => key).values()].flatMap((ofKey) => ofKey.toReversed());
 
 /** Like `listObjectVersions`, with the time at which each version was written. */
 export const listDatedObjectVersions = (s3: S3Client, Bucket: string, Prefix: string, signal: AbortSignal) =>
@@ -265,7 +267,7 @@ export async function writeIfUnchanged(
   try {
     await putObject(s3, name, JSON.stringify(document), etagWriteCondition(etag), { signal });
   } catch (error) {
-    if (isAlreadyExists(error))
+    if (isLostWriteRace(error))
       throw new NotYet(`retrying the write of "${name.key}": it was modified concurrently`, 500);
     throw error;
   }
@@ -286,7 +288,7 @@ export async function deletePrefixes(
     (prefix) => listObjectVersions(s3, bucket, prefix, signal),
     BOUNDED_CONCURRENCY,
   );
-  await deleteS3ObjectVersions(s3, bucket, found.flat(), signal);
+  await deleteS3ObjectVersions(s3, bucket, oldestVersionsFirst(found.flat()), signal);
   return found.flat().length;
 }
 
@@ -298,11 +300,17 @@ export async function deleteS3ObjectVersions(
   signal: AbortSignal,
 ): Promise<void> {
   for (let from = 0; from < versions.length; from += DELETE_BATCH_SIZE) {
-    const Objects = versions
-      .slice(from, from + DELETE_BATCH_SIZE)
-      .map(({ key: Key, versionId }) => ({ Key, ...(versionId === 'null' ? {} : { VersionId: versionId }) }));
+    const batch = versions.slice(from, from + DELETE_BATCH_SIZE);
+    if (batch.some(({ versionId }) => versionId === 'null')) {
+      // Only a single delete has a fallback for stores that reject this version id.
+      for (const { key, versionId } of batch)
+        await deleteS3ObjectVersion(s3, { bucket: Bucket, key }, versionId, signal);
+      continue;
+    }
+    const Objects = batch.map(({ key: Key, versionId: VersionId }) => ({ Key, VersionId }));
     const command = new DeleteObjectsCommand({ Bucket, Delete: { Objects, Quiet: true } });
-    const { Errors: [failed] = [], $metadata } = await s3.send(command, { abortSignal: signal });
+    const { Errors = [], $metadata } = await s3.send(command, { abortSignal: signal });
+    const failed = Errors.find(({ Code }) => Code !== 'NoSuchVersion');
     if (failed === undefined) continue;
     // DeleteObjects succeeds even if individual deletions fail.
     const { Code: name = 'InternalError', Key = '', Message = '' } = failed;
