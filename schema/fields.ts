@@ -1,10 +1,14 @@
-/** Flattens a JSON Schema into table rows: the path, type and description of each field. */
+/** Reads the name, type and description of each field from a JSON Schema. */
 import type { Definition } from 'typescript-json-schema';
 
 export interface Field {
-  readonly path: string;
+  /** Ends with `?` if the field may be absent. */
+  readonly name: string;
   readonly type: string;
   readonly about: string;
+  readonly isList: boolean;
+  /** The fields of the value, or of each item of a list. */
+  readonly fields: readonly Field[];
 }
 
 type Definitions = Readonly<Record<string, Definition | boolean>>;
@@ -13,17 +17,19 @@ type Subschema = Definition | boolean | undefined;
 /** Objects that are nested deeper than this are not expanded. */
 const MAX_DEPTH = 3;
 
-export function fieldsOf(part: Subschema, all: Definitions, prefix = '', depth = 1): Field[] {
+/** The fields of an object, each with its own fields. */
+export function fieldsOf(part: Subschema, all: Definitions, depth: number = 1): Field[] {
   const { properties, required } = shapeOf(part, all);
-  return Object.entries(properties).flatMap(([name, inner]) => {
-    const path = `${prefix}${name}${required.has(name) ? '' : '?'}`;
+  return Object.entries(properties).map(([name, inner]) => {
     const { description = '' } = { ...resolved(inner, all), ...(inner as Definition) };
     const { items } = resolved(inner, all);
-    const field = { path, type: typeOf(inner, all), about: description.replaceAll(/\s+/g, ' ') };
-    const within = items === undefined ? inner : (items as Definition);
-    const more =
-      depth < MAX_DEPTH ? fieldsOf(within, all, `${path}${items === undefined ? '' : '[]'}.`, depth + 1) : [];
-    return [field, ...more];
+    return {
+      name: `${name}${required.has(name) ? '' : '?'}`,
+      type: typeOf(inner, all),
+      about: description.replaceAll(/\s+/g, ' '),
+      isList: items !== undefined,
+      fields: depth < MAX_DEPTH ? fieldsOf((items as Subschema) ?? inner, all, depth + 1) : [],
+    };
   });
 }
 
@@ -65,8 +71,6 @@ function shapeOf(part: Subschema, all: Definitions): Shape {
 const WORDS: Readonly<Record<string, string>> = {
   string: 'text',
   integer: 'number',
-  boolean: 'true or false',
-  object: 'keys and values',
 };
 
 function typeOf(part: Subschema, all: Definitions): string {
@@ -76,8 +80,8 @@ function typeOf(part: Subschema, all: Definitions): string {
     return values.length > 12 ? 'text' : values.map((one) => `\`${String(one)}\``).join(', ');
   if (anyOf !== undefined)
     return [...new Set(anyOf.flatMap((one) => typeOf(one, all).split(' or ')))].join(' or ');
-  if (allOf !== undefined) return 'keys and values';
-  if (type === 'array') return `list of ${typeOf(items as Definition, all)}`;
+  if (allOf !== undefined) return 'object';
+  if (type === 'array') return `list of ${typeOf(items as Definition, all).replace(/^object$/, 'objects')}`;
   const types = [type ?? 'anything'].flat();
   return types.map((one) => WORDS[one] ?? one).join(' or ');
 }
