@@ -74,7 +74,7 @@ function expectedAfter(values, [key, ...rest], to) {
 
 const leadsThroughMaps = (values, [key, ...rest]) =>
   rest.length === 0 ||
-  values[key] == null ||
+  (values[key] ?? null) === null ||
   (values[key].constructor === Object && leadsThroughMaps(values[key], rest));
 
 test('an edit changes one value, and no line of another key', () => {
@@ -101,7 +101,7 @@ test('an edit changes one value, and no line of another key', () => {
       assert.ok(!text.includes('\r') || !/[^\r]\n/.test(edited));
     },
   );
-  fc.assert(property, { seed, numRuns: 2_000 });
+  return fc.assert(property, { seed, numRuns: 2_000 });
 });
 
 test('a JSON file stays JSON', () => {
@@ -115,7 +115,7 @@ test('a JSON file stays JSON', () => {
     const text = JSON.stringify(before, null, indent);
     assert.deepEqual(JSON.parse(setInYaml(text, keys, to)), expectedAfter(JSON.parse(text), keys, to));
   });
-  fc.assert(property, { seed, numRuns: 500 });
+  return fc.assert(property, { seed, numRuns: 500 });
 });
 
 test('an edit that would reach another key is refused', () => {
