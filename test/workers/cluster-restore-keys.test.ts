@@ -19,6 +19,7 @@ test('a missing key of a Secret refuses the restore, and that of another kind is
   // The prefixes are those in Kubernetes' guides to encryption at rest. The old key is beyond the first page.
   for (let at = 0; at < 150; at++)
     await etcd.client.put(`/registry/secrets/a/${at}`).value('k8s:enc:aescbc:v1:new:data');
+  await etcd.client.put('/registry/secrets/b/dated').value('k8s:enc:aescbc:v1:clé-10:00:00Z:data');
   await etcd.client.put('/registry/secrets/z/last').value('k8s:enc:aescbc:v1:old:data');
   await etcd.client.put('/registry/example.com/widgets/a/one').value('k8s:enc:kms:v2:vault:data');
   await etcd.client.put('/registry/configmaps/a/plain').value('k8s\0k8s:enc:aescbc:v1:quoted:data');
@@ -30,7 +31,9 @@ test('a missing key of a Secret refuses the restore, and that of another kind is
     mounts: [{ name: 'enc', hostPath: etcd.folder, type: '', mountPath: '/etc/enc', readOnly: true }],
   };
   const checkWith = (...providers: object[]): Promise<string[]> => {
-    const resources = [{ resources: ['*.*'], providers: [...providers, { identity: {} }] }];
+    const resources = [
+      { resources: ['*.*'], providers: [...providers, aescbc('clé-10:00:00Z'), { identity: {} }] },
+    ];
     writeFileSync(
       join(etcd.folder, 'keys.yaml'),
       JSON.stringify({ kind: 'EncryptionConfiguration', resources }),

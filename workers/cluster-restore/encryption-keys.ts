@@ -15,8 +15,8 @@ export interface UsedKey {
   readonly resource: string;
 }
 
-/** An object can have 1.5 MB. */
-const PAGE_SIZE = 100;
+/** An object can have 1.5 MB, and a response 64 MiB. */
+const PAGE_SIZE = 32;
 /** An API server does not become ready if it cannot list these. */
 const VITAL_RESOURCES: ReadonlySet<string> = new Set(['secrets', 'configmaps']);
 
@@ -38,6 +38,9 @@ export async function readUsedKeys(etcd: Etcd3, signal: AbortSignal): Promise<Us
   }
 }
 
+/** In a stored value, a colon ends the name of the key. */
+const asInEtcd = (name: string): string | undefined => Buffer.from(name).toString('latin1').split(':')[0];
+
 /** Returns warnings. Compares only the names of the keys. @throws {ClientError} if the API server could not start */
 export async function checkEncryptionKeys(
   apiServer: StaticPod | undefined,
@@ -53,7 +56,7 @@ export async function checkEncryptionKeys(
     return [`the backup's encryption keys were not compared with this node's: ${reasonOf(error)}`];
   }
   const missing = used.filter(
-    ({ provider, key }) => !present.some((one) => one.provider === provider && one.key === key),
+    ({ provider, key }) => !present.some((one) => one.provider === provider && asInEtcd(one.key) === key),
   );
   const lack = file ? `which ${file} lacks` : 'but the API server has no --encryption-provider-config';
   const textOf = ({ provider, key, resource }: UsedKey): string =>
@@ -62,7 +65,7 @@ export async function checkEncryptionKeys(
   if (vital.length > 0)
     throw refusal(
       vital.map(textOf).join('; '),
-      'that key in the encryption configuration of every control-plane node, or another backup',
+      'that key in the encryption configuration of every control-plane node, or another backup. If the key is lost, add a new key with its name, and delete the unreadable objects with etcdctl during the restore',
     );
   return missing.map((one) => `${textOf(one)}. They will be unreadable`);
 }
