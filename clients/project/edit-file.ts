@@ -40,9 +40,9 @@ export function editFile(file: string, ...changes: readonly FileChange[]): void 
 /** Another command may be reading the file, and a full disk must not leave half of it. */
 function replaceFile(path: string, bytes: Buffer): void {
   const [{ mode, uid, nlink }, draft] = [statSync(path), `${path}.${process.pid}`];
-  accessSync(path, constants.W_OK);
   // A new file would have another owner, or lose its other names.
-  if (uid !== (process.getuid?.() ?? uid) || nlink > 1) return writeFileSync(path, bytes);
+  const keepsFile = uid !== (process.getuid?.() ?? uid) || nlink > 1;
+  if (keepsFile && isWritable(path)) return writeFileSync(path, bytes);
   try {
     writeFileSync(draft, bytes, { mode });
     chmodSync(draft, mode);
@@ -52,5 +52,14 @@ function replaceFile(path: string, bytes: Buffer): void {
     // The folder is read-only, or the file is mounted into a container.
     if (!['EACCES', 'EBUSY', 'EROFS'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
     writeFileSync(path, bytes);
+  }
+}
+
+function isWritable(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return true;
+  } catch {
+    return false;
   }
 }
