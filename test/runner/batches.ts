@@ -24,7 +24,8 @@ const BATCHED = [
   { paths: /^test\/workflows\/(?!replay\/heap)/, size: 8 },
   { paths: /^test\/activities\//, size: 18 },
   { paths: /^test\/services\//, size: 2 },
-  { paths: /^test\/clients\//, size: 20 },
+  // These two start Temporal while they load. In a batch, their tests have gone unreported.
+  { paths: /^test\/clients\/(?!temporal-move|cli\/serve-database)/, size: 20 },
   { paths: /^test\/planning\//, size: 12 },
   { paths: /^test\/(releases|workers)\//, size: 10 },
   { paths: /^test\/(agents|sandbox)\//, size: 18 },
