@@ -18,7 +18,7 @@ const tlsOf = (name) => ({ tls: [{ hosts: [`${name}.test`], secretName: name }] 
 
 inOwnNetwork(
   'the router serves Ingresses, and one harms no other',
-  { file: import.meta.filename, count: 20 },
+  { file: import.meta.filename, count: 21 },
   () => {
     let cluster, load;
     before(async () => {

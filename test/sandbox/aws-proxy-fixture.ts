@@ -247,7 +247,13 @@ export async function startAwsProxy(profile = QUICK): Promise<TestAwsProxy> {
 export const clientSettings = (
   front: TestAwsProxy,
   credentials: { accessKeyId: string; secretAccessKey: string; sessionToken?: string },
-) => ({ region: REGION, endpoint: front.url, credentials, maxAttempts: 1 });
+) => ({
+  region: REGION,
+  endpoint: front.url,
+  // The SDK adds a field to this object, which other test files may share.
+  credentials: { ...credentials },
+  maxAttempts: 1,
+});
 
 /** Returns a role's credentials as an EC2 instance would get them from its instance profile. */
 export function instanceCredentials({ front }: TestAwsProxy, roleName: string, vpcId?: string) {

@@ -212,7 +212,7 @@ test('a value whose description mentions a file or folder is known to be a path 
       'migrate --image <image>',
       'node join --pool <pool>',
       'node replace --pool <pool>',
-      'zone update --ssh-from <cidr>',
+      'zone update --ssh-from <cidrs>',
       'zone upgrade --image <ami>',
     ],
     'give a path the placeholder <file> or <recipe-folder>, so that the bot confines it to its folders',
