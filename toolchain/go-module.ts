@@ -27,6 +27,8 @@ export interface GoBuild {
   readonly tags?: readonly string[];
   /** Patterns of large packages that rarely run. They are compiled without optimization, which is much faster. */
   readonly unoptimized?: readonly string[];
+  /** For a program with C code, which the host's compiler builds and links statically: a folder of headers, and archives. */
+  readonly cgo?: { readonly includes: string; readonly libraries: readonly string[] };
 }
 
 export interface GoOptions extends GoBuild {
@@ -70,20 +72,29 @@ export async function buildGo(
   folder: string,
   context: BuildContext,
 ): Promise<void> {
-  const { binaries, tags } = build;
+  const { binaries, tags, cgo } = build;
   const packages = Object.values(binaries);
   const common = ['-mod=readonly', '-buildvcs=false', ...(tags ? ['-tags', tags.join()] : [])];
+  const env: Record<string, string> = cgo
+    ? {
+        CGO_ENABLED: '1',
+        CGO_CFLAGS: `-O2 -I${cgo.includes}`,
+        CGO_LDFLAGS: [...cgo.libraries, '-static'].join(' '),
+        PKG_CONFIG: 'true',
+      }
+    : {};
   // Unlike `go mod download`, this fetches only the modules that these programs import.
   await runGo(
     ['list', ...common, '-deps', '-f', '{{""}}', ...packages],
     module,
     context,
     'downloading Go modules',
+    env,
   );
   const flags = [...compilerFlags(build), '-o', `${folder}/`];
   context.report(PROGRESS_QUEUED);
   await limitBuilds(() =>
-    runGo(['build', ...common, ...flags, ...packages], module, context, 'building with Go'),
+    runGo(['build', ...common, ...flags, ...packages], module, context, 'building with Go', env),
   );
   for (const [file, path] of Object.entries(binaries)) {
     // Go names a program after its folder, without the major version.
@@ -127,6 +138,7 @@ export async function runGo(
   cwd: string,
   context: BuildContext,
   message: string,
+  moreEnv: Readonly<Record<string, string>> = {},
 ): Promise<string> {
   const env = {
     CGO_ENABLED: '0',
@@ -140,6 +152,7 @@ export async function runGo(
     GOTOOLCHAIN: 'local',
     GOMODCACHE: goModuleCacheFolder(),
     GOCACHE: join(cacheRoot(), 'go', 'build'),
+    ...moreEnv,
   };
   return context.run(await context.obtainDependency('go'), args, { cwd, env, message });
 }

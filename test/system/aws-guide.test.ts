@@ -411,12 +411,12 @@ test('a director boots on its own kernel, and serves kubectl', async (t) => {
   assert.match(await alice.run('zonewright zone tunnel zone01 -- kubectl get pods'), /hello.*Running/);
 });
 
-test('the control plane boots on its own kernel, and "logs" shows its console until it reports', async () => {
+test('the control plane boots on its own kernel from a slow disk, and "logs" shows its console until it reports', async (t) => {
   await alice.run('zonewright zone destroy zone01 --yes');
   await alice.run('zonewright control-plane slack --off --yes');
   await terminate((await status()).instanceId);
   writeFileSync(OWN_KERNEL_FILE, 'control-plane');
-  const up = alice.start(UP);
+  const [began, up] = [performance.now(), alice.start(UP)];
   await up.prints(/has not reported yet/);
   await until(
     'the console',
@@ -425,6 +425,7 @@ test('the control plane boots on its own kernel, and "logs" shows its console un
     10_000,
   );
   const { code, stderr } = await up.ended;
+  t.diagnostic(`up after ${Math.round((performance.now() - began) / 1_000)} s`);
   assert.equal(code, 0, stderr);
 });
 

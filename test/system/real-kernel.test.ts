@@ -29,7 +29,13 @@ const SHORT_LIFE_DAYS = 10 / 1440;
 
 if (process.env['ZONEWRIGHT_TEST_INSIDE'] === undefined) {
   test('a worker node runs on its own kernel in QEMU', { timeout: 60 * MINUTE }, async () => {
-    await obtainAllTools(['qemu', 'kernel-root', 'official-containerd']);
+    await obtainAllTools([
+      'qemu',
+      'kernel-root',
+      'official-containerd',
+      'official-runc',
+      'official-cni-plugins',
+    ]);
     const inside = ['--net', process.execPath, '--test', import.meta.filename];
     const env = { ...process.env, ZONEWRIGHT_TEST_INSIDE: '1', NODE_TEST_CONTEXT: undefined };
     const { status, stdout } = spawnSync('unshare', inside, { env, encoding: 'utf8', maxBuffer: 2 ** 28 });
@@ -105,6 +111,14 @@ function insideNamespace(): void {
     await node.serves('first');
     logMilestone('a pod responds, resolves names and reaches the internet');
     certificate = await node.certificate();
+  });
+
+  test('pods run with the pinned runc and CNI plugins', { timeout: 15 * MINUTE }, async () => {
+    const script = 'chroot /host sh -c "/usr/sbin/runc --version; /usr/lib/cni/bridge" 2>&1';
+    const output = await node.inspect('versions', script);
+    assert.ok(output.includes(`runc version ${TOOLS['official-runc'].version}\n`), output);
+    assert.match(output, /^libseccomp: \d/m);
+    assert.ok(output.includes(`bridge plugin v${TOOLS['official-cni-plugins'].version}\n`), output);
   });
 
   test(

@@ -4,6 +4,7 @@ import { argoRollouts } from './argo-rollouts.ts';
 import { chromium } from './chromium.ts';
 import { composeSpec } from './compose.ts';
 import { dockerCompose, podman, slimRootFilesystem } from './container-engine.ts';
+import { officialCniPlugins, officialRunc } from './container-runtime.ts';
 import { qemu, debianPackagesForTests } from './debian-packages.ts';
 import { exampleImages } from './example-images.ts';
 import { etcd34, etcd35, etcd36, kubeadm, minio } from './existing-clusters.ts';
@@ -42,6 +43,8 @@ export const DEVELOPMENT_TOOLS = {
   'kernel-root': rootFilesystemWithKernel,
   'stock-root': stockRootFilesystem,
   qemu,
+  'official-runc': officialRunc,
+  'official-cni-plugins': officialCniPlugins,
   chromium,
   'compose-spec': composeSpec,
   podman,

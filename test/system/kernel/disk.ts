@@ -11,6 +11,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { runHostCommand } from '../../../sandbox/network/commands.ts';
+import { CNI_PLUGINS } from '../../../toolchain/development/container-runtime.ts';
 import { obtainToolByName } from '../../../toolchain/index.ts';
 import type { SimulatedVpc } from './simulated-vpc.ts';
 
@@ -125,7 +126,7 @@ async function createPartitionedImage(folder: string, root: string): Promise<str
   return image;
 }
 
-/** Installs containerd, which the recipe downloads from its official release on EC2 but cannot download here. */
+/** Installs the versions that the recipe downloads from their official releases on EC2, but cannot download here. */
 async function installContainerRuntime(root: string): Promise<void> {
   const profile = join(root, 'etc/zonewright/profile.d');
   mkdirSync(profile, { recursive: true });
@@ -133,6 +134,13 @@ async function installContainerRuntime(root: string): Promise<void> {
   const folder = dirname(await obtainToolByName('official-containerd'));
   for (const name of ['containerd', 'containerd-shim-runc-v2', 'ctr'])
     copyFileSync(join(folder, name), join(root, 'usr/bin', name));
+  copyFileSync(await obtainToolByName('official-runc'), join(root, 'usr/sbin/runc'));
+  const plugins = dirname(await obtainToolByName('official-cni-plugins'));
+  // Without Debian's plugins, a pod cannot start if it needs another one.
+  rmSync(join(root, 'usr/lib/cni'), { recursive: true });
+  mkdirSync(join(root, 'usr/lib/cni'));
+  for (const name of Object.keys(CNI_PLUGINS))
+    copyFileSync(join(plugins, name), join(root, 'usr/lib/cni', name));
 }
 
 /**

@@ -34,13 +34,21 @@ export interface VirtualMachine {
 }
 
 const drive = (file: string): string => `if=none,id=d1,file=${file},format=raw,cache=unsafe,discard=unmap`;
+/** A volume from a snapshot fetches each block from S3 when it is first read. */
+const SLOW_READS = `,throttling.bps-read=${4 * 2 ** 20},throttling.iops-read=100`;
 const VOLUME = `nvme,drive=d1,serial=${SERIALS.data},addr=7`;
 
 export async function startVm(
   folder: string,
   { image, volume, kernel, initrd }: Disk,
   { macAddress }: Instance,
-  { withVolume = false, namespace = '/proc/self/ns/net', memoryMiB = 2048, cpu = 'max,la57=off' } = {},
+  {
+    withVolume = false,
+    namespace = '/proc/self/ns/net',
+    memoryMiB = 2048,
+    cpu = 'max,la57=off',
+    hasSlowDisk = false,
+  } = {},
 ): Promise<VirtualMachine> {
   const [log, monitor] = [join(folder, 'console'), join(folder, 'monitor')];
   const child: ChildProcess = spawn(
@@ -75,7 +83,7 @@ export async function startVm(
       '-smbios',
       `type=1,manufacturer=Amazon EC2,product=m6i.large,serial=${FIRMWARE},uuid=${FIRMWARE}`,
       '-drive',
-      `if=none,id=d0,file=${image},format=raw,cache=unsafe,discard=unmap`,
+      `if=none,id=d0,file=${image},format=raw,cache=unsafe,discard=unmap${hasSlowDisk ? SLOW_READS : ''}`,
       '-device',
       `nvme,drive=d0,serial=${SERIALS.root},addr=4`,
       ...(withVolume ? ['-drive', drive(volume), '-device', VOLUME] : []),

@@ -16,13 +16,15 @@ import { volumesFolder } from '../../../sandbox/machines/volumes.ts';
 import { until } from '../../waiting.ts';
 import { subnetAddress } from '../../../sandbox/network/addresses.ts';
 
-async function isChosen(home, instanceId) {
-  if (!existsSync(OWN_KERNEL_FILE)) return false;
+/** Returns the instance's name if it is to boot in QEMU. */
+async function chosenName(home, instanceId) {
+  if (!existsSync(OWN_KERNEL_FILE)) return undefined;
   const pattern = new RegExp(readFileSync(OWN_KERNEL_FILE, 'utf8'));
   const inventory = await (await fetch(`${readSandboxState(home).awsEndpoint}/_sandbox/inventory`)).json();
-  if (!pattern.test(inventory.find(({ id }) => id === instanceId).tags.Name)) return false;
+  const { Name } = inventory.find(({ id }) => id === instanceId).tags;
+  if (!pattern.test(Name)) return undefined;
   rmSync(OWN_KERNEL_FILE);
-  return true;
+  return Name;
 }
 
 /** Gives the link's addresses to the guest: a bridge joins it to `tap0`, and DHCP answers as in a VPC. */
@@ -60,14 +62,16 @@ async function connectGuest(namespace) {
   };
 }
 
-/** A guest boots once, and can have one volume. */
+/** A guest boots once, and can have one volume. The control plane's root disk is slow. */
 export function withOwnKernels(containers, { home, network }) {
   const guests = new Map();
   const folderOf = (id) => join(machinesFolder(home), id);
 
   async function boot(spec) {
     const { instanceId, layers, interfaceId, memoryMiB } = spec;
-    if (!(await isChosen(home, instanceId))) return containers.boot(spec);
+    const name = await chosenName(home, instanceId);
+    if (name === undefined) return containers.boot(spec);
+    const hasSlowDisk = name.includes('control-plane');
     const [folder, namespace] = [folderOf(instanceId), network.machineNamespace(interfaceId)];
     mkdirSync(folder, { recursive: true });
     // The lowest layer is the source image, with its changes for containers.
@@ -80,7 +84,7 @@ export function withOwnKernels(containers, { home, network }) {
         folder,
         disk,
         { macAddress },
-        { namespace, memoryMiB, ...(!HAS_KVM && { cpu: 'Westmere' }) },
+        { namespace, memoryMiB, hasSlowDisk, ...(!HAS_KVM && { cpu: 'Westmere' }) },
       ),
     });
   }
