@@ -4,6 +4,13 @@ import { join, relative } from 'node:path';
 
 export const CHECKOUT: string = join(import.meta.dirname, '../..');
 
+/** The environment without the variables of the npm script that started the tests, which point to the checkout. */
+export const WITHOUT_NPM_SCRIPT: NodeJS.ProcessEnv = Object.fromEntries(
+  Object.entries(process.env).filter(
+    ([name]) => !/^npm_(package|lifecycle|config_(local_)?prefix)/.test(name),
+  ),
+);
+
 /** What `.gitignore` lists, and git's own folder. A downloaded copy has no repository to ask. */
 const IGNORED = /^(\.git|dist|test-results|secrets)$|(^|\/)(node_modules|\.zonewright|\.env|[^/]*\.log)$/;
 

@@ -1,7 +1,9 @@
 /** Shared by the tests that run the commands of a page in `docs/`. */
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { obtainToolByName } from '../../toolchain/index.ts';
+import { copyCheckout, pack, WITHOUT_NPM_SCRIPT } from '../project/checkout-copy.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
@@ -34,4 +36,15 @@ export async function installCommands(folder: string): Promise<string> {
   symlinkSync(await obtainToolByName('kubectl'), join(bin, 'kubectl'));
   symlinkSync(await obtainToolByName('helm'), join(bin, 'helm'));
   return bin + delimiter + process.env['PATH'];
+}
+
+/** Replaces the `zonewright` of `installCommands` with the package, which npm installs with its dependencies. */
+export function useInstalledPackage(folder: string): void {
+  const source = join(folder, 'source');
+  copyCheckout(source);
+  rmSync(join(folder, 'bin/zonewright'));
+  const env = WITHOUT_NPM_SCRIPT;
+  symlinkSync(join(ROOT, 'node_modules'), join(source, 'node_modules'));
+  execFileSync('npm', ['install', '--global', '--prefix', folder, pack(source, env)], { cwd: folder, env });
+  rmSync(source, { recursive: true });
 }

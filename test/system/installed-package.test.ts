@@ -11,18 +11,13 @@ import { after, before, test, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { zonewright } from '../clients/cli/cli.ts';
-import { copyCheckout, pack } from '../project/checkout-copy.ts';
+import { copyCheckout, pack, WITHOUT_NPM_SCRIPT } from '../project/checkout-copy.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'zonewright-installed-'));
 const SOURCE = join(home, 'source');
 const PATH = process.env['PATH'] ?? '';
 const ENV: NodeJS.ProcessEnv = {
-  // Without the variables of the npm script that started the tests, which point to the checkout.
-  ...Object.fromEntries(
-    Object.entries(process.env).filter(
-      ([name]) => !/^npm_(package|lifecycle|config_(local_)?prefix)/.test(name),
-    ),
-  ),
+  ...WITHOUT_NPM_SCRIPT,
   PATH: [
     join(home, 'bin'),
     ...PATH.split(delimiter).filter((folder) => !folder.includes('node_modules')),

@@ -1,9 +1,13 @@
-/** Follows docs/zones/no-domain.md in an empty sandbox account, which enforces IAM and has no hosted zone. */
+/**
+ * Follows docs/zones/no-domain.md with the installed package, in an empty sandbox account that enforces IAM and has no
+ * hosted zone. Needs the npm registry.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { computerOf, ec2, sandboxCall, state } from './empty-account.ts';
-import { readGuide } from './guide.ts';
+import { computerOf, ec2, sandboxCall, scratch, state } from './empty-account.ts';
+import { readGuide, useInstalledPackage } from './guide.ts';
 
+useInstalledPackage(scratch);
 const alice = computerOf('alice');
 let address;
 
