@@ -19,6 +19,16 @@ test('the demo and the shared zone boot the prebuilt Kubernetes, and init writes
   assert.ok(DEFAULT_KUBERNETES_VERSION.startsWith(`${SUPPORTED_MINORS.at(-1)}.`));
 });
 
+test('the conformance suite has the version that init writes', () => {
+  assert.equal(TOOLS['kubernetes-e2e'].version, DEFAULT_KUBERNETES_VERSION);
+});
+
+test('the worker node in QEMU has the runc and the CNI plugins that the built-in recipe installs', () => {
+  const downloads = read('examples/images/zone/files/container-runtime.txt');
+  assert.ok(downloads.includes(`/runc/releases/download/v${TOOLS['official-runc'].version}/`));
+  assert.ok(downloads.includes(`/plugins/releases/download/v${TOOLS['official-cni-plugins'].version}/`));
+});
+
 test('a plan prints the etcd and containerd that the built-in recipe installs and the tests boot', () => {
   const downloads = read('examples/images/zone/files/container-runtime.txt');
   assert.ok(downloads.includes(`/containerd-${EC2_CONTAINERD_VERSION}-linux-`));

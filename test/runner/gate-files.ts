@@ -142,8 +142,6 @@ export const GATE_FILES = {
     'test/zone/slack.test.ts': 1.2,
     'test/zone/zero-loss.test.ts': 2,
     'test/zone/starved.test.ts': 1.5,
-    'test/zone/conformance.test.ts': 11.7,
-    'test/zone/conformance-network-policy.test.ts': 4.6,
     'test/zone/team-workflow.test.ts': 2,
     'test/zone/nodes.test.ts': 6.5,
     'test/zone/directors.test.ts': 3.6,
@@ -173,6 +171,10 @@ export const GATE_FILES = {
   'story: outages': {
     'test/zone/mishaps.test.ts': 4,
     'test/zone/resiliency.test.ts': 8.3,
+  },
+  'story: conformance': {
+    'test/zone/conformance.test.ts': 13,
+    'test/zone/conformance-network-policy.test.ts': 4.6,
   },
   // These need a zone with other settings, or damage their zone for good.
   'own zone': {

@@ -1,4 +1,4 @@
-/** Runs Kubernetes' NetworkPolicy tests against the shared zone. */
+/** Runs Kubernetes' NetworkPolicy tests against a zone. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { sample } from '../sampling.ts';

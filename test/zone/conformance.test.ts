@@ -1,4 +1,4 @@
-/** Runs Kubernetes' conformance tests against the shared zone. */
+/** Runs Kubernetes' conformance tests against a zone. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import type { Machine } from '../system/machines.ts';

@@ -1,4 +1,4 @@
-/** Runs Kubernetes' end-to-end suite against the shared zone. It runs on the border, so its traffic stays in the sandbox. */
+/** Runs Kubernetes' end-to-end suite against a zone with the version that `init` writes. It runs on the border, so its traffic stays in the sandbox. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +13,7 @@ import { isExhaustive, seed } from '../sampling.ts';
 import { adminKubeconfig, inside, kubectl, nsenterCommand, type Machine } from '../system/machines.ts';
 import { importImageArchive, pipeFileInto } from './container-images.ts';
 import { summarizeReport } from './ginkgo-report.ts';
-import { sharedZone, ZONE } from './shared-zone.ts';
+import { StoryZone } from './stories.ts';
 
 export const skip = await skipWithout('kubernetes-e2e', 'kubernetes-e2e-images');
 
@@ -23,7 +23,6 @@ const REGISTRIES = [
   'cloudProviderGcp',
   'dockerLibrary',
   'gc',
-  'gcAuthenticated',
   'gcEtcd',
   'invalid',
   'private',
@@ -44,7 +43,9 @@ const TIMEOUT = isExhaustive ? '55m' : '30m';
 
 /** Puts the suite on the border, and its images on the worker nodes. @returns the border */
 export async function installSuite(): Promise<Machine> {
-  const border = (await sharedZone()).get('border-0')!;
+  const zone = new StoryZone('conformance');
+  await zone.open();
+  const border = await zone.machine('border-0');
   const built = dirname(await obtainToolByName('kubernetes-e2e'));
   await inside(border, 'sh', '-c', `rm -rf ${FOLDER} && mkdir ${FOLDER}`);
   for (const program of ['e2e.test', 'ginkgo'])
@@ -58,7 +59,7 @@ export async function installSuite(): Promise<Machine> {
     );
   const registries = REGISTRIES.map((name) => `${name}Registry: ${E2E_REGISTRY}`).join('\n');
   await inside(border, 'sh', '-c', `echo "$0" >${FOLDER}/registries.yaml`, registries);
-  await importImageArchive(ZONE, await obtainToolByName('kubernetes-e2e-images'));
+  await importImageArchive(zone.name, await obtainToolByName('kubernetes-e2e-images'));
   return border;
 }
 

@@ -3,6 +3,7 @@
  * creates the zone if it is missing, so it also runs without the steps before it.
  */
 import { join } from 'node:path';
+import { DEFAULT_KUBERNETES_VERSION } from '../../domain/zone/spec/versions.ts';
 import { good, root } from '../system/cli.ts';
 import { machinesOf } from '../system/machines.ts';
 import { OwnZone, type Changes } from './own-zone.ts';
@@ -23,6 +24,10 @@ const STORIES = {
     },
   },
   'three directors': { index: 10, settings: { 'director.count': 3 } },
+  conformance: {
+    index: 13,
+    settings: { 'kubernetes.version': DEFAULT_KUBERNETES_VERSION, 'workers.0.count': 2 },
+  },
   outages: {
     index: 12,
     settings: {

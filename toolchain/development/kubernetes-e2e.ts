@@ -12,10 +12,12 @@ import {
 import { basename, dirname, join } from 'node:path';
 import { DEBIAN_SUITE, unpackDebianPackages } from '../debian-archive.ts';
 import { buildGo, buildGoTests, goModuleCacheFolder, runGo, UNOPTIMIZED_LIBRARIES } from '../go-module.ts';
-import { SANDBOX_KUBERNETES, writeKubernetesGoModule } from '../kubernetes.ts';
+import { writeKubernetesGoModule } from '../kubernetes.ts';
 import { writeContainerImagesTar } from './save-images.ts';
 import type { BuildContext, Tool, ToolPackage } from '../tool.ts';
 
+/** The version that `init` writes. */
+const E2E_VERSION = '1.36.3';
 /** The registry in the names of the stand-in images. No server has this name. */
 export const E2E_REGISTRY = 'e2e-images.test';
 
@@ -35,19 +37,19 @@ const SOURCE_FILES = [
 
 const programs: ToolPackage = {
   name: 'kubernetes-e2e',
-  version: SANDBOX_KUBERNETES,
+  version: E2E_VERSION,
   from: 'Go build',
   seconds: 320,
   cacheKey: async () => [SUITE, JSON.stringify(PROGRAMS), ...SOURCE_FILES],
   make: async (folder, context) => {
     const module = join(folder, 'module');
-    await writeKubernetesGoModule(SANDBOX_KUBERNETES, Object.values(PROGRAMS), module, context);
+    await writeKubernetesGoModule(E2E_VERSION, Object.values(PROGRAMS), module, context);
     await runGo(['list', '-mod=mod', '-test', '-deps', SUITE], module, context, 'downloading Go modules');
     // The suite mostly waits for the cluster. With the same flags, the other programs reuse its compiled packages.
     const unoptimized = UNOPTIMIZED_LIBRARIES;
     await buildGoTests({ binaries: { 'e2e.test': SUITE }, unoptimized }, module, folder, context);
     await buildGo({ binaries: PROGRAMS, unoptimized }, module, folder, context);
-    const source = join(goModuleCacheFolder(), `k8s.io/kubernetes@v${SANDBOX_KUBERNETES}`, 'test');
+    const source = join(goModuleCacheFolder(), `k8s.io/kubernetes@v${E2E_VERSION}`, 'test');
     for (const file of SOURCE_FILES) cpSync(join(source, file), join(folder, basename(file)));
     rmSync(module, { recursive: true });
   },
@@ -66,8 +68,7 @@ const COPIED = ['agnhost', 'nonewprivs', 'localhost.crt', 'localhost.key', 'data
 /** `sh` is bash, because Debian's BusyBox drops variables such as `data-1`. A test expects BusyBox's wording of `/bin/sh`. */
 const LINKS = { 'usr/bin/sh': '/bin/bash', 'agnhost-2': 'agnhost', 'bin/nc': 'nc.openbsd' };
 
-/** StatefulSet tests move `index.html` out of this folder to fail a readiness probe. */
-const HTDOCS = '/usr/local/apache2/htdocs';
+const HTDOCS = '/usr/share/nginx/html';
 /** Process 1 ignores SIGTERM unless it has a handler, which would delay each pod's deletion by its grace period. */
 const untilTerminated = (command: string): string =>
   `#!/bin/sh\ntrap 'exit 0' TERM INT\n${command} &\nwait $!\n`;
@@ -84,8 +85,7 @@ const FILES = {
 const IMAGES = {
   agnhost: { Entrypoint: ['/agnhost'], Cmd: ['pause'] },
   busybox: { Cmd: ['sh'] },
-  httpd: { Cmd: ['/webserver'] },
-  'jessie-dnsutils': { Cmd: ['bash'] },
+  'glibc-dns-testing': { Cmd: ['bash'] },
   nautilus: { Entrypoint: ['/agnhost'], Cmd: ['test-webserver'] },
   nginx: { Cmd: ['/webserver'] },
   nonewprivs: { Cmd: ['/nonewprivs'] },
@@ -128,7 +128,7 @@ async function makeRoot(root: string, built: string, context: BuildContext): Pro
 
 const images: ToolPackage = {
   name: 'kubernetes-e2e-images',
-  version: SANDBOX_KUBERNETES,
+  version: E2E_VERSION,
   from: 'Debian',
   seconds: 20,
   cacheKey: async () => [
