@@ -60,6 +60,13 @@ test('a missing bucket is not a lost race for the lock', async () => {
   });
 });
 
+test('a missing bucket is not an absent object', async () => {
+  assert.equal(await readObject(s3, { bucket, key: 'absent' }, signal), undefined);
+  await assert.rejects(readObject(s3, { bucket: 'missing', key: 'absent' }, signal), {
+    name: 'NoSuchBucket',
+  });
+});
+
 test('a missing KMS key is not an absent object, and the failure says what to check', async () => {
   await put('sealed');
   await cloud.front.fault({

@@ -20,7 +20,13 @@ import {
   type Owner,
 } from '../../../domain/resources/resource.ts';
 import { refuseNewerObjectFormat, type ObjectMetadata } from '../../../domain/store/formats.ts';
-import { ignoreNotFound, isAlreadyExists, undefinedIfNotFound } from '../aws/errors.ts';
+import {
+  cloudErrorCode,
+  ignoreNotFound,
+  isAlreadyExists,
+  isNotFound,
+  undefinedIfNotFound,
+} from '../aws/errors.ts';
 import { isLostWriteRace } from '../../../domain/store/conditional-writes.ts';
 import { withMutationGuard } from '../mutation-guard.ts';
 import { deleteUnlessLocked } from '../../../connections/backups/object-lock.ts';
@@ -61,7 +67,7 @@ export const attemptThatWroteObject = (object: Pick<StoredObject, 'tags'>): numb
 export const MAX_LARGE_OBJECT_BYTES = 64 * 1_048_576;
 
 /**
- * Reads a small object as text. Returns `undefined` if it or its bucket does not exist.
+ * Reads a small object as text. Returns `undefined` if it does not exist. A missing bucket is an error.
  *
  * @throws {ZonewrightError} `GateFailed` when it is larger than `maxBytes`
  * @throws {InvalidInput} when its metadata names a newer format
@@ -72,9 +78,11 @@ export async function readObject(
   signal: AbortSignal,
   maxBytes = 1_048_576,
 ): Promise<StoredObject | undefined> {
-  const response = await undefinedIfNotFound(
-    s3.send(new GetObjectCommand({ Bucket, Key }), { abortSignal: signal }),
-  );
+  const response = await s3
+    .send(new GetObjectCommand({ Bucket, Key }), { abortSignal: signal })
+    .catch((error: unknown) =>
+      isNotFound(error) && cloudErrorCode(error) !== 'NoSuchBucket' ? undefined : Promise.reject(error),
+    );
   if (response === undefined) return undefined;
   if ((response.ContentLength ?? 0) > maxBytes) {
     await response.Body?.transformToWebStream().cancel();
