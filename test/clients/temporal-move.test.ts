@@ -202,7 +202,9 @@ test('going back finds the former Temporal unchanged, and clears the new one', a
     /waits for open operations: "bake"/,
   );
   machine.broken = ['next'];
-  assert.deepEqual(await machine.problemsOf('old', 'old'), []);
+  const { problems, warnings } = await new Mover(machine).converge('old', 'old');
+  assert.deepEqual(problems, []);
+  assert.match(warnings.join(), /are lost: "bake"/);
   assert.deepEqual(await machine.in('old', schedulesOf), schedules);
   assert.deepEqual(await machine.in('next', schedulesOf), {});
 });

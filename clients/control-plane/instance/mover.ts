@@ -52,6 +52,8 @@ const MAX_FAILURES = 3;
 /** Longer than `serve` takes to start. */
 const BROKEN_AFTER_MS = 2 * MINUTE;
 const MAX_NAMED = 5;
+/** How long a Temporal that hangs may delay the way back. */
+const LAST_LIST_MS = 10_000;
 /** Operations run without these processes, so the move still waits for them. */
 const AUXILIARY_PROBLEM = /^(metrics|notify|slack) /;
 
@@ -143,6 +145,7 @@ export class Mover {
     if (health.problems.some((problem) => !AUXILIARY_PROBLEM.test(problem))) {
       const problems = `the present servers are not healthy (${health.problems.join('; ')})`;
       if (!this.#isBroken(health)) return `the move waits, because ${problems}`;
+      if (isGoingBack) await this.#warnOfLostOperations(state.served);
       if (isGoingBack || to.temporal?.abandonsFormer) return next;
       throw new Error(`${problems}; --abandon moves without their open operations`);
     }
@@ -156,6 +159,20 @@ export class Mover {
       const started = await openOperations(client);
       return started.length > 0 ? waitingFor(started) : { ...next, schedules };
     });
+  }
+
+  /** They cannot finish on broken servers, and waiting for them would keep the control plane down. */
+  async #warnOfLostOperations(settings: string): Promise<void> {
+    const { openOperations, withNamespace } = await loadCalls();
+    const lost = await withNamespace(
+      this.#host.contextOf(await this.#host.readSettings(settings)),
+      (client) => client.withDeadline(Date.now() + LAST_LIST_MS, () => openOperations(client)),
+    ).catch(() => []);
+    if (lost.length === 0) return;
+    const which = named(lost.map((id) => `"${id}"`));
+    const warning = `the move has gone back, so the operations that are open on the other Temporal are lost: ${which}`;
+    this.#host.log(warning);
+    this.#warnings.push(warning);
   }
 
   /** Returns the id of an external Temporal's namespace. */
