@@ -42,8 +42,9 @@ export class Message {
   number = (field: number): number => Number(this.#values(field)[0] ?? 0);
   text = (field: number): string => this.#values(field)[0]?.toString() ?? '';
   texts = (field: number): string[] => this.#values(field).map(String);
+  buffers = (field: number): Buffer[] => this.#values(field) as Buffer[];
   message = (field: number): Message => this.messages(field)[0] ?? new Message();
-  messages = (field: number): Message[] => this.#values(field).map((value) => new Message(value as Buffer));
+  messages = (field: number): Message[] => this.buffers(field).map((value) => new Message(value));
   map = (field: number): Record<string, string> =>
     Object.fromEntries(this.messages(field).map((entry) => [entry.text(1), entry.text(2)]));
 }

@@ -64,13 +64,22 @@ export async function readEncryptionConfiguration(
   return JSON.stringify({ apiVersion: 'apiserver.config.k8s.io/v1', ...configuration });
 }
 
-/** The keys and KMS providers of a file, as the prefix of an encrypted value names them. */
-export async function readKeyNames(path: string): Promise<{ provider: string; key: string }[]> {
+/** `key` is the name that the prefix of an encrypted value has. */
+export type ConfiguredKey =
+  | { readonly provider: 'kms'; readonly key: string; readonly endpoint: string }
+  | { readonly provider: 'aescbc' | 'aesgcm' | 'secretbox'; readonly key: string; readonly secret: Buffer };
+
+/** The keys and KMS providers of a file. */
+export async function readKeys(path: string): Promise<ConfiguredKey[]> {
   const providers = (await parseFile(path)).resources.flatMap((entry) => entry.providers);
-  return providers.flatMap((one) => [
-    ...(one.kms ? [{ provider: 'kms', key: one.kms.name }] : []),
+  return providers.flatMap((one): ConfiguredKey[] => [
+    ...(one.kms ? [{ provider: 'kms', key: one.kms.name, endpoint: one.kms.endpoint } as const] : []),
     ...(['aescbc', 'aesgcm', 'secretbox'] as const).flatMap((provider) =>
-      (one[provider]?.keys ?? []).map(({ name }) => ({ provider, key: name })),
+      (one[provider]?.keys ?? []).map(({ name, secret }) => ({
+        provider,
+        key: name,
+        secret: Buffer.from(secret, 'base64'),
+      })),
     ),
   ]);
 }

@@ -6,23 +6,38 @@ import { randomBytes } from 'node:crypto';
 import type { V1Deployment, V1Pod } from '@kubernetes/client-node';
 import { Agent, fetch } from 'undici';
 import { listAs, summarizePod } from '../../activities/cloud/kubernetes/pods.ts';
+import { MINUTE } from '../../domain/durations.ts';
 import type { RestoreJournal } from '../../domain/kubeadm/cluster-restore.ts';
 import { hostInUrl } from '../../domain/kubeadm/static-pods.ts';
 import { selectorMatches } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import { isPodServing } from '../../domain/zone/kubernetes/pods.ts';
 import { adoptNode, needsAdoption } from './adopt-node.ts';
-import { assertApiServerReady, unless, withApi, type Api, type Await } from './api.ts';
+import {
+  assertApiServerReady,
+  CheckFailed,
+  unless,
+  waitsUntil,
+  withApi,
+  type Api,
+  type Await,
+} from './api.ts';
 import { clearRestoredAlarms } from './members.ts';
-import { runProgram } from './programs.ts';
+import { acceptsConnections, runProgram } from './programs.ts';
 
 const namespace = 'kube-system';
 /** Its value is the restore's id, or the name of one node's probe. */
 const LABEL = 'zonewright.dev/restore-check';
 const PORT = 18_080;
 
-/** Returns warnings about the nodes that have not reported since the restore. @throws {CheckFailed} */
-export const checkCluster = (journal: RestoreJournal, wait: Await, signal: AbortSignal): Promise<string[]> =>
+/** Returns warnings about DNS, and about the nodes that have not reported since the restore. @throws {CheckFailed} */
+export const checkCluster = (
+  journal: RestoreJournal,
+  deadline: number,
+  signal: AbortSignal,
+  report: (line: string) => void,
+): Promise<string[]> =>
   withApi(signal, async (api) => {
+    const wait = waitsUntil(deadline, signal, report);
     await wait('etcd', () => clearRestoredAlarms(journal));
     await wait('the API server', () => assertApiServerReady(api, signal));
     if (needsAdoption(journal))
@@ -37,12 +52,25 @@ export const checkCluster = (journal: RestoreJournal, wait: Await, signal: Abort
       // The signal has ended the requests of `api`.
       await withApi(AbortSignal.timeout(10_000), (again) => probe.remove(again)).catch(() => undefined);
     }
-    return wait('the list of nodes', async () => {
+    const ofDns = await waitForClusterDns(api, waitsUntil(Date.now() + MINUTE, signal, report));
+    const ofNodes = await wait('the list of nodes', async () => {
       const [live, { items }] = [await liveNodes(api, journal), await api.core.listNode()];
       const silent = items.map(({ metadata }) => metadata?.name ?? '').filter((name) => !live.includes(name));
       return silent.length === 0 ? [] : warningsOfSilentNodes(api, silent);
     });
+    return [...ofDns, ...ofNodes];
   });
+
+/** Returns a warning instead of failing, because the pods of DNS may be on nodes that the user has yet to reconnect. */
+export const waitForClusterDns = ({ core }: Pick<Api, 'core'>, wait: Await): Promise<string[]> =>
+  wait("the cluster's DNS", async () => {
+    const service = await core.readNamespacedService({ namespace, name: 'kube-dns' }).catch(unless(404));
+    const { clusterIP = '', ports = [] } = service?.spec ?? {};
+    const port = ports.find(({ name }) => name === 'dns-tcp')?.port;
+    const address = `${hostInUrl(clusterIP)}:${port}`;
+    if (port === undefined || (await acceptsConnections(`tcp://${address}`))) return [];
+    throw new Error(`the Service kube-dns does not answer at ${address}`);
+  }).catch((error: unknown) => (error instanceof CheckFailed ? [error.message] : Promise.reject(error)));
 
 async function warningsOfSilentNodes({ core }: Api, silent: readonly string[]): Promise<string[]> {
   const pods = await listAs(

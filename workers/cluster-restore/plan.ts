@@ -115,7 +115,11 @@ export async function planAndPrepare(
     const plan = await (node
       ? planSurvivingNode(node, proven.cluster, request, joined)
       : planBlank(proven.cluster, request));
-    const ofKeys = await checkEncryptionKeys((node ?? plan.blank)?.pods['kube-apiserver'], proven.usedKeys);
+    const ofKeys = await checkEncryptionKeys(
+      (node ?? plan.blank)?.pods['kube-apiserver'],
+      proven.usedKeys,
+      request.onFailure === 'keep',
+    );
     const revisions = chosen.all.flatMap((one) => one.snapshot?.lastRevision ?? []);
     const record =
       joined ?? newRecord(request, { cluster, backup, takenAt: snapshot.startedAt }, plan, revisions);

@@ -142,13 +142,12 @@ export class RestoreRun {
 
   async #check(): Promise<Outcome> {
     const [{ report, abort }, { journal, update }] = [this.#terminal, this.#progress];
-    const [{ waitsUntil }, { checkCluster }] = await Promise.all([loadApi(), loadCheck()]);
+    const { checkCluster } = await loadCheck();
     const ended = new AbortController();
     const signal = AbortSignal.any([abort, ended.signal]);
     const watching = this.#watchForUndo(signal).catch((error: unknown) => ended.abort(error));
     try {
-      const wait = waitsUntil(Date.now() + CHECK_MS, signal, report);
-      const warnings = await checkCluster(journal, wait, signal);
+      const warnings = await checkCluster(journal, Date.now() + CHECK_MS, signal, report);
       if (journal.blank) await runKubeadmPhase('kubelet-finalize', 'all');
       await removeAbsentMembers(this.#progress.journal);
       const { undo } = await update((record) => withState(record, this.#steps.node, 'checked'));
