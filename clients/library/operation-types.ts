@@ -1497,6 +1497,8 @@ export interface OperationResults {
       readonly unlistedKinds?: number;
       /** The same counts for each namespace that was created after the cluster's first day. `lasting` leaves out the recent namespaces. Older namespaces are listed if they fit. Absent if the recent namespaces do not fit, and before 0.7.0. */
       readonly byNamespace?: Readonly<Record<string, unknown>>;
+      /** True if `byNamespace` is absent because the recent namespaces do not fit. */
+      readonly hasTooManyRecent?: boolean;
     };
   };
   readonly MaintainEtcd: {

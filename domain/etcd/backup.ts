@@ -164,6 +164,8 @@ const contentsSchema = z.object({
   byNamespace: z
     .record(z.string(), z.object({ isRecent: z.boolean(), kinds: z.record(z.string(), z.number()) }))
     .optional(),
+  /** True if `byNamespace` is absent because the recent namespaces do not fit. */
+  hasTooManyRecent: z.boolean().optional(),
 });
 export type BackupContents = z.output<typeof contentsSchema>;
 

@@ -9,6 +9,7 @@ import { contentsOf, isProven, isSafetyBackup, millisecondsBetween, type Backup 
 import {
   countOf,
   countOnlyIn,
+  hasTooManyRecent,
   isAbout,
   isCountedByNamespace,
   isLossOfLevel,
@@ -22,7 +23,7 @@ import {
   type Drop,
   type Names,
 } from './content-measures.ts';
-import { findingsOf, withFinding, withFindingsClosed } from './findings.ts';
+import { findingsOf, withFinding } from './findings.ts';
 import { mayHaveNamespace } from './latest.ts';
 import type { ContentCheck, Finding, RetentionRecord } from './retention-record.ts';
 
@@ -90,11 +91,13 @@ function withBackupChecked(
   const sudden = drops.filter((drop) => !isEndOfBurst(drop, comparison, since));
   const startsCounting = hasKinds(after) && earlier.length > 0 && !earlier.some(hasKinds);
   const levelsSince = startsCounting ? after.startedAt : record.contentCheck?.levelsSince;
+  const ofLevels = belowLevel.flatMap((drop) => lossesOfLevel(drop, comparison));
+  const awaitsContent = [...sudden, ...ofLevels].every((loss) => hadLasted(loss, earlier, since));
   const findings = findingsOfLosses(
-    { sudden, ofLevels: belowLevel.flatMap((drop) => lossesOfLevel(drop, comparison)) },
+    { sudden, ofLevels },
     { ...comparison, earlier: sinceLoss },
     sudden.length > 0 || belowLevel.some((drop) => isSettled(drop, levelsSince, after)),
-  );
+  ).map((one) => (one.isOpen && awaitsContent ? { ...one, awaitsContent } : one));
   const [found] = findings;
   const contentCheck = {
     ...record.contentCheck,
@@ -133,7 +136,9 @@ function nextLastingNamespaces(known: readonly string[], after: Backup, earlier:
 
 /** Closes the losses whose content is back. That content is the usual level again at once, so that a second loss is noticed. */
 function withLossesCured(record: RetentionRecord, backup: Backup): RetentionRecord {
-  const cured = findingsOf(record).filter((one) => one.isOpen && isCuredBy(backup, one));
+  const cured = findingsOf(record).filter(
+    (one) => (one.isOpen || one.awaitsContent) && isCuredBy(backup, one),
+  );
   const { contentCheck = { upTo: '' } } = record;
   const lasting = new Set(
     [contentCheck.lastingNamespaces, ...cured.map((one) => one.namespaces)].flatMap((names) => names ?? []),
@@ -145,18 +150,23 @@ function withLossesCured(record: RetentionRecord, backup: Backup): RetentionReco
       levels[measure] = { count, at: backup.startedAt };
   }
   return {
-    ...withFindingsClosed(record, (one) => cured.includes(one)),
+    ...record,
+    findings: findingsOf(record).map((one) =>
+      cured.includes(one) ? { ...one, isOpen: false, awaitsContent: false } : one,
+    ),
     contentCheck: { ...contentCheck, levels, lastingNamespaces: [...lasting] },
   };
 }
 
-function isCuredBy(backup: Backup, { lost, at, namespaces }: Finding): boolean {
+function isCuredBy(backup: Backup, { lost, at, namespaces, needsLasting }: Finding): boolean {
   if (lost === undefined || backup.startedAt <= at) return false;
   const hasAll = (count: (measure: string) => number | undefined): boolean =>
     Object.entries(lost).every(([measure, had]) => isAbout(count(measure), had));
   if (namespaces !== undefined && isCountedByNamespace(backup))
     return hasAll((measure) => countOnlyIn(backup, measure, new Set(namespaces)));
-  // Without counts by namespace, a restored namespace shows only by its name.
+  if (needsLasting || hasTooManyRecent(backup))
+    return hasAll((measure) => countOf(backup, measure, new Set()));
+  // In the proof of an earlier release, a restored namespace shows only by its name.
   const areBack = (namespaces ?? []).every((name) => mayHaveNamespace(backup, name));
   return hasAll((measure) => countOf(backup, measure, areBack ? 'all' : new Set()));
 }
@@ -172,6 +182,16 @@ const isEndOfBurst = (
   earlier.some(
     (one) =>
       millisecondsBetween(one, before) <= BURST_MS && isAbout(has, countOf(one, measure, 'all') ?? Infinity),
+  );
+
+/** False if the lost objects may have been a burst. An acknowledgement must silence a burst that recurs. */
+const hadLasted = ({ measure, has, before }: Loss, earlier: readonly Backup[], since: string): boolean =>
+  millisecondsBetween({ startedAt: since }, before) >= DAY &&
+  !earlier.some(
+    (one) =>
+      one.startedAt < before.startedAt &&
+      millisecondsBetween(one, before) <= BURST_MS &&
+      isAbout(has, countOf(one, measure, 'all') ?? Infinity),
   );
 
 /** @param peak the backup from before the end of a burst, if `after` shows that end */
@@ -251,9 +271,14 @@ function findingsOfLosses(
 }
 
 /** What a later backup must have, and in which namespaces. */
-function cureOf(losses: readonly Loss[], names: Names): Pick<Finding, 'lost' | 'namespaces'> {
+function cureOf(
+  losses: readonly Loss[],
+  names: Names,
+): Pick<Finding, 'lost' | 'namespaces' | 'needsLasting'> {
   const countsOf = (count: (loss: Loss) => number): Record<string, number> =>
     Object.fromEntries(losses.toReversed().map((loss) => [loss.measure, count(loss)]));
+  if (losses.some(({ before }) => hasTooManyRecent(before)))
+    return { lost: countsOf(({ had }) => had), needsLasting: true };
   if (!losses.every(({ before }) => isCountedByNamespace(before)))
     return { lost: countsOf(({ had }) => had) };
   return {

@@ -66,6 +66,8 @@ const sumOf = (measure: string, countOfKind: (kind: string) => number | undefine
 export const isCountedByNamespace = (backup: Backup): boolean =>
   contentsOf(backup)?.byNamespace !== undefined;
 
+export const hasTooManyRecent = (backup: Backup): boolean => contentsOf(backup)?.hasTooManyRecent === true;
+
 /** The namespaces of a backup that are not recent, if its proof tells them apart. */
 export function lastingNamespacesOf(backup: Backup): string[] {
   const { namespaces = [], byNamespace } = contentsOf(backup) ?? {};

@@ -48,6 +48,24 @@ export function whyOtherHistory(a: EtcdPosition, b: EtcdPosition): string | unde
 }
 
 /**
+ * The most recent history comes first, because a restored etcd can catch up with the counters of its predecessor. But without
+ * a bump, the original also fits the history of its copy, as a leap of the Raft log that the revisions do not explain.
+ */
+function historyContinuedBy(
+  position: EtcdPosition,
+  histories: readonly EtcdHistory[],
+): EtcdHistory | undefined {
+  const possible = histories.filter(({ head }) => whyOtherHistory(head, position) === undefined);
+  const entriesSince = ({ head }: EtcdHistory): number => Number(position.raftIndex) - Number(head.raftIndex);
+  // In Kubernetes, most entries of the Raft log make a revision.
+  const isLeap = (one: EtcdHistory): boolean =>
+    entriesSince(one) > 2 * Math.abs(position.revision - one.head.revision) + RAFT_LAG;
+  const recent = possible.at(-1);
+  if (recent === undefined || !isLeap(recent)) return recent;
+  return possible.findLast((one) => !isLeap(one) && entriesSince(one) < entriesSince(recent)) ?? recent;
+}
+
+/**
  * Adds a backup to its history, and records a finding if it shows a restore or a second cluster.
  *
  * @param backups all backups of the cluster, latest first
@@ -60,8 +78,7 @@ export function withHistoryTracked(
   const position = positionOf(backup);
   const { histories, current: currentId } = record.tracking;
   const current = histories.find(({ id }) => id === currentId);
-  // The most recent history comes first, because a restored etcd can catch up with the counters of its predecessor.
-  const known = histories.findLast(({ head }) => whyOtherHistory(head, position) === undefined);
+  const known = historyContinuedBy(position, histories);
   const id = known?.id ?? Math.max(-1, ...histories.map((one) => one.id)) + 1;
   // An imported backup, or a slow run's, says nothing about what etcd is doing now.
   const isLate = position.startedAt < (known?.head.startedAt ?? current?.since ?? '');

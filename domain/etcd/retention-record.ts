@@ -53,6 +53,10 @@ const findingSchema = z.object({
   lost: z.record(z.string(), z.number()).optional(),
   /** The namespaces that `lost` covers. Default: all. */
   namespaces: z.array(z.string()).optional(),
+  /** Only lasting namespaces cure the loss, because the pinned backup has too many recent namespaces to count them apart. */
+  needsLasting: z.boolean().optional(),
+  /** The lost content had lasted and is not back yet. Its return is then no burst, even after an acknowledgement. */
+  awaitsContent: z.boolean().optional(),
 });
 export type Finding = z.output<typeof findingSchema>;
 

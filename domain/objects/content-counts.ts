@@ -100,7 +100,7 @@ export class ContentCounter {
     const all = [...this.#laterNamespaces];
     const listed = all.filter((entry) => (room -= JSON.stringify(entry).length) >= 0);
     // A recent namespace that was left out would be taken for a lasting namespace.
-    if (all[listed.length]?.[1].isRecent) return contents;
+    if (all[listed.length]?.[1].isRecent) return { ...contents, hasTooManyRecent: true };
     return { ...contents, byNamespace: Object.fromEntries(listed) };
   }
 }

@@ -230,16 +230,34 @@ suite('histories', () => {
     assert.equal(await run({ configmaps: 30 }, { cluster }), 'two clusters b2');
   });
 
-  test('a restored etcd whose counters catch up with those of the old etcd stays one history', async () => {
-    const { world, run, first } = await begin();
-    world.cluster = world.restored(first, { isInPlace: true, bump: 0 });
-    await run();
-    world.wait(8 * DAY);
-    assert.equal(
-      await run({}, { cluster: { ...first.cluster, revision: 5_050_000, raftIndex: 6_060_000 } }),
-      'restore b0',
-    );
-  });
+  // Each position is the revisions and the Raft entries since b0, whose Raft index is about six million.
+  for (const [what, positions] of Object.entries({
+    'at the usual rate': [
+      [0, -6e6],
+      [5e6, 6e4],
+      [5.1e6, 2e5],
+    ],
+    'with many writes that fail': [
+      [0, -6e6],
+      [2.9e6, 2.7e6],
+      [3e6, 3.1e6],
+    ],
+    'just after an earlier restore of that backup': [
+      [5e6, 4e6],
+      [0, -6e6],
+      [5.1e6, 4.2e6],
+    ],
+  }))
+    test(`a restored etcd whose counters catch up with those of the old etcd ${what} stays one history`, async () => {
+      const { world, run, first } = await begin();
+      const { revision, raftIndex } = first.cluster;
+      for (const [revisions, entries] of positions) {
+        const cluster = { ...first.cluster, revision: revision + revisions, raftIndex: raftIndex + entries };
+        assert.doesNotMatch(await run({}, { cluster, after: 8 * DAY }), /two clusters/);
+      }
+      const { current, historyOf } = (await world.assess()).record.tracking;
+      assert.deepEqual([historyOf.b3, historyOf.b0 === current], [current, false]);
+    });
 
   test('a safety backup that lacks a large new namespace shows a loss too', async () => {
     const { world, run, first } = await begin({ zone: 'zone03', rules: {} });

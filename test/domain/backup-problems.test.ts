@@ -252,6 +252,22 @@ suite('a loss beside recent namespaces', () => {
     assert.ok(JSON.stringify(contentsWith(100)).length < 25_000);
     assert.equal(contentsWith(400).byNamespace, undefined);
   });
+
+  for (const isFromTheStart of [true, false])
+    test(`too many previews to count, from ${isFromTheStart ? 'before' : 'after'} the loss, cure nothing`, async () => {
+      const { world, run } = await begin();
+      const previews = Array.from({ length: 400 }, (_, at) => `preview-${at}`);
+      const createPreviews = () => previews.forEach((name) => world.createNamespace(name, { secrets: 1 }));
+      if (isFromTheStart) createPreviews();
+      await run();
+      assert.equal(await run({ secrets: 0 }), 'loss b1');
+      createPreviews();
+      assert.equal(await run(), 'loss b1');
+      for (const name of previews.slice(50)) world.deleteNamespace(name);
+      assert.match(await run(), /loss b1/);
+      createPreviews();
+      assert.doesNotMatch(await run({ secrets: 40 }), /loss b1/);
+    });
 });
 
 suite('a burst', () => {
@@ -281,6 +297,26 @@ suite('a burst', () => {
       await run({ secrets: 400 }, { after: riseMs });
       assert.equal(await run({ secrets: left }), problem);
     });
+
+  test('the repair of an acknowledged loss is no burst, but a second acknowledgement silences one that recurs', async () => {
+    const { world, run } = await begin({ rules: {} });
+    await run({}, { after: 2 * DAY });
+    for (const backup of ['b1', 'b3']) {
+      assert.equal(await run({ secrets: 0 }), `loss ${backup}`);
+      await world.acknowledge(backup);
+      assert.equal(await run({ secrets: 40 }), '');
+    }
+    assert.equal(await run({ secrets: 0 }), '');
+  });
+
+  test('one acknowledgement silences a burst that began on the first day', async () => {
+    const { world, run } = await begin({ rules: {} });
+    await run({ secrets: 400 });
+    assert.equal(await run({ secrets: 40 }), 'loss b1');
+    await world.acknowledge('b1');
+    await run({ secrets: 400 }, { after: DAY });
+    assert.equal(await run({ secrets: 40 }), '');
+  });
 });
 
 suite('an acknowledgement', () => {
@@ -455,10 +491,14 @@ suite('restores and copies', () => {
     assert.deepEqual([await run(), kept()], ['', 'b1 b3']);
   });
 
-  for (const isInPlace of [false, true])
-    test(`two live clusters with ${isInPlace ? 'the same' : 'different'} addresses are a problem while the copy is backed up`, async () => {
+  for (const [what, how] of Object.entries({
+    'different addresses': {},
+    'the same addresses': { isInPlace: true },
+    'the same addresses and no bump': { isInPlace: true, bump: 0 },
+  }))
+    test(`two live clusters with ${what} are a problem while the copy is backed up`, async () => {
       const { world, run, first, kept, latest } = await begin();
-      const cluster = (world.copy = world.restored(first, { isInPlace }));
+      const cluster = (world.copy = world.restored(first, how));
       await run({}, { cluster });
       assert.equal(await run(), 'two clusters b1');
       assert.match(
