@@ -3,6 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { inflateRawSync } from 'node:zlib';
 import pMap from 'p-map';
 import { ZonewrightError } from '../../domain/errors.ts';
+import { claimWaves } from '../../domain/ingress/claim-order.ts';
+import { INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
 import {
   kindOf,
   managersOf,
@@ -89,7 +91,10 @@ export async function writeObjects(
     if (open.length === 0) break;
     await sleep(delayMs, undefined, { signal });
     for (const batch of Map.groupBy(open, (write) => write.batch).values()) {
-      await pMap(batch, tryWrite, BOUNDED_CONCURRENCY);
+      for (const [at, wave] of inWaves(batch).entries()) {
+        if (at > 0) await sleep(WAVE_PAUSE_MS, undefined, { signal });
+        await pMap(wave, tryWrite, BOUNDED_CONCURRENCY);
+      }
       await waitForQuotas(
         api,
         batch.filter(({ name, original }) => isPodQuota(original) && !pending.has(name)),
@@ -104,6 +109,22 @@ export async function writeObjects(
     ...backup.unreadable.map((kind) => `any ${kind} (cannot be read from the backup)`),
   ];
   return { created, overwritten: written.length - created, failed: objectListOf(failures, 4_000) };
+}
+
+/** Creation times, which decide between the Ingresses for one host, have whole seconds. */
+const WAVE_PAUSE_MS = 1_100;
+
+/** A batch has a single wave, unless Ingresses of different namespaces ask for the same host. */
+function inWaves(batch: readonly Write[]): Write[][] {
+  const { kind, apiVersion, schema } = INGRESS_SOURCES.ingresses;
+  const ingresses = batch.map(({ type, original }) =>
+    type.kind === kind && type.apiVersion === apiVersion ? schema.safeParse(original).data : undefined,
+  );
+  const waves = claimWaves(ingresses.filter((one) => one !== undefined));
+  const numbers = ingresses.map((one) => (one && waves.get(one)) ?? 0);
+  return [...Map.groupBy(batch, (_, at) => numbers[at] ?? 0)]
+    .toSorted(([a], [b]) => a - b)
+    .map(([, wave]) => wave);
 }
 
 const isCreation = (action: Action): boolean => action === 'create' || action === 'createEmpty';

@@ -39,7 +39,7 @@ import { specChangeLines } from '../updates/update-settings-text.ts';
 import { changedSettingKeys } from '../../domain/plans/zone/update-settings.ts';
 import { computePlan } from '../compute-plan.ts';
 import { inSpareRange } from '../../domain/zone/spec/existing-vpc.ts';
-import { ingressHostLines } from '../updates/ingress-hosts.ts';
+import { assertHostsKeepOwners, ingressHostLines } from '../updates/ingress-hosts.ts';
 
 const SOAK_MS = 10 * 60_000;
 const VOLUME_QUERY_ATTEMPTS = 3;
@@ -79,7 +79,10 @@ export async function prepare(
     sources.temporal().then((client) => queryUserObjects(client, manifest.zone)),
   ]);
   const led = await withAws(context, (aws) => findDnsNamesPointingAtZone(aws, context, manifest));
-  const ingressLines = await ingressHostLines(sources, manifest, read.spec);
+  const ingressLines = [
+    ...(await ingressHostLines(sources, manifest, read.spec)),
+    ...(await assertHostsKeepOwners(sources, manifest, read.spec, carryObjects === true)),
+  ];
   const old = { manifest, led, inCluster, automation, objects, ingressLines };
   const { names = [] } = context.environment;
   const settings = { bucket, names, soakMs: soak, loseVolumes, ...(carryObjects && { carryObjects }) };

@@ -9,9 +9,54 @@ import { findMachineReleaseVersions } from '../zones/releases.ts';
 import { zoneMigrationCommandLine } from '../../domain/zone/state/border-needs.ts';
 import { ingressSettingsOf } from '../../domain/zone/layout/machine-config.ts';
 import { type IngressPreview, previewLines } from '../../domain/ingress/preview.ts';
+import { contestedHosts, hostsBelowOthersWildcards } from '../../domain/ingress/claim-order.ts';
+import type { IngressSettings } from '../../domain/machines/ingress.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { printable } from '../../domain/text/printable.ts';
+
+/** Returns the reason, or nothing, if the zone cannot answer. */
+async function queryPreview(
+  sources: RequestDependencies,
+  zone: string,
+  settings: IngressSettings | undefined,
+): Promise<IngressPreview | string | undefined> {
+  // Imported here, because it loads the Temporal client, which most plans do not need.
+  const { runQueryWorkflow } = await import('../zones/inspect.ts');
+  const [client, input] = [await sources.temporal(), { zone, settings }];
+  return runQueryWorkflow<IngressPreview>(client, 'ListIngressHosts', input, 2 * MINUTE).catch(reasonOf);
+}
+
+/**
+ * Returns a note if the old zone cannot be asked, which must not keep it from being replaced.
+ *
+ * @param keepsOrder true if the Ingresses are restored from a backup, in the order of their claims
+ * @throws {ClientError} if the new zone could give a host to another namespace
+ */
+export async function assertHostsKeepOwners(
+  sources: RequestDependencies,
+  { zone, spec: old }: ZoneManifest,
+  spec: ZoneSpec,
+  keepsOrder: boolean,
+): Promise<string[]> {
+  const settings = ingressSettingsOf(spec);
+  if (old.ingress === undefined || settings === undefined) return [];
+  const [kept, off] = await Promise.all([settings, undefined].map((one) => queryPreview(sources, zone, one)));
+  if (typeof kept !== 'object' || typeof off !== 'object')
+    return [`note: ${zone} did not say whether two namespaces ask for the same host`];
+  const contested = contestedHosts(kept);
+  const found =
+    contested.length > 0 || keepsOrder
+      ? contested
+      : hostsBelowOthersWildcards(off.closed, settings.sharedHosts);
+  if (found.length === 0) return [];
+  const remedy = contested.length > 0 ? 'one namespace for each host' : '--carry-objects';
+  throw new ClientError(
+    'refused',
+    `Cannot upgrade zone "${zone}": the new zone could give a host to another namespace. ${printable(found.slice(0, 5).join('; '))}`,
+    { expectation: `${remedy}, or the host under "ingress.sharedHosts" in the new zone's file` },
+  );
+}
 
 /** @throws {ClientError} if the change can publish hosts, and the zone cannot list them */
 export async function ingressHostLines(
@@ -33,15 +78,7 @@ export async function ingressHostLines(
       `${old.machine} runs zonewright ${old.release}`,
       `"${zoneMigrationCommandLine(zone)}" first, or a zone file without "ingress"`,
     );
-  // Imported here, because it loads the Temporal client, which most plans do not need.
-  const { runQueryWorkflow } = await import('../zones/inspect.ts');
-  const input = { zone, settings: ingressSettingsOf(spec) };
-  const preview = await runQueryWorkflow<IngressPreview>(
-    await sources.temporal(),
-    'ListIngressHosts',
-    input,
-    2 * MINUTE,
-  ).catch(reasonOf);
+  const preview = await queryPreview(sources, zone, ingressSettingsOf(spec));
   if (typeof preview === 'object') return previewLines(preview).map(printable);
   if (spec.ingress === undefined) return ['no Ingress is served any longer'];
   throw refusal(preview ?? "the zone's Temporal worker is not responding", 'a running border and API server');

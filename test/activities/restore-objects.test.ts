@@ -555,3 +555,19 @@ test('restores workloads with their registries mapped', async () => {
   const { spec } = await other.get('Deployment mapped/web');
   assert.equal(spec.template.spec.containers[0].image, 'b.test/web:1');
 });
+
+test('of two Ingresses for one host, the one that had it is the older in another zone', async () => {
+  const ingress = yamlOf('Ingress networking.k8s.io/v1', 'web', 'spec: { rules: [{ host: shop.test }] }');
+  for (const namespace of ['host-asked', 'host-held']) await fill(namespace, ingress);
+  const backup = await backUp({ isOtherZone: true });
+  const status = { loadBalancer: { ingress: [{ ip: '203.0.113.1' }] } };
+  const candidates = backup.candidates
+    .filter(({ name }) => / host-(asked|held)/.test(name))
+    .map((one) =>
+      one.name === 'Ingress host-held/web' ? { ...one, original: { ...one.original, status } } : one,
+    );
+  await restore({ ...backup, candidates });
+  const createdAt = async (namespace: string) =>
+    Date.parse(String(valueAt(await other.get(`Ingress ${namespace}/web`), 'metadata', 'creationTimestamp')));
+  assert.ok((await createdAt('host-held')) < (await createdAt('host-asked')));
+});

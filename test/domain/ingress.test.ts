@@ -12,6 +12,7 @@ import {
   parseIngressTable,
 } from '../../domain/discovery/ingress-table.ts';
 import { readAnnotations } from '../../domain/ingress/annotations.ts';
+import { claimWaves } from '../../domain/ingress/claim-order.ts';
 import { INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
 import { buildIngressTable } from '../../domain/ingress/routes.ts';
 import { nginx } from '../ingress/objects.ts';
@@ -326,4 +327,36 @@ test('the zone orders certificates only for the hosts that have none', () => {
     );
   assert.deepEqual(ordered(), ['border.zone03.example.com', 'missing.test', 'a.zone03.example.com']);
   assert.deepEqual(ordered('dns'), ['*.zone03.example.com', 'missing.test']);
+});
+
+test('Ingresses that are created in the order of their claims get the hosts that they had', () => {
+  const status = { loadBalancer: { ingress: [{ ip: '203.0.113.1' }] } };
+  const backup = [
+    ingress('a-refused', ['shop.test'], { year: 2020 }),
+    ingress('b-late', ['own.test', 'docs.test'], { year: 2023, status }),
+    ingress('c-wildcard', ['*.apps.test'], { year: 2020, status }),
+    ingress('shop', ['shop.test'], { status }),
+    ingress('docs', ['docs.test', 'help.test'], { year: 2022, status }),
+    ingress('one', ['one.apps.test'], { status }),
+  ];
+  const created = [...claimWaves(backup)].map(([{ metadata, spec }, wave]) =>
+    ingress(
+      metadata.namespace,
+      spec.rules.map(({ host }) => host),
+      { year: 2030 + wave },
+    ),
+  );
+  assert.deepEqual(
+    Object.fromEntries(
+      [...tableOf(created).ingresses.values()].map(({ namespace, hosts }) => [namespace, hosts]),
+    ),
+    {
+      'a-refused': [],
+      'b-late': ['own.test'],
+      'c-wildcard': ['*.apps.test'],
+      shop: ['shop.test'],
+      docs: ['docs.test', 'help.test'],
+      one: ['one.apps.test'],
+    },
+  );
 });

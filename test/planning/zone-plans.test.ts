@@ -8,6 +8,11 @@ import { ScheduleNotFoundError, type Client } from '@temporalio/client';
 import { toRecordSet } from '../../activities/cloud/aws/record-sets.ts';
 import { planOperation } from '../../planning/plan-operation.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
+import { NO_INGRESSES } from '../../domain/discovery/ingress-table.ts';
+import { INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
+import { previewOf } from '../../domain/ingress/preview.ts';
+import { buildIngressTable } from '../../domain/ingress/routes.ts';
+import type { IngressSettings } from '../../domain/machines/ingress.ts';
 import { RELEASE_TAG } from '../../domain/image/tags.ts';
 import { servicesRecordKey } from '../../domain/services/state/record.ts';
 import type { ClusterResources } from '../../domain/zone/kubernetes/cluster-resources.ts';
@@ -55,7 +60,10 @@ async function writeZone(changes: Partial<ZoneSpecInput> = {}, environmentHosted
 }
 
 /** @param made the AWS resources that the cluster reports having created (default: Temporal is unreachable) */
-function sourcesWith(made?: ClusterResources): RequestDependencies {
+function sourcesWith(
+  made?: ClusterResources,
+  hosts?: (settings?: IngressSettings) => object,
+): RequestDependencies {
   const context = {
     name: 'cloud',
     temporal: { address, namespace: 'dev' },
@@ -68,7 +76,14 @@ function sourcesWith(made?: ClusterResources): RequestDependencies {
     options: {},
     withAbortSignal: (_: AbortSignal, call: () => unknown) => call(),
     workflow: {
-      start: async (type: string) => ({ result: async () => (type === 'ListUserObjects' ? OBJECTS : made) }),
+      start: async (type: string, { args }) => ({
+        result: async () =>
+          type === 'ListIngressHosts'
+            ? hosts?.(args[0].settings)
+            : type === 'ListUserObjects'
+              ? OBJECTS
+              : made,
+      }),
     },
     schedule: {
       list: () => [],
@@ -119,6 +134,43 @@ test('an upgrade names the Kubernetes objects that it leaves behind, or carries 
     /^Kubernetes objects: restored into zone\d\d .* and 28 more\n[^]*contents of volumes/m,
   );
   assert.notEqual(carrying.hash, leaving.hash);
+});
+
+/** What a border answers if these namespaces have asked for these hosts, in this order. */
+const hostsAskedFor = (hosts: Record<string, string>) => (settings?: IngressSettings) => {
+  const paths = [{ pathType: 'Prefix', backend: { service: { name: 'web', port: { number: 80 } } } }];
+  const ingresses = Object.entries(hosts).map(([namespace, host]) =>
+    INGRESS_SOURCES.ingresses.schema.parse({
+      metadata: { namespace, name: 'web' },
+      spec: { rules: [{ host, http: { paths } }] },
+    }),
+  );
+  const table = buildIngressTable({
+    settings: { classes: [], sharedHosts: [], domains: [] },
+    objects: { ingresses, ingressclasses: [], services: [], endpointslices: [], pods: [] },
+    definitions: new Map(),
+    current: NO_INGRESSES,
+  });
+  return previewOf(table, settings ? table : NO_INGRESSES);
+};
+
+test("an upgrade is refused if the new zone could give an Ingress's host to another namespace", async () => {
+  await writeZone({ ingress: {} });
+  const plan = (hosts?: Record<string, string>, carryObjects = false) =>
+    planOperation(sourcesWith(NOTHING, hosts && hostsAskedFor(hosts)), 'UpgradeZone', {
+      zone: 'zone03',
+      image: cloud.front.sourceImageId,
+      carryObjects,
+    });
+  await assert.rejects(
+    plan({ a: 'shop.test', b: 'shop.test' }, true),
+    /Ingress b\/web: host shop.test .* "a"/,
+  );
+  const below = { a: 'shop.apps.test', b: '*.apps.test' };
+  await assert.rejects(plan(below), /shop.apps.test \(Ingress a\/web\) is below \*.apps.test/);
+  await plan(below, true);
+  await plan({ a: 'shop.test', b: '*.apps.test' });
+  assert.match((await plan()).plan, /zone03 did not say whether two namespaces/);
 });
 
 test('--carry-objects is refused with an image whose border cannot restore objects', async () => {
