@@ -1,7 +1,8 @@
 /** Runs the Helm hooks of an application, with the installer of the zone file's `resources`. */
-import type { BundledObject } from '../../domain/applications/bundle.ts';
+import { isConfiguration, type BundledObject } from '../../domain/applications/bundle.ts';
 import type { Release } from '../../domain/applications/release.ts';
 import { NotYet } from '../../domain/errors.ts';
+import { isServiceAccountToken } from '../../domain/objects/portable.ts';
 import { hooksOfEvent } from '../../domain/zone/kubernetes/helm-hooks.ts';
 import { runsToCompletion } from '../../domain/zone/kubernetes/readiness.ts';
 import { planHookStages, type ApplyStage } from '../../domain/zone/kubernetes/resource-stages.ts';
@@ -11,6 +12,7 @@ import { pollCheck } from '../service/watch-changes.ts';
 import { bundledRef, type ApplicationCluster } from './cluster.ts';
 import { savePreviousSecret } from './previous-secrets.ts';
 import { asInstalled } from './objects.ts';
+import { refusalOf } from './refused-fields.ts';
 
 export interface Hooks {
   /** In the order in which they run. */
@@ -43,6 +45,32 @@ export interface HookStep {
   readonly waits?: true;
 }
 
+/**
+ * The Secrets and ConfigMaps that Helm would delete before it creates them again. A release that ends in between would lose
+ * their generated values, which the chart's next rendering looks up.
+ */
+function replacedInPlace({ objects, stages }: Hooks, stage: number): BundledObject[] {
+  const firstApply = stages.findIndex(({ action }) => action === 'apply');
+  if (stage > firstApply && stages[stage]?.action === 'delete') return [];
+  return stages
+    .slice(0, firstApply)
+    .flatMap((one) => one.objects.flatMap((position) => objects[position] ?? []))
+    .filter(({ content }) => isConfiguration(content) && !isServiceAccountToken(content));
+}
+
+/** An object whose type or immutable data changes must still be deleted first. */
+async function replaceHook(cluster: ApplicationCluster, one: BundledObject): Promise<void> {
+  const [live, installed] = [await cluster.read(bundledRef(one)), asInstalled(one)];
+  if (live && !live.metadata['deletionTimestamp']) {
+    const refusal = await refusalOf('Secret', cluster.api.replace(one.content, one.namespace));
+    if (refusal === undefined) return;
+    // Validation comes before the check of the name, so the old object stays if the new one is invalid.
+    await installObjects(cluster.dryRun, 'create', [installed]);
+  }
+  if (live) await installObjects(cluster.api, 'delete', [installed]);
+  await installObjects(cluster.api, 'apply', [installed]);
+}
+
 /** Returns the labels of the objects that the stage must wait for. */
 export async function runHookStep(
   cluster: ApplicationCluster,
@@ -54,10 +82,13 @@ export async function runHookStep(
   const at = (some: readonly number[]): InstalledObject[] =>
     some.flatMap((one) => objects[one] ?? []).map(asInstalled);
   if (!waits) {
-    for (const one of positions.flatMap((position) => objects[position] ?? []))
+    const replaced = replacedInPlace({ objects, stages }, stage);
+    for (const one of positions.flatMap((position) => objects[position] ?? [])) {
       if (one.content.kind === 'Secret')
         await savePreviousSecret(cluster, one, await cluster.read(bundledRef(one)), { ...release, bundle });
-    await installObjects(cluster.api, action, at(positions));
+      if (!replaced.includes(one)) await installObjects(cluster.api, action, [asInstalled(one)]);
+      else if (action === 'apply') await replaceHook(cluster, one);
+    }
     return at(awaited).map(({ label }) => label);
   }
   const lastExits = { ...(lastHeartbeatDetails() as Record<string, string> | undefined) };

@@ -10,7 +10,7 @@ import { control, waitForQuestion } from '../workflows/toy-runtime.ts';
 import { TestApplication } from './applications.ts';
 import { ServiceHarness } from './harness.ts';
 import { untilSoaking } from './hollow-service.ts';
-import { claim, deployment, object, service, workload } from './manifest-fixtures.ts';
+import { claim, deployment, hook, job, object, service, workload } from './manifest-fixtures.ts';
 
 let lab;
 before(async () => {
@@ -533,4 +533,23 @@ suite('a dead node', () => {
     await eventually(async () => assert.deepEqual(await app.serving(), ['1']));
     assert.match(error, /Not put back: StatefulSet \S+ \(spec\.updateStrategy\.rollingUpdate\.partition\)/);
   });
+});
+
+test("a hook's Secret outlasts a release that ends before that hook, and is otherwise replaced as a whole", async () => {
+  const app = new TestApplication(lab, 'hooked');
+  const version = (tag, fields, migration = '1') => [
+    deployment('hooked', { tag }),
+    hook(job('first', migration), 'pre-upgrade', { 'helm.sh/hook-weight': '-1' }),
+    hook(object('Secret', 'key', fields), 'pre-install,pre-upgrade'),
+  ];
+  const dataOf = async () => (await app.get('secret', 'key'))?.data;
+  const first = { data: { generated: 'YQ==' } };
+  await app.apply(version('1', first));
+  await app.fails(version('2', first, 'crash-loop'), /Job \S+ has failed/);
+  assert.deepEqual(await dataOf(), first.data);
+  await app.kubectl('patch', 'secret/key', '-p', '{"data":{"added":"YQ=="}}');
+  for (const [tag, value] of Object.entries({ 3: 'Yg==', 4: 'Yw==' })) {
+    await app.apply(version(tag, { data: { other: value }, immutable: true }));
+    assert.deepEqual(await dataOf(), { other: value });
+  }
 });
