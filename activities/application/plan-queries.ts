@@ -45,6 +45,8 @@ import {
 import { formerInstaller, outlastsUndo, predictObject, type Prediction } from './objects.ts';
 import { indicesInScope } from './scope.ts';
 import { planDeletions } from './pruning.ts';
+import { Snapshots } from './snapshots.ts';
+import { liftedPartitions } from './workloads.ts';
 import { watchDeployment, type DeploymentWatch } from './deployment-watch.ts';
 import { watchWorkload, type WorkloadWatch } from './workload-watch.ts';
 import { planGuard } from './guard-plan.ts';
@@ -58,7 +60,7 @@ import { claimsProblem } from './claims.ts';
 import type { ClusterClaims } from '../../domain/approvals/confined-objects.ts';
 import type { ReleaseReach } from '../../domain/approvals/scope.ts';
 import { withPorts } from '../../domain/applications/service-changes.ts';
-import type { Stay } from '../../domain/applications/way-back.ts';
+import { stayText, type Stay } from '../../domain/applications/way-back.ts';
 import type { ListedObject } from '../../domain/resources/service-objects.ts';
 import { OutsideIngresses } from './outside-ingresses.ts';
 import { refusalOf } from './refused-fields.ts';
@@ -100,8 +102,14 @@ export const applicationQueries = (access: ApplicationAccess) => ({
   /** What the undo of an operation has left, and what it has removed of other writers' changes. */
   'application.undone': asActivity(
     'read the notes of the undo',
-    ({ application, operation }: { readonly application: string; readonly operation: string }) =>
-      new ApplicationCluster(access, application).notesOfUndo(operation),
+    async ({ application, operation }: { readonly application: string; readonly operation: string }) => {
+      const cluster = new ApplicationCluster(access, application);
+      const lifted = await liftedPartitions(cluster, await new Snapshots(cluster, operation).all());
+      return [
+        ...(await cluster.notesOfUndo(operation)),
+        ...lifted.map((one) => `Not put back: ${stayText(one)}`),
+      ];
+    },
   ),
 
   'application.claims': asActivity(

@@ -197,11 +197,30 @@ export async function replacePodsOfRelease(
     const reason = `it starts no pod after ${pods.obstacle?.name}, whose node does not respond. Replace that node, and then these pods`;
     return { stay: { label, fields: stranded.map(({ name }) => name), reason, keepsVersion: true } };
   }
-  const isLifted = partitionOf(set) === 0 && partitionOf(before) > 0 && !hasOthersPartition(set);
+  const lifted = liftedPartition(ref, set, before);
   if (!pods.mayHang && lost.length === 0)
-    return { awaited: notReadyReason(ref, set) ?? (isLifted ? 'its partition is not back' : undefined) };
+    return { awaited: notReadyReason(ref, set) ?? (lifted && 'its partition is not back') };
+  return { stay: lifted };
+}
+
+function liftedPartition(ref: ObjectRef, set: LiveObject, before: LiveObject): Stay | undefined {
+  if (partitionOf(set) > 0 || partitionOf(before) === 0 || hasOthersPartition(set)) return undefined;
   const reason = `it must be 0 until all pods are ready. Then set it to ${partitionOf(before)} again`;
-  return isLifted ? { stay: { label, fields: ['spec.updateStrategy.rollingUpdate.partition'], reason } } : {};
+  return { label: objectLabel(ref), fields: ['spec.updateStrategy.rollingUpdate.partition'], reason };
+}
+
+/** The StatefulSets that a kept release leaves with their earlier template, but without their partition. */
+export async function liftedPartitions(
+  cluster: ApplicationCluster,
+  saved: readonly Snapshot[],
+): Promise<Stay[]> {
+  const stays: Stay[] = [];
+  for (const { ref, before } of saved) {
+    const set = before && partitionOf(before) > 0 ? await cluster.read(ref) : undefined;
+    if (before && set && isEqualJson(valueAt(set, 'spec.template'), valueAt(before, 'spec.template')))
+      stays.push(...[liftedPartition(ref, set, before) ?? []].flat());
+  }
+  return stays;
 }
 
 class PodsInUndo {

@@ -553,3 +553,20 @@ test("a hook's Secret outlasts a release that ends before that hook, and is othe
     assert.deepEqual(await dataOf(), { other: value });
   }
 });
+
+test('a kept release names the partition that its way back has left at 0', async () => {
+  const app = new TestApplication(lab, 'kept');
+  const version = (tag, partition) => [
+    workload('StatefulSet', 'kept', { tag, spec: { updateStrategy: { rollingUpdate: { partition } } } }),
+  ];
+  await app.apply(version('1', 1));
+  const handle = await app.start(version('late-crash', 0), {
+    options: { soakSeconds: 300 },
+    onFailure: 'ask',
+  });
+  await untilSoaking(handle);
+  const { id } = await waitForQuestion({ handle });
+  await control({ handle }, 'decide', { question: id, choice: 'keep' });
+  assert.match(await handle.result().catch(messageOf), /Not put back: .*partition.*set it to 1 again/);
+  assert.equal((await app.get('statefulset', 'kept')).spec.updateStrategy.rollingUpdate.partition, 0);
+});
