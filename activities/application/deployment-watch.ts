@@ -59,7 +59,7 @@ async function currentPods(
   const current = (await listReplicaSets(cluster, version)).find((one) =>
     hasTemplate(one, live.spec.template),
   );
-  return current ? { templateHash: templateHashOf(current) } : {};
+  return current ? { templateHash: templateHashOf(current), isRestarted: true } : {};
 }
 
 export const imagesOf = ({ spec }: Deployment['spec']['template']): string[] =>

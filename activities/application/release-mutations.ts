@@ -18,6 +18,7 @@ import {
 import { settleRelease } from './settle.ts';
 import { Snapshots } from './snapshots.ts';
 import {
+  countAgain,
   goBack,
   podsByVersion,
   lacksCapacity,
@@ -44,6 +45,11 @@ interface SizedRelease {
   readonly sizes: TrialSizes;
   /** The services whose trial must reach its size beside all old pods. */
   readonly canaries?: readonly string[];
+}
+
+interface Start extends SizedRelease {
+  /** In a retry, the splits whose requests the routers must count again. Workflows send them since 0.7.0. */
+  readonly recounts?: readonly Shift[] | undefined;
 }
 
 interface Withdrawal {
@@ -77,8 +83,11 @@ export function applicationMutations(access: ApplicationAccess) {
     ),
 
     /** Applies the objects, and starts the new pods of all Deployments. */
-    'application.start': asActivity('apply the manifests', ({ release, sizes }: SizedRelease) =>
-      inRelease(release, (running) => running.start(sizes)),
+    'application.start': asActivity('apply the manifests', ({ release, sizes, recounts = [] }: Start) =>
+      inRelease(release, async (running): Promise<void> => {
+        await pMap(recounts, (one) => countAgain(running.cluster, one), CONCURRENT_REQUESTS);
+        await running.start(sizes);
+      }),
     ),
 
     /** Scales the trials to `sizes`, and waits for them and for all other workloads. Returns the trials' actual sizes. */

@@ -151,6 +151,15 @@ export interface Shift {
   readonly count?: number | undefined;
 }
 
+/** The way back has ended the routers' counts. A retry needs them before its first new pod is ready. */
+export async function countAgain({ access }: ApplicationCluster, { service, split }: Shift): Promise<void> {
+  await changeTrafficSplit(access, service, (stored) =>
+    split && stored?.operation === split.operation && stored.sequence <= split.sequence
+      ? { ...stored, countAs: split.countAs }
+      : stored,
+  );
+}
+
 /**
  * Returns false if the trial is too small for its share, and all pods get an equal share instead.
  *

@@ -19,6 +19,7 @@ import {
   type AnnouncedOutage,
   type Answers,
   type GuardedRoute,
+  type JudgedRoute,
 } from '../../domain/services/health/route-guard.ts';
 import { withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import { readIngressState } from '../ingress/state.ts';
@@ -35,6 +36,7 @@ import {
   silentRouters,
   type RouterCounts,
 } from './client-counts.ts';
+import { NODE_ROUTERS, readNodeCounts, routeThroughNodes, type ExcusedService } from './node-clients.ts';
 import { brokenRoute, routesText, type RouteWatch } from './route-watch.ts';
 import { arePodsStarting } from './starting-pods.ts';
 import { forSomeRoutes, SyntheticRequests } from './synthetic-requests.ts';
@@ -54,6 +56,7 @@ export interface RouteJudgement extends RouteWatch {
   /** How long the clients' requests must be good. */
   readonly seconds: number;
   readonly outages: readonly AnnouncedOutage[];
+  readonly excused?: readonly ExcusedService[];
   /** `doubted` of the previous judgement. */
   readonly doubted: readonly string[];
 }
@@ -104,11 +107,14 @@ class Judge {
   readonly counts: ClientCounts;
   readonly #access: ServicesAccess;
   readonly #input: RouteJudgement;
+  /** Includes the routes through worker nodes, which get no synthetic requests. */
+  readonly #routes: readonly JudgedRoute[];
   readonly #progress: Progress;
 
   constructor(access: ServicesAccess, input: RouteJudgement) {
     this.#access = access;
     this.#input = input;
+    this.#routes = [...input.routes, ...(input.excused ?? []).map(routeThroughNodes)];
     this.counts = new ClientCounts(access.discovery, input.countAs, input.routes);
     const first = {
       recoversUntil: this.#endOfRecovery(),
@@ -133,7 +139,11 @@ class Judge {
   }
 
   async #judgeClients(): Promise<Record<string, RouteCount>> {
-    const [{ routes, seconds }, progress, counts] = [this.#input, this.#progress, await this.counts.read()];
+    const [{ seconds, excused = [] }, routes, progress] = [this.#input, this.#routes, this.#progress];
+    const counts = {
+      ...(await this.counts.read()),
+      ...(await readNodeCounts(this.#access.discovery, excused)),
+    };
     const { since, start } = this.#periodAt(counts);
     const groups = routes.map(groupOf).map((group) => [group, countBetween(start, counts, group)] as const);
     const worse = groups.filter(([group, count]) => this.#comparisonOf(group).looksWorse(count));
@@ -173,7 +183,7 @@ class Judge {
     const [comparison, { cleanFrom = {} } = {}] = [this.#comparisonOf(group), this.#progress.period];
     const isLast = overtimeMs >= EXTENSION_MS;
     if (comparison.isClearlyWorse(count, overtimeMs >= 0) || (isLast && comparison.failsMostly(count)))
-      throw brokenRoute(`${routesText(this.#input.routes, group)} ${comparison.text(count)}`);
+      throw brokenRoute(`${routesText(this.#routes, group)} ${comparison.text(count)}`);
     if (count.failed !== cleanFrom[group]?.failed) cleanFrom[group] = count;
     if (isLast) return true;
     if (comparison.looksWorse(count))
@@ -232,7 +242,9 @@ class Judge {
   }
 
   #comparisonOf(group: string): ClientsComparison {
-    return new ClientsComparison(this.#input.baseline, group, thresholdOf(this.#input.routes, group));
+    const [{ baseline }, ofNodes] = [this.#input, this.#progress.period?.start[NODE_ROUTERS]?.groups];
+    const clients = { ...ofNodes, ...baseline.clients };
+    return new ClientsComparison({ ...baseline, clients }, group, thresholdOf(this.#routes, group));
   }
 
   #verdict(clients: Record<string, RouteCount>): RouteVerdict {

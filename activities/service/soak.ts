@@ -1,8 +1,14 @@
 /** Watches a release: the health of its instances, and the requests that they fail. */
 import { ApplicationFailure, Context } from '@temporalio/activity';
-import { SERVING_READINESS_GATE, type RollCounts } from '../../domain/discovery/values.ts';
+import { SERVING_READINESS_GATE, type RequestCount, type RollCounts } from '../../domain/discovery/values.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { errorRateProblem, sideBySide, sumRequestCounts } from '../../domain/services/health/error-rates.ts';
+import {
+  errorRateProblem,
+  sideBySide,
+  sumRequestCounts,
+  sumRollCounts,
+  withRestartedPods,
+} from '../../domain/services/health/error-rates.ts';
 import { instanceFailureText } from '../../domain/services/health/instance-changes.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
@@ -37,6 +43,8 @@ export interface ReleaseWatch extends ServiceInstanceRange {
   readonly zone: string;
   /** Set for a version of a Deployment, whose pods come and go. `first` is then the start of its block of numbers. */
   readonly templateHash?: string | undefined;
+  /** Set if another writer has moved the new version to another ReplicaSet. */
+  readonly isRestarted?: true;
   readonly health: HealthCheck;
   /** The request counts to judge, and `strategy.error_threshold`. */
   readonly errors?: {
@@ -76,6 +84,8 @@ interface Progress extends TrafficDetails {
   lostSince?: number | undefined;
   /** The routers' counts when the watch began. */
   firstCounts?: readonly RollCounts[];
+  /** The old instances' requests when the watch began. */
+  oldAtStart?: RequestCount;
 }
 
 export const soakQueries = (access: ServicesAccess) => ({
@@ -229,10 +239,13 @@ class Soak {
   }
 
   #requireFewErrors({ routers, service }: ServiceRouting, isAtEnd: boolean): WatchResult {
-    const { errors, zone } = this.#watch;
+    const { errors, zone, isRestarted } = this.#watch;
     if (errors === undefined) return {};
     const all = [...routers.values()].flatMap((report) => report?.counts?.[errors.countAs] ?? []);
-    const counts = errors.needsOldTraffic ? sideBySide((this.#progress.firstCounts ??= all), all) : all;
+    if (all.length > 0) this.#progress.oldAtStart ??= sumRollCounts(all).old;
+    const { oldAtStart } = this.#progress;
+    const whole = isRestarted && oldAtStart ? withRestartedPods(oldAtStart, all) : all;
+    const counts = errors.needsOldTraffic ? sideBySide((this.#progress.firstCounts ??= all), all) : whole;
     const problem = errorRateProblem(counts, errors.threshold, isAtEnd);
     if (problem !== undefined)
       throw new ZonewrightError(

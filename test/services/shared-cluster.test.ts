@@ -1,6 +1,10 @@
 /** Releases in a cluster where autoscalers, operators and people write too. kubectl writes, and reads the results. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { withDiscoveryEtcd } from '../../activities/cloud/etcd/discovery.ts';
+import { readServiceRouting } from '../../activities/service/routing.ts';
+import { nodeRouterReportKey } from '../../domain/discovery/keys.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { until } from '../waiting.ts';
 import { control, waitForQuestion } from '../workflows/toy-runtime.ts';
@@ -19,6 +23,7 @@ before(async () => {
 after(() => lab.close());
 
 const FULL = { strategy: { rollingUpdate: { maxSurge: '100%' } } };
+const RECREATE = { strategy: { type: 'Recreate' } };
 const soaking = { options: { soakSeconds: 300 } };
 const reading = (name) => ({ envFrom: [{ secretRef: { name } }] });
 const secret = (name) => object('Secret', name, { stringData: { password: 'made-up' } });
@@ -26,6 +31,8 @@ const workload = (kind, name, options) => ({
   ...deployment(name, { ...options, spec: { replicas: kind === 'DaemonSet' ? undefined : 1 } }),
   kind,
 });
+const countIdOf = async (name) =>
+  (await readServiceRouting(lab.zone.access.discovery, name)).traffic?.countAs;
 const untilServing = (app, tags, selector) =>
   until(`pods ${tags}`, 60, async () => (await app.serving(selector)).join('') === tags);
 
@@ -83,6 +90,37 @@ suite('capacity', { concurrency: 4 }, () => {
       await handle.result();
       await untilServing(app, name === 'full' ? '22' : '222');
     });
+
+  test("the error guard counts the pods of another writer's restart", async (t) => {
+    const app = new TestApplication(lab, 'restarted');
+    const more = published('restarted', { strategy: { synthetic_requests: false } });
+    await app.apply(application('restarted', { spec: RECREATE }), { more });
+    const next = application('restarted', { tag: '2', spec: RECREATE });
+    const handle = await app.start(next, { more, options: { soakSeconds: 20 } });
+    await untilSoaking(handle);
+    await app.kubectl('rollout', 'restart', 'deployment/restarted');
+    await app.kubectl('rollout', 'status', 'deployment/restarted');
+    await sleep(2_000);
+    const load = app.load('restarted');
+    t.after(() => load.stop());
+    const { checks } = await handle.result();
+    assert.ok(checks.find(({ check }) => check === 'error guard').requests > 20);
+  });
+
+  test('in a retry without a trial, the routers count before the new pods are awaited', async () => {
+    const [app, more, counted] = [new TestApplication(lab, 'recounted'), published('recounted'), []];
+    await app.apply(application('recounted', { spec: RECREATE }), { more });
+    writers.set('recounted', async (activity) => {
+      if (activity === 'application.start') counted.push(await countIdOf('recounted'));
+    });
+    const next = application('recounted', { tag: 'late-crash', spec: RECREATE });
+    const handle = await app.start(next, { ...soaking, more, onFailure: 'ask' });
+    const { id } = await waitForQuestion({ handle });
+    await control({ handle }, 'decide', { question: id, choice: 'retry' });
+    await until('the retry', 60, async () => counted.length > 1);
+    await abort(handle);
+    assert.match(counted.join(), /recounted 0,.*recounted 1/);
+  });
 
   test('without a revision history, a restart fails no release, but another image does', async () => {
     const [app, more] = [new TestApplication(lab, 'forgetful'), published('forgetful')];
@@ -329,4 +367,34 @@ test('the result says that the soak of a workload without pods has judged nothin
     checks.filter(({ note }) => note).map(({ service }) => service),
     ['StatefulSet unjudged/idle'],
   );
+});
+
+test("another workload's outage does not excuse lasting failures through a worker node's router", async () => {
+  const [app, more] = [new TestApplication(lab, 'inner'), { ...published('inner'), ...published('beside') }];
+  const container = { readinessProbe: { httpGet: { path: '/healthz', port: 8080 } } };
+  const version = (tag) =>
+    ['inner', 'beside'].map((name) => deployment(name, { tag, container, spec: RECREATE }));
+  await app.apply(version('1'), { more });
+  const [key, done] = [nodeRouterReportKey('made-up'), new AbortController()];
+  const reporting = withDiscoveryEtcd(lab.zone.access.discovery, async (client) => {
+    const [earlier, none] = [
+      { requests: 500, failed: 0 },
+      { requests: 0, failed: 0 },
+    ];
+    for (let failed = 0; !done.signal.aborted; failed += 5, await sleep(200)) {
+      const counts = {
+        [await countIdOf('inner')]: { earlier, old: none, next: { requests: failed, failed } },
+        [await countIdOf('beside')]: { earlier, old: none, next: { requests: failed, failed: 0 } },
+      };
+      const report = { revision: 1e9, drained: 1e9, draining: {}, unreached: {}, at: new Date(), counts };
+      await client.put(key).value(JSON.stringify(report));
+    }
+    await client.delete().key(key);
+  });
+  await app
+    .fails(version('2'), /inner.zone.local\/ through the routers of worker nodes failed 100/, {
+      more,
+      options: { soakSeconds: 3 },
+    })
+    .finally(() => (done.abort(), reporting));
 });

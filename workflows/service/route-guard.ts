@@ -1,4 +1,5 @@
 /** The route guard of one roll or release. The border makes its measurements, and this class carries them from step to step. */
+import type { ExcusedService } from '../../activities/routes/node-clients.ts';
 import type { RouteVerdict } from '../../activities/routes/route-judgement.ts';
 import type { RouteWatch } from '../../activities/routes/route-watch.ts';
 import type { CheckResult } from '../../domain/services/health/check-results.ts';
@@ -53,14 +54,18 @@ export class RouteGuard {
   }
 
   /** Waits until the routes have worked for `seconds`. Throws instead of asking. */
-  async judge(seconds: number, outages: readonly AnnouncedOutage[] = []): Promise<void> {
+  async judge(
+    seconds: number,
+    outages: readonly AnnouncedOutage[] = [],
+    excused: readonly ExcusedService[] = [],
+  ): Promise<void> {
     const [what, doubted] = [
       `the routes of ${this.#target.service} to answer`,
       this.#verdicts.at(-1)?.doubted ?? [],
     ];
     const { giveUpMs = 0, ...options } = serviceWaitOptions(this.#target, what, seconds * 1_000);
     const verdict = await this.#operation.waitOrThrow['routes.judge'](
-      { ...this.watch, seconds, doubted, outages },
+      { ...this.watch, seconds, doubted, outages, excused },
       {
         ...options,
         giveUpMs: Math.max(giveUpMs, 2 * seconds * 1_000 + DECIDES_WITHIN_MS),

@@ -47,17 +47,31 @@ export function errorRateProblem(
   return `the new instances failed ${formatErrorRate(next)} of their requests with a 5xx status or no response, and the old ones ${formatErrorRate(old)}`;
 }
 
+export const sumRollCounts = (routers: readonly RollCounts[]): RollCounts => ({
+  earlier: sumRequestCounts(routers.map((one) => one.earlier)),
+  old: sumRequestCounts(routers.map((one) => one.old)),
+  next: sumRequestCounts(routers.map((one) => one.next)),
+});
+
+const countSince = (from: RequestCount, to: RequestCount): RequestCount => ({
+  requests: Math.max(0, to.requests - from.requests),
+  failed: Math.max(0, to.failed - from.failed),
+});
+
+/**
+ * Routers count every ReplicaSet but the released one as old, even the one that a restart of the new version creates.
+ *
+ * @param old the old instances' count before that restart
+ */
+export function withRestartedPods(old: RequestCount, routers: readonly RollCounts[]): RollCounts[] {
+  const all = sumRollCounts(routers);
+  return [{ ...all, old, next: sumRequestCounts([all.next, countSince(old, all.old)]) }];
+}
+
 /** The requests between two readings, or nothing if the old instances got too few of them for a comparison. */
 export function sideBySide(first: readonly RollCounts[], last: readonly RollCounts[]): RollCounts[] {
-  const since = (version: 'old' | 'next'): RequestCount => {
-    const sumOf = (all: readonly RollCounts[]): RequestCount =>
-      sumRequestCounts(all.map((one) => one[version]));
-    const [from, to] = [sumOf(first), sumOf(last)];
-    return {
-      requests: Math.max(0, to.requests - from.requests),
-      failed: Math.max(0, to.failed - from.failed),
-    };
-  };
+  const since = (version: 'old' | 'next'): RequestCount =>
+    countSince(sumRollCounts(first)[version], sumRollCounts(last)[version]);
   const [old, next] = [since('old'), since('next')];
   return old.requests < Math.max(MIN_FAILURES.earlier, next.requests / 4)
     ? []

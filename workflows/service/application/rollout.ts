@@ -81,7 +81,7 @@ export class DeploymentRollout implements Workload {
     warnOfWhatStays(operation, this.#release, this.#live);
     const attempt = async (retries: number): Promise<T> => {
       this.traffic.attempt = retries;
-      this.#routes.beginAttempt();
+      this.#routes.beginAttempt(retries);
       try {
         const result = await steps();
         if (runsHooksAfterChecks(this.#plan, this.#live)) await this.#watching(() => this.#runPostHooks());
@@ -234,7 +234,7 @@ export class DeploymentRollout implements Workload {
     const sizes = this.#batches.nextTrialSizes({}, wanted);
     const apply = (release: Release): Promise<void> =>
       this.#operation.waitOrThrow['application.start'](
-        { release, sizes },
+        { release, sizes, recounts: this.traffic.recounts() },
         releaseWaitOptions(this.#plan, `the objects of ${this.name} to be applied`),
       );
     this.#trials = {};

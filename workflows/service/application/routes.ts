@@ -2,6 +2,7 @@
 import type { ReleaseWatch } from '../../../activities/service/soak.ts';
 import type { LivePlan, Release } from '../../../domain/applications/release.ts';
 import {
+  rolledDeployments,
   routeChecksOf,
   runsHooksAfterChecks,
   type RolledDeployment,
@@ -14,7 +15,7 @@ import type { AnnouncedOutage } from '../../../domain/services/health/route-guar
 import type { Operation } from '../../runtime/operation.ts';
 import type { Findings } from '../checks.ts';
 import { guardsRoutes, RouteGuard } from '../route-guard.ts';
-import type { Watch } from '../workload.ts';
+import { errorGuardOf, type Watch } from '../workload.ts';
 import { deploymentNameOf } from './traffic.ts';
 import { releaseWaitOptions } from './waits.ts';
 
@@ -40,6 +41,7 @@ export class ReleaseRoutes {
   /** Whether the routes have passed since pods were last started. */
   #hasPassed = false;
   #isHandingOver = false;
+  #attempt = 0;
   /** What is wrong with a route that did not work before either. */
   #unserved: string | undefined;
 
@@ -59,7 +61,11 @@ export class ReleaseRoutes {
   }
 
   async #judge(seconds: number): Promise<void> {
-    await this.#guard?.requests.judge(seconds, this.#outages);
+    const excused = rolledDeployments(this.#plan, this.#live).flatMap((one) => {
+      const { errors } = errorGuardOf(this.#operation, one.checks, this.#attempt);
+      return errors && this.#isExcused(one) ? { ...errors, service: one.service } : [];
+    });
+    await this.#guard?.requests.judge(seconds, this.#outages, excused);
     this.#hasPassed = true;
   }
 
@@ -75,7 +81,8 @@ export class ReleaseRoutes {
     await this.#guard?.requests.measure();
   }
 
-  beginAttempt(): void {
+  beginAttempt(attempt: number): void {
+    this.#attempt = attempt;
     [this.#hasPassed, this.#isHandingOver] = [false, false];
     this.#outages = this.#guard?.outages ?? [];
     this.#guard?.requests.forgetVerdicts();
@@ -141,10 +148,13 @@ export class ReleaseRoutes {
 
   /** Keeps the error guard of a Deployment from blaming its new pods for the outage of another workload. */
   allowingForOutages(one: RolledDeployment, { errors }: ErrorGuard): ErrorGuard {
-    if (errors === undefined || this.#outages.every(({ label }) => label === labelOf(one)))
-      return errors ? { errors } : {};
+    if (errors === undefined || !this.#isExcused(one)) return errors ? { errors } : {};
     // The old pods stop during the handover, so they cannot show what another workload does to the requests then.
     return this.#isHandingOver ? {} : { errors: { ...errors, needsOldTraffic: true } };
+  }
+
+  #isExcused(one: RolledDeployment): boolean {
+    return this.#outages.some(({ label }) => label !== labelOf(one));
   }
 
   /** @param hasHandedOver whether a trial's Services have changed since the soak */

@@ -58,6 +58,14 @@ export class ReleaseTraffic {
       );
   }
 
+  /** What makes the routers count the requests of a retry from its start. */
+  recounts(): Shift[] | undefined {
+    if (this.attempt === 0) return undefined;
+    return this.#rolled
+      .filter(hasOldPods)
+      .map((one) => ({ service: one.service, split: this.#splitOf(one, undefined) }));
+  }
+
   /** Returns the services whose trial is too small for its share by now. All their pods get an equal share instead. */
   async shift(
     some: readonly RolledDeployment[],
