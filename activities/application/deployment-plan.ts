@@ -9,7 +9,8 @@ import {
 } from '../../domain/applications/deployment.ts';
 import { objectDifferenceLines } from '../../domain/applications/difference.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
-import { valueAt } from '../../domain/applications/references.ts';
+import { selects, valueAt } from '../../domain/applications/references.ts';
+import { abandonsPods } from '../../domain/applications/service-changes.ts';
 import type {
   DeploymentChange,
   DeploymentTarget,
@@ -24,7 +25,7 @@ import { unshareableClaimProblem } from '../../domain/services/spec/deployment.t
 import { generationsOf } from '../../domain/services/state/record.ts';
 import { notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
 import { listStatefulSets } from '../service/stateful-sets.ts';
-import type { ApplicationCluster } from './cluster.ts';
+import { bundledRef, type ApplicationCluster, type LiveObject } from './cluster.ts';
 import {
   deploymentRef,
   hasTemplate,
@@ -207,8 +208,8 @@ function notesOn(target: DeploymentTarget, wanted: WantedDeployment, { method }:
  */
 async function rolloutOf(
   cluster: ApplicationCluster,
-  { target, bundle, poolsScale }: Question,
-  { content, live }: WantedDeployment,
+  { target, bundle, scope, poolsScale }: Question,
+  { content, live, namespace }: WantedDeployment,
   { elsewhere, isRunning }: { readonly elsewhere: number; readonly isRunning: boolean },
 ): Promise<Pick<DeploymentChange, 'method' | 'reason' | 'trialSize'>> {
   const { replicas: count = 1, strategy } = content.spec;
@@ -219,12 +220,29 @@ async function rolloutOf(
     : (whyNoTrial(content, await exclusiveClaimOf(cluster, content, target.namespace, bundle)) ??
       (poolsScale ? undefined : await whyNoRoom(cluster, content, live)));
   if (reason !== undefined) return { method: 'kubernetes', reason, trialSize: 0 };
-  // A canary needs room for its last step, so Kubernetes' default of 25% does not limit it.
-  const isUnlimited = target.hasCanary && strategy?.rollingUpdate?.maxSurge === undefined;
+  const services = (scope === 'application' ? bundle : []).filter(
+    (one) => one.content.kind === 'Service' && one.namespace === namespace && selects(one.content, content),
+  );
+  // Kubernetes' default of 25% limits neither a canary, which needs room for its last step, nor a trial that will serve alone.
+  const isUnlimited =
+    strategy?.rollingUpdate?.maxSurge === undefined &&
+    (target.hasCanary || (await losesService(cluster, live, services)));
   return {
     method: 'trial',
     trialSize: isUnlimited ? count : Math.min(count, rollingUpdateLimits(content).surge),
   };
+}
+
+async function losesService(
+  cluster: ApplicationCluster,
+  deployment: LiveObject,
+  services: readonly BundledObject[],
+): Promise<boolean> {
+  for (const one of services) {
+    const live = await cluster.read(bundledRef(one));
+    if (live && abandonsPods(live, one.content, deployment)) return true;
+  }
+  return false;
 }
 
 /** Detects the only case in which extra pods certainly cannot be scheduled. A running trial detects the other cases. */

@@ -2,7 +2,7 @@
 import { isEqualJson } from '../hash.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
 import type { BundledObject } from './bundle.ts';
-import { mapAt, valueAt } from './references.ts';
+import { mapAt, selects, valueAt } from './references.ts';
 
 export interface Port {
   readonly name?: string | undefined;
@@ -26,6 +26,27 @@ export const withPorts = (service: BundledObject, ports: readonly Port[] | undef
 export const takesEndpoints = (live: KubernetesObject, wanted: KubernetesObject): boolean =>
   !isEqualJson(valueAt(live, 'spec.selector'), valueAt(wanted, 'spec.selector')) ||
   portsOf(live).some((one) => !portsOf(wanted).map(routeOf).includes(routeOf(one)));
+
+/** True if the changed Service no longer selects a workload's old pods, or sends one of its ports to a port that they may lack. */
+export function abandonsPods(
+  live: KubernetesObject,
+  wanted: KubernetesObject,
+  workload: KubernetesObject,
+): boolean {
+  const declared = [valueAt(workload, 'spec.template.spec.containers') ?? []]
+    .flat()
+    .flatMap((one) => valueAt(one, 'ports') ?? []);
+  const numberOf = ({ port, targetPort = port }: Port): unknown =>
+    typeof targetPort === 'number'
+      ? targetPort
+      : valueAt(
+          declared.find((one) => valueAt(one, 'name') === targetPort),
+          'containerPort',
+        );
+  const isRedirected = (old: Port): boolean =>
+    portsOf(wanted).some((one) => idOf(one) === idOf(old) && numberOf(one) !== numberOf(old));
+  return selects(live, workload) && (!selects(wanted, workload) || portsOf(live).some(isRedirected));
+}
 
 /** The live ports and the added ones, or `undefined` if none is added. Several ports need distinct names. */
 export function portsWithAdditions(live: KubernetesObject, wanted: KubernetesObject): Port[] | undefined {

@@ -122,6 +122,30 @@ suite('capacity', { concurrency: 4 }, () => {
     assert.match(counted.join(), /recounted 0,.*recounted 1/);
   });
 
+  test('a trial has all pods if its Service leaves the old ones, unless maxSurge forbids that', async () => {
+    const app = new TestApplication(lab, 'alone');
+    const version = (tag, { selector = {}, port = {}, containerPort = 8080, strategy } = {}) => [
+      deployment('alone', {
+        tag,
+        labels: { app: 'alone', tag },
+        container: { ports: [{ name: 'http', containerPort }] },
+        spec: { replicas: 4, strategy, selector: { matchLabels: { app: 'alone' } } },
+      }),
+      object('Service', 'alone', {
+        spec: { selector: { app: 'alone', ...selector }, ports: [{ port: 80, targetPort: 'http', ...port }] },
+      }),
+    ];
+    await app.apply(version('1'));
+    for (const [change, size] of [
+      [{ selector: { tag: '2' } }, 4],
+      [{ port: { targetPort: 9090 }, containerPort: 9090 }, 4],
+      [{ containerPort: 9090 }, 1],
+      [{ port: { targetPort: 8080 } }, 1],
+      [{ selector: { tag: '2' }, strategy: { rollingUpdate: { maxSurge: 2 } } }, 2],
+    ])
+      assert.match((await app.plan(version('2', change))).text, new RegExp(`a trial of ${Number(size)} pod`));
+  });
+
   test('without a revision history, a restart fails no release, but another image does', async () => {
     const [app, more] = [new TestApplication(lab, 'forgetful'), published('forgetful')];
     const version = (tag) => application('forgetful', { tag, spec: { revisionHistoryLimit: 0 } });
