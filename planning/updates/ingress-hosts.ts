@@ -28,10 +28,10 @@ async function queryPreview(
 }
 
 /**
- * Returns a note if the old zone cannot be asked, which must not keep it from being replaced.
+ * Returns lines for the plan. An old zone that cannot be asked must not be kept from being replaced.
  *
  * @param keepsOrder true if the Ingresses are restored from a backup, in the order of their claims
- * @throws {ClientError} if the new zone could give a host to another namespace
+ * @throws {ClientError} if two namespaces ask for the same host
  */
 export async function assertHostsKeepOwners(
   sources: RequestDependencies,
@@ -45,17 +45,16 @@ export async function assertHostsKeepOwners(
   if (typeof kept !== 'object' || typeof off !== 'object')
     return [`note: ${zone} did not say whether two namespaces ask for the same host`];
   const contested = contestedHosts(kept);
-  const found =
-    contested.length > 0 || keepsOrder
-      ? contested
-      : hostsBelowOthersWildcards(off.closed, settings.sharedHosts);
-  if (found.length === 0) return [];
-  const remedy = contested.length > 0 ? 'one namespace for each host' : '--carry-objects';
-  throw new ClientError(
-    'refused',
-    `Cannot upgrade zone "${zone}": the new zone could give a host to another namespace. ${printable(found.slice(0, 5).join('; '))}`,
-    { expectation: `${remedy}, or the host under "ingress.sharedHosts" in the new zone's file` },
-  );
+  const risk = (found: readonly string[]): string =>
+    `the new zone could give a host to another namespace. ${printable(found.slice(0, 5).join('; '))}`;
+  const sharing = `the host under "ingress.sharedHosts" in the new zone's file`;
+  if (contested.length > 0)
+    throw new ClientError('refused', `Cannot upgrade zone "${zone}": ${risk(contested)}`, {
+      expectation: `one namespace for each host, or ${sharing}`,
+    });
+  // Such an upgrade works if the host's application comes before the wildcard's, so it is not refused.
+  const below = keepsOrder ? [] : hostsBelowOthersWildcards(off.closed, settings.sharedHosts);
+  return below.length === 0 ? [] : [`warning: ${risk(below)}. Pass --carry-objects, or list ${sharing}`];
 }
 
 /** @throws {ClientError} if the change can publish hosts, and the zone cannot list them */

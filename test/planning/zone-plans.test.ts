@@ -167,9 +167,9 @@ test("an upgrade is refused if the new zone could give an Ingress's host to anot
     /Ingress b\/web: host shop.test .* "a"/,
   );
   const below = { a: 'shop.apps.test', b: '*.apps.test' };
-  await assert.rejects(plan(below), /shop.apps.test \(Ingress a\/web\) is below \*.apps.test/);
-  await plan(below, true);
-  await plan({ a: 'shop.test', b: '*.apps.test' });
+  assert.match((await plan(below)).plan, /shop.apps.test \(Ingress a\/web\) is below \*.apps.test/);
+  assert.doesNotMatch((await plan(below, true)).plan, /is below/);
+  assert.doesNotMatch((await plan({ a: 'shop.test', b: '*.apps.test' })).plan, /is below/);
   assert.match((await plan()).plan, /zone03 did not say whether two namespaces/);
 });
 
