@@ -44,6 +44,7 @@ export interface InstanceMetadata {
   readonly instanceId: string;
   readonly imageId: string;
   readonly instanceType: string;
+  readonly rootDeviceName: string;
   readonly hostname: string;
   readonly privateIp: string;
   readonly publicIp?: string;
@@ -52,7 +53,8 @@ export interface InstanceMetadata {
   readonly subnetId: string;
   readonly subnetCidr: string;
   readonly vpcId: string;
-  readonly vpcCidr: string;
+  /** The primary CIDR block is first. */
+  readonly vpcCidrs: readonly string[];
   readonly availabilityZone: string;
   readonly region: string;
   readonly accountId: string;
@@ -78,6 +80,7 @@ export interface RoleCredentials {
 export interface MetadataSource {
   /** The instance that owns this private address in this VPC. */
   facts(vpcId: string, privateIp: string): Promise<InstanceMetadata | undefined>;
+  /** Undefined if the instance has no role that EC2 can assume. */
   credentials(instanceId: string): Promise<RoleCredentials | undefined>;
 }
 

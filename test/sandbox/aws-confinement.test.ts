@@ -35,7 +35,7 @@ import {
   errorCodeOf,
   QUICK,
   startAwsProxy,
-  TRUSTS_ACCOUNT,
+  TRUSTS_ACCOUNT_AND_EC2,
   type TestAwsProxy,
 } from './aws-proxy-fixture.ts';
 import { untilValue } from '../waiting.ts';
@@ -53,7 +53,7 @@ before(async () => {
   await front.s3.send(new CreateBucketCommand({ Bucket }));
   const names = { RoleName: 'border', InstanceProfileName: 'border' };
   await front.iam.send(
-    new CreateRoleCommand({ RoleName: 'border', AssumeRolePolicyDocument: TRUSTS_ACCOUNT }),
+    new CreateRoleCommand({ RoleName: 'border', AssumeRolePolicyDocument: TRUSTS_ACCOUNT_AND_EC2 }),
   );
   await putPolicy('own', [
     {
@@ -118,8 +118,8 @@ test('instance metadata is looked up by VPC and private address', async () => {
     [{ role: 'border' }, true, front.sourceImageId],
   );
   assert.deepEqual(
-    [facts?.vpcCidr, facts?.subnetCidr, facts?.instanceProfile?.roleName],
-    ['172.16.0.0/23', '172.16.0.0/26', 'border'],
+    [facts?.vpcCidrs, facts?.subnetCidr, facts?.instanceProfile?.roleName],
+    [['172.16.0.0/23'], '172.16.0.0/26', 'border'],
   );
   assert.equal(await front.front.metadata.facts('vpc-other', networkInterface!.privateIp), undefined);
 });

@@ -33,6 +33,16 @@ export const TRUSTS_ACCOUNT = JSON.stringify({
     { Effect: 'Allow', Principal: { AWS: `arn:aws:iam::${ACCOUNT}:root` }, Action: 'sts:AssumeRole' },
   ],
 });
+export const TRUSTS_ACCOUNT_AND_EC2 = JSON.stringify({
+  Version: '2012-10-17',
+  Statement: [
+    {
+      Effect: 'Allow',
+      Principal: { AWS: `arn:aws:iam::${ACCOUNT}:root`, Service: 'ec2.amazonaws.com' },
+      Action: 'sts:AssumeRole',
+    },
+  ],
+});
 const ADDRESSES = {
   index: 0,
   computer: '198.18.0.1',

@@ -26,7 +26,8 @@ const facts = (changes: Partial<InstanceMetadata> = {}): InstanceMetadata => ({
   subnetId: 'subnet-public',
   subnetCidr: '172.16.0.0/26',
   vpcId: 'vpc-one',
-  vpcCidr: '172.16.0.0/23',
+  vpcCidrs: ['172.16.0.0/23'],
+  rootDeviceName: '/dev/xvda',
   availabilityZone: 'eu-central-1a',
   region: 'eu-central-1',
   accountId: '123456789012',
@@ -97,7 +98,7 @@ describe('IMDSv2', () => {
     assert.equal((await send('GET', path)).status, 401);
     assert.equal((await send('GET', path, { [TOKEN]: 'forged' })).status, 401);
     assert.equal((await send('GET', path, { [TOKEN]: tokens.issue('i-b', 60) })).status, 401);
-    assert.equal((await send('POST', path, { [TOKEN]: tokens.issue('i-a', 60) })).status, 405);
+    assert.equal((await send('POST', path, { [TOKEN]: tokens.issue('i-a', 60) })).status, 403);
   });
 
   test('a caller that is not an instance in the VPC gets 404', async () => {

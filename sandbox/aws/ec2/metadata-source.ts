@@ -1,9 +1,13 @@
 /** Supplies the instance metadata service with data from the proxy's records. */
+import { ec2Principal } from '../../../domain/aws/partitions.ts';
 import type { InstanceMetadata, MetadataSource, RoleCredentials } from '../../machines/model.ts';
+import { trusts } from '../iam/access.ts';
+import { parsePolicy } from '../iam/role-policies.ts';
 import { AwsError } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
 import { xmlItems, xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
 import { userDataOf } from '../rules/instance-attributes.ts';
+import { cidrBlocksOf } from './network-records.ts';
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instance-metadata-security-credentials.html */
 const SESSION_SECONDS = 6 * 3600;
@@ -35,7 +39,7 @@ export class SimulatedInstanceMetadataSource implements MetadataSource {
   async credentials(instanceId: string): Promise<RoleCredentials | undefined> {
     const instance = await this.#describe({ 'InstanceId.1': instanceId });
     const profile = await this.#profile(instance);
-    if (profile === undefined) return undefined;
+    if (profile?.trustsEc2 !== true) return undefined;
     const known = this.#sessions.get(instanceId);
     const left = (known?.credentials.expiration.getTime() ?? 0) - Date.now();
     if (known?.roleId === profile.roleId && left > RENEWED_BEFORE_MS) return known.credentials;
@@ -83,11 +87,12 @@ export class SimulatedInstanceMetadataSource implements MetadataSource {
       accountId: world.accountId,
       imageId: xmlText(instance, 'imageId') ?? '',
       instanceType: xmlText(instance, 'instanceType') ?? '',
+      rootDeviceName: xmlText(instance, 'rootDeviceName') ?? '',
       hostname: xmlText(instance, 'privateDnsName') ?? '',
       macAddress: xmlText(nic, 'macAddress') ?? '',
       interfaceId: xmlText(nic, 'networkInterfaceId') ?? '',
       subnetCidr: xmlText(xmlItems(subnets, 'subnetSet')[0], 'cidrBlock') ?? '',
-      vpcCidr: xmlText(xmlItems(vpcs, 'vpcSet')[0], 'cidrBlock') ?? '',
+      vpcCidrs: xmlItems(vpcs, 'vpcSet').flatMap(cidrBlocksOf),
       availabilityZone: xmlText(instance, 'placement', 'availabilityZone') ?? '',
       securityGroupNames: xmlItems(nic, 'groupSet').map((group) => xmlText(group, 'groupName') ?? ''),
       tags: Object.fromEntries(tags) as Record<string, string>,
@@ -109,7 +114,7 @@ export class SimulatedInstanceMetadataSource implements MetadataSource {
 
   async #profile(
     instance: XmlObject | undefined,
-  ): Promise<{ arn: string; id: string; roleName: string; roleId: string } | undefined> {
+  ): Promise<{ arn: string; id: string; roleName: string; roleId: string; trustsEc2: boolean } | undefined> {
     const arn = xmlText(instance, 'iamInstanceProfile', 'arn');
     if (arn === undefined) return undefined;
     const InstanceProfileName = arn.split('/').at(-1) ?? '';
@@ -119,7 +124,14 @@ export class SimulatedInstanceMetadataSource implements MetadataSource {
       const [role] = xmlItems(profile, 'Roles');
       if (role === undefined) return undefined;
       const id = xmlText(profile, 'InstanceProfileId') ?? '';
-      return { arn, id, roleName: xmlText(role, 'RoleName') ?? '', roleId: xmlText(role, 'RoleId') ?? '' };
+      const trust = parsePolicy(xmlText(role, 'AssumeRolePolicyDocument'));
+      return {
+        arn,
+        id,
+        roleName: xmlText(role, 'RoleName') ?? '',
+        roleId: xmlText(role, 'RoleId') ?? '',
+        trustsEc2: trusts(trust, xmlText(role, 'Arn') ?? '', [ec2Principal(this.#world.region)]),
+      };
     } catch (error) {
       // The instance profile or role was deleted, so the machine no longer has credentials.
       if (error instanceof AwsError && error.code === 'NoSuchEntity') return undefined;

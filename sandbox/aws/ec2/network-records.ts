@@ -80,17 +80,22 @@ export function buildNetworkModel(
   };
 }
 
-function vpcModel(vpc: XmlObject, gateways: readonly XmlObject[]): VpcModel {
-  const id = xmlTextOrEmpty(vpc, 'vpcId');
+/** The CIDR blocks of a VPC, with the primary block first. */
+export function cidrBlocksOf(vpc: XmlObject): string[] {
   const associated = xmlItems(vpc, 'cidrBlockAssociationSet')
     .filter((each) => (xmlText(each, 'cidrBlockState', 'state') ?? 'associated') === 'associated')
     .flatMap((each) => xmlText(each, 'cidrBlock') ?? []);
+  return [...new Set([xmlTextOrEmpty(vpc, 'cidrBlock'), ...associated])];
+}
+
+function vpcModel(vpc: XmlObject, gateways: readonly XmlObject[]): VpcModel {
+  const id = xmlTextOrEmpty(vpc, 'vpcId');
   const attached = gateways.some((gateway) =>
     xmlItems(gateway, 'attachmentSet').some((each) => each['vpcId'] === id),
   );
   return {
     id,
-    cidrs: [...new Set([xmlTextOrEmpty(vpc, 'cidrBlock'), ...associated])],
+    cidrs: cidrBlocksOf(vpc),
     internetGateway: attached,
   };
 }

@@ -230,7 +230,7 @@ async function exists(
 }
 
 interface TrustStatement extends PolicyStatement {
-  readonly Principal?: '*' | { readonly AWS?: string | readonly string[] };
+  readonly Principal?: '*' | Partial<Record<'AWS' | 'Service', string | readonly string[]>>;
 }
 
 /** A role that does not exist trusts no principal. */
@@ -245,9 +245,13 @@ async function readTrustPolicy(emulator: Emulator, roleArn: string): Promise<Pol
  * A role does not trust itself unless its policy names it.
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_principal.html
  */
-function trusts({ Statement = [] }: PolicyDocument, roleArn: string, principals: readonly string[]): boolean {
+export function trusts(
+  { Statement = [] }: PolicyDocument,
+  roleArn: string,
+  principals: readonly string[],
+): boolean {
   const naming = [Statement].flat().filter(({ Principal }: TrustStatement) => {
-    const named = Principal === '*' ? ['*'] : [Principal?.AWS ?? []].flat();
+    const named = Principal === '*' ? ['*'] : [Principal?.AWS ?? [], Principal?.Service ?? []].flat();
     return named.some((one) => one === '*' || principals.includes(one));
   });
   const request = { action: 'sts:AssumeRole', resource: roleArn, context: {} };

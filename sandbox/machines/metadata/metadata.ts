@@ -1,5 +1,5 @@
 /** Serves the instance metadata service from this process, at 169.254.169.254 in every VPC's router namespace. */
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http';
 import type { Server, Socket } from 'node:net';
 import type { ObservableNetwork } from '../../network/model.ts';
 import { METADATA_ADDRESS } from '../../network/router-rules.ts';
@@ -38,9 +38,7 @@ export async function startMetadataService(options: {
             80,
           );
           listeners.set(vpcId, server);
-          const http = createServer(
-            (request, response) => void respond(vpcId, request, response, options.source, tokens),
-          );
+          const http = createServer(metadataListener(vpcId, options.source, tokens));
           server.on('connection', (socket: Socket) => {
             connections.add(socket.once('close', () => connections.delete(socket)));
             http.emit('connection', socket);
@@ -58,6 +56,12 @@ export async function startMetadataService(options: {
   };
 }
 
+/** Serves the instances of one VPC over HTTP. */
+export const metadataListener =
+  (vpcId: string, source: MetadataSource, tokens: SessionTokens): RequestListener =>
+  (request, response) =>
+    void respond(vpcId, request, response, source, tokens);
+
 async function respond(
   vpcId: string,
   request: IncomingMessage,
@@ -71,7 +75,8 @@ async function respond(
   try {
     const found = await handleMetadataRequest({ method, path, headers, vpcId, address }, source, tokens);
     response.writeHead(found.status, {
-      'content-type': contentType(path),
+      'content-type': 'text/plain',
+      'content-length': Buffer.byteLength(found.body),
       server: 'EC2ws',
       ...found.headers,
     });
@@ -81,6 +86,3 @@ async function respond(
     response.writeHead(500).end();
   }
 }
-
-const contentType = (path: string): string =>
-  path.endsWith('/user-data') ? 'application/octet-stream' : 'text/plain';

@@ -16,7 +16,7 @@ export class SessionTokens {
   issue(instanceId: string, ttlSeconds: number): string {
     const expiry = Buffer.alloc(8);
     expiry.writeBigUInt64BE(BigInt(this.#now() + ttlSeconds * 1000));
-    return Buffer.concat([expiry, this.#seal(expiry, instanceId)]).toString('base64url');
+    return `${Buffer.concat([expiry, this.#seal(expiry, instanceId)]).toString('base64url')}==`;
   }
 
   valid(token: string, instanceId: string): boolean {

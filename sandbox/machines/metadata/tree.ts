@@ -33,14 +33,35 @@ function list(folder: MetadataFolder): string {
   return entries.map(([name, entry]) => (isFolder(entry) ? `${name}/` : name)).join('\n');
 }
 
-/** Builds the instance metadata that is served under each API version, such as `latest/`. */
+/**
+ * The API version that added an entry, if that is later than 2009-04-04.
+ * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/ec2-instance-metadata.html#instancedata-data-categories
+ */
+const ADDED_IN: Readonly<Record<string, string>> = {
+  mac: '2011-01-01',
+  network: '2011-01-01',
+  iam: '2012-01-12',
+  services: '2014-02-25',
+  spot: '2014-11-05',
+  'instance-life-cycle': '2019-10-01',
+  region: '2020-08-24',
+  tags: '2021-03-23',
+};
+
+const asOf = (version: string, folder: MetadataFolder): MetadataFolder =>
+  Object.fromEntries(
+    Object.entries(folder).filter(([name]) => version === 'latest' || (ADDED_IN[name] ?? '') <= version),
+  );
+
+/** Builds the instance metadata that is served under an API version. */
 export function buildMetadataTree(
   facts: InstanceMetadata,
   credentials: () => Promise<RoleCredentials | undefined>,
+  version = 'latest',
 ): MetadataFolder {
   return {
     dynamic: { 'instance-identity': { document: identityDocument(facts) } },
-    'meta-data': metaData(facts, credentials),
+    'meta-data': metaData(facts, credentials, version),
     'user-data': facts.userData,
   };
 }
@@ -48,10 +69,12 @@ export function buildMetadataTree(
 function metaData(
   facts: InstanceMetadata,
   credentials: () => Promise<RoleCredentials | undefined>,
+  version: string,
 ): MetadataFolder {
-  return {
+  return asOf(version, {
     'ami-id': facts.imageId,
     'ami-launch-index': '0',
+    'block-device-mapping': { ami: facts.rootDeviceName.replace('/dev/', ''), root: facts.rootDeviceName },
     hostname: facts.hostname,
     iam: facts.instanceProfile && iam(facts.instanceProfile, credentials),
     'instance-action': 'none',
@@ -62,13 +85,13 @@ function metaData(
     'local-ipv4': facts.privateIp,
     mac: facts.macAddress,
     network: { interfaces: { macs: { [facts.macAddress]: networkInterface(facts) } } },
-    placement: { 'availability-zone': facts.availabilityZone, region: facts.region },
+    placement: asOf(version, { 'availability-zone': facts.availabilityZone, region: facts.region }),
     'public-ipv4': facts.publicIp,
     'security-groups': facts.securityGroupNames.join('\n'),
     services: { domain: 'amazonaws.com', partition: 'aws' },
     spot: interruptionNotice(facts),
-    tags: facts.tagsInMetadata ? { instance: facts.tags } : undefined,
-  };
+    tags: facts.tagsInMetadata && Object.keys(facts.tags).length > 0 ? { instance: facts.tags } : undefined,
+  });
 }
 
 function interruptionNotice({ spot }: InstanceMetadata): MetadataFolder | undefined {
@@ -91,8 +114,8 @@ function networkInterface(facts: InstanceMetadata): MetadataFolder {
     'subnet-id': facts.subnetId,
     'subnet-ipv4-cidr-block': facts.subnetCidr,
     'vpc-id': facts.vpcId,
-    'vpc-ipv4-cidr-block': facts.vpcCidr,
-    'vpc-ipv4-cidr-blocks': facts.vpcCidr,
+    'vpc-ipv4-cidr-block': facts.vpcCidrs[0],
+    'vpc-ipv4-cidr-blocks': facts.vpcCidrs.join('\n'),
   };
 }
 
@@ -113,7 +136,7 @@ function iam(
     'security-credentials': {
       [profile.roleName]: async () => {
         const granted = await credentials();
-        return granted && credentialsDocument(granted);
+        return granted ? credentialsDocument(granted) : refusalDocument(profile.roleName);
       },
     },
   };
@@ -128,6 +151,15 @@ function credentialsDocument(granted: RoleCredentials): string {
     SecretAccessKey: granted.secretAccessKey,
     Token: granted.token,
     Expiration: timestamp(granted.expiration),
+  });
+}
+
+/** https://docs.aws.amazon.com/IAM/latest/UserGuide/troubleshoot_iam-ec2.html#troubleshoot_iam-ec2_errors-info-doc */
+function refusalDocument(roleName: string): string {
+  return document({
+    Code: 'AssumeRoleUnauthorizedAccess',
+    Message: `EC2 cannot assume the role ${roleName}.`,
+    LastUpdated: timestamp(new Date()),
   });
 }
 
