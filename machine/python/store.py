@@ -35,8 +35,11 @@ class Store:
     def _credentials(self):
         if time.time() >= self.until:
             role = metadata("meta-data/iam/security-credentials/").split()[0]
-            self.credentials = json.loads(metadata("meta-data/iam/security-credentials/" + role))
-            self.until = time.time() + 300
+            found = json.loads(metadata("meta-data/iam/security-credentials/" + role))
+            # While EC2 cannot assume the role, it answers 200 with an error document.
+            if "AccessKeyId" not in found:
+                raise OSError(found.get("Message"))
+            self.credentials, self.until = found, time.time() + 300
         return self.credentials
 
     def request(self, method, key, body=b""):

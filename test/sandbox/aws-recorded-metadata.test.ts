@@ -3,13 +3,16 @@
  * The product's own readers run against the same service, on loopback.
  */
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { after, before, test } from 'node:test';
+import { promisify } from 'node:util';
 import { EC2 } from '@aws-sdk/client-ec2';
 import { IAM } from '@aws-sdk/client-iam';
 import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import { readMachineMetadata, readUserData } from '../../agents/host/metadata.ts';
+import { pythonProgram } from '../../machine/python.ts';
 import { metadataListener } from '../../sandbox/machines/metadata/metadata.ts';
 import { SessionTokens } from '../../sandbox/machines/metadata/tokens.ts';
 import {
@@ -192,4 +195,15 @@ test('the AWS SDK rejects the error document, and then gets the credentials', as
   nextCredentials.push(undefined);
   await assert.rejects(provider(), { name: 'CredentialsProviderError' });
   assert.equal((await provider()).accessKeyId, JSON.parse((await get(CREDENTIALS)).body).AccessKeyId);
+});
+
+test('the Python of a bake reports the error document, and then gets the credentials', async () => {
+  nextCredentials.push(undefined);
+  const program = `${pythonProgram('store')}
+time.sleep = lambda seconds: None
+store = Store("bucket", "eu-west-1")
+print(retried(5, lambda: store._credentials()["AccessKeyId"]))`;
+  const env = { PATH: process.env.PATH, AWS_EC2_METADATA_SERVICE_ENDPOINT: url };
+  const { stdout } = await promisify(execFile)('python3', ['-c', program], { env });
+  assert.match(stdout, /^will try again in 1s: .*EC2 cannot assume the role machine\b.*\nASIA\w+\n$/);
 });
