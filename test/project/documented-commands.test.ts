@@ -90,6 +90,25 @@ test('every command in the docs is valid', () => {
   assert.deepEqual(wrong, []);
 });
 
+// Other tests run these guides on machines.
+for (const [heading, guide] of [
+  ['Restore a kubeadm cluster', 'existing-cluster'],
+  ['Patch, reboot or replace', 'node-roll'],
+  ['A whole zone on AWS', 'aws'],
+  ['A stuck roll', 'tutorial'],
+] as const)
+  test(`the README's example "${heading}" is an excerpt of its guide`, () => {
+    const linesOf = (text: string): string[] =>
+      text.split('\n').map((line) => line.replaceAll(/^\$ | {2,}#.*| --(yes|(region|kubeconfig) \S+)/g, ''));
+    const readme = readFileSync(join(root, 'README.md'), 'utf8');
+    const [, example] = new RegExp(`${heading}.*?\`\`\`\\w+\n(.*?)\n\`\`\``, 's').exec(readme)!;
+    const known = linesOf(readFileSync(join(root, `docs/start/${guide}.md`), 'utf8'));
+    assert.deepEqual(
+      linesOf(example!).filter((line) => !known.includes(line)),
+      [],
+    );
+  });
+
 /** Extracts CLI calls that start with string literals. Computed arguments become `TEXT`, and a spread ends the call. */
 function commandsCalled(code: string): string[] {
   const calls = code.matchAll(
