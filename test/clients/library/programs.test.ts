@@ -32,8 +32,11 @@ for (const release of releases.filter((one) => !isOlderRelease(one, '0.3.0')))
       allowImportingTsExtensions: true,
       typeRoots: [join(ROOT, 'node_modules/@types')],
       types: ['node'],
-      // The package's declarations are built from this file.
-      paths: { zonewright: [join(ROOT, 'clients/library/api.ts')] },
+      // The package's declarations are built from these files.
+      paths: {
+        zonewright: [join(ROOT, 'clients/library/api.ts')],
+        'zonewright/workflow': [join(ROOT, 'clients/library/workflow-api.ts')],
+      },
     };
     writeFileSync(project, JSON.stringify({ compilerOptions, files }));
     const { status, stdout } = spawnSync(join(ROOT, 'node_modules/.bin/tsc'), ['--project', project], {
