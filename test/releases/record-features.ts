@@ -74,6 +74,7 @@ import { bundleReceiptKey } from '../../connections/state/bundle-receipts.ts';
 import { servicesRecordMutations } from '../../activities/service/record-mutations.ts';
 import { read as readApplication } from '../services/read-manifests.ts';
 import { beginSelfTest, installControlPlane } from './record-control-plane.ts';
+import { restoreOnBlankMachine, stopNodeRoll, undoClusterRestore } from './record-existing-cluster.ts';
 import { S3ServiceException } from '@aws-sdk/client-s3';
 import { etcdBackupHandler } from '../../activities/etcd/backup-handlers.ts';
 import { lockScopeOf, WORKER_JOIN_SCOPE } from '../../domain/lock/scope.ts';
@@ -111,6 +112,10 @@ const FEATURES: Record<string, (recording: Recording) => Promise<MemoryCloud | v
   'locked-rollback': rollBackLockedBackup,
   'control-plane': installControlPlane,
   'self-test': beginSelfTest,
+  'cluster-restore': undoClusterRestore,
+  'blank-machine': restoreOnBlankMachine,
+  'node-roll': stopNodeRoll,
+  'passing-repair': letRepairPass,
   genesis: async ({ cloud }) => {
     const { manifest = assert.fail() } = activeZone({ hosts: HOSTS }, { genesis: GENESIS });
     cloud.put(manifestKey(manifest.zone), JSON.stringify(manifest));
@@ -347,6 +352,7 @@ async function attachCluster(recording: Recording): Promise<void> {
     etcd: { clusterId: '1', version: '3.5.21' },
     kubernetesVersion: '1.34.3',
     snapshotsEncrypted: true,
+    encryptedSince: manifest.updatedAt,
     secretsEncrypted: false,
   });
   cloud.put(attachedClusterKey('prod'), JSON.stringify(cluster));
@@ -382,6 +388,7 @@ async function applyServiceSettings(recording: Recording): Promise<void> {
   await recording.write('services.yml', readFileSync(file, 'utf8'));
   const [{ service, definition }] = await noteServices(recording, await readServices(file));
   const count = { requests: 100, failed: 1 };
+  const ofRoute = { ...count, rejected: 2 };
   await recording.write('discovery.json', {
     [routingDefinitionKey(service)]: definition,
     [routerReportKey('i-2')]: routerReportSchema.parse({
@@ -392,6 +399,9 @@ async function applyServiceSettings(recording: Recording): Promise<void> {
       taken: [7000],
       draining: { [service]: [1] },
       counts: { roll: { earlier: count, old: count, next: count } },
+      routeCounts: {
+        roll: { began: 1, groups: { orders: { earlier: ofRoute, lately: ofRoute, since: ofRoute } } },
+      },
       unreached: { [service]: { 2: { failure: 'Connection refused', isRefused: true, wasReached: true } } },
       failing: ['HAProxy is not responding'],
       hasIngressController: true,
@@ -435,6 +445,21 @@ async function shareLeaseWithScaleUp(recording: Recording): Promise<void> {
   await grantLease(recording, [removal, { ...join, ...WORKER_JOIN_SCOPE, isScaleUp: true }], (state) =>
     withScaleUps(state, removal.operation, { allowed: true, at: state.since }),
   );
+}
+
+/** The repair of a border holds the zone beside the release that it has passed. */
+async function letRepairPass(recording: Recording): Promise<void> {
+  const [release, repair] = ['ApplyServices', 'NodeReplace'].map((type) =>
+    recording.run(type).inputOf<LockRequest>('keeper.ask'),
+  );
+  await grantLease(recording, [
+    { ...release, ...lockScopeOf({ service: 'web' }) },
+    {
+      ...repair,
+      ...urgencyOf('NodeReplace', { machine: 'border-0', urgent: true }),
+      passes: [release.operation],
+    },
+  ]);
 }
 
 async function grantLease(

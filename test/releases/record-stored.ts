@@ -355,6 +355,6 @@ const README = `# Stored samples
 | fence, retention, secret, outbox, invitation, rendered resources, recipe archive | its functions that build them, with example arguments |
 | schedule, watch, other values in \`discovery.json\` | its schemas, from workflow inputs in the histories or from example arguments |
 | \`image-tags.json\`, bake result | copied from the history of BakeAmi |
-| \`features/\` | the objects that each optional feature adds to \`store/\` or changes, written by its activities; snapshots are placeholders, the manifests of genesis and pools come from its planner, and the records of an attached cluster, the control plane and a self-test from its schemas |
+| \`features/\` | the objects that each optional feature adds to \`store/\` or changes, written by its activities; snapshots are placeholders, the manifests of genesis and pools come from its planner, and the records of an attached cluster, its restore, a node roll, the control plane and a self-test from its schemas |
 | \`readers.json\` | its schemas as JSON Schema: what its readers accept from later releases |
 `;

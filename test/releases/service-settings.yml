@@ -8,6 +8,7 @@ orders:
     response_timeout_seconds: 30
     idle_timeout_seconds: 600
     max_header_kib: 128
+    reuse_connections: false
   health: { type: tcp, port: 9000 }
   containers:
     - name: orders
@@ -24,5 +25,6 @@ orders:
     gate: { query: 'max(up)', above: 0, prometheus: 'https://prometheus.example.com' }
     soak_seconds: 20
     error_threshold: 5
+    synthetic_requests: false
     keep_old_instances: true
     on_failure: roll-back

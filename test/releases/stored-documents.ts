@@ -40,6 +40,9 @@ import {
   machineReportSchema,
   serverSettingsSchema,
 } from '../../domain/control-plane/installation.ts';
+import { restoreJournalSchema } from '../../domain/kubeadm/cluster-restore.ts';
+import { restoreRecordSchema } from '../../domain/kubeadm/restore-record.ts';
+import { rollRecordSchema } from '../../domain/node-roll/record.ts';
 import { loginSettingsSchema } from '../../domain/users/login-settings.ts';
 
 /** By the name of the format: the paths of its samples, and its schema. */
@@ -71,6 +74,9 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   "a service's manifests": [/\/secrets\/manifests\/.*\.sealed$/, kmsEncryptedTextSchema],
   'attached cluster': [/\/attached\/prod\.json$/, attachedClusterSchema],
   attachment: [/\/attachment\.json$/, attachmentSchema],
+  'restore of a cluster': [/\/cluster-restore\.json$/, restoreRecordSchema],
+  "a node's restore journal": [/\/journal\.json$/, restoreJournalSchema],
+  'node roll': [/\/node-roll\.json$/, rollRecordSchema],
   "the control plane's record": [/\/installation\.json$/, installationSchema],
   "the control plane's settings": [/\/decrypted\/settings\.json$/, serverSettingsSchema],
   "the control plane's report": [/\/decrypted\/report\.json$/, machineReportSchema],

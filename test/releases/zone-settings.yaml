@@ -34,7 +34,7 @@ workers:
     securityGroups: [database]
     dataVolume: { sizeGib: 50 }
     spot: { instanceTypes: [m5a.large], onDemandFallback: false }
-selfReplace: { afterSeconds: 120, most: 2 }
+selfReplace: { afterSeconds: 120, most: 2, window: 'Sat,Sun 02:00-06:00 Europe/Berlin' }
 backups:
   cron: 30 2 * * *
   timeZone: Europe/Berlin
