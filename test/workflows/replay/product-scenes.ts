@@ -138,7 +138,8 @@ async function until(condition: () => Promise<boolean>): Promise<void> {
 /** Records the latest successful run of each operation, and returns the types that have none. */
 async function recordEnds(client: Client): Promise<readonly string[]> {
   const missing: string[] = [];
-  for (const type of Object.keys(operations)) {
+  // A node roll needs no zone, and has scenes of its own.
+  for (const type of Object.keys(operations).filter((one) => one !== 'NodeRoll')) {
     const query = `WorkflowType = '${type}' AND ExecutionStatus = 'Completed'`;
     const [latest] = await runsOf(client, query);
     if (latest === undefined) missing.push(type);
