@@ -24,7 +24,7 @@ const NOT_REPLAYED: Readonly<Record<Branch, Partial<Record<PatchId, string>>>> =
     'guards-resets': 'The time-skipping server of the tables cannot reset a workflow.',
     'restored-run-keeps-changes': 'No table of an earlier release has a step that fails after a restore.',
   },
-  new: { 'guards-resets': '`resets.test.ts` replays it, from a real server.' },
+  new: {},
 };
 
 const PREVIOUS = Object.keys(RELEASE_COMMITS).slice(-2) as Release[];

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
+import { test } from 'node:test';
 import { DEFAULT_REPLY, fails, inSequence } from './cloud.ts';
-import { decisionTable } from './decisions.ts';
+import { decisionTable, runToSuccess } from './decisions.ts';
 import { outagesOf } from './invariants.ts';
 import { NO_ANSWER } from './run.ts';
 import { activeZone } from './zones.ts';
@@ -297,3 +298,26 @@ decisionTable({ type: 'NodeReplace', world: monitored, input: logStore }, [
 decisionTable({ type: 'NodeRemove', world: monitored, input: { ...logStore, last: true } }, [
   { ...namesTheLogs, when: 'the user wants to keep the logs on the last border' },
 ]);
+
+test('a repair restarts a director that hangs', async () => {
+  const [machine, instanceId] = ['director-0', world.idOf('machines/director-0/instance')];
+  const untilRestart = ({ calls }) => (calls.includes('instance.switch-on') ? [] : [instanceId]);
+  const repair = { afterMs: 60_000, isNeeded: true } as const;
+  const run = await runToSuccess(
+    { type: 'NodeReplace', world, input: { machine, instanceId, restart: true, repair } },
+    {
+      'machines.watch': (_, cloud) => ({
+        active: true,
+        machines: 3,
+        off: [],
+        names: { [instanceId]: machine },
+        impaired: untilRestart(cloud),
+      }),
+      'cluster.watch': (_, cloud) => ({ layers: [], silent: { border: untilRestart(cloud) } }),
+    },
+  );
+  assert.deepEqual(
+    run.cloud.changes.filter((call) => call.startsWith('instance.')),
+    ['instance.switch-off', 'instance.switch-on'],
+  );
+});

@@ -9,9 +9,12 @@ import { IMAGE_OF_1_36 } from './recovery-responses.ts';
 import { SimulatedServer } from './simulated-server.ts';
 import { activeZone } from './zones.ts';
 
+const isOnServer = process.env['ZONEWRIGHT_TABLES_ON_SERVER'] === '1';
+const Server = isOnServer ? (await import('./server.ts')).Server : SimulatedServer;
+
 let server;
 before(async () => {
-  server = await SimulatedServer.open('zone03');
+  server = await Server.open('zone03');
 });
 after(() => server.close());
 

@@ -85,10 +85,10 @@ export function assertUnreleased(release: string = PRESENT): void {
  *
  * @throws {Error} if this version has been released, because its histories must not change
  */
-export async function recordHistory(name: string, handle: WorkflowHandle): Promise<string> {
+export function writeHistory(name: string, history: object): string {
   assertUnreleased();
   const asText = { longs: String, enums: String, bytes: String };
-  const plain = History.toObject(History.fromObject(await handle.fetchHistory()), asText);
+  const plain = History.toObject(History.fromObject(history), asText);
   const { events } = withoutTraces(plain) as { events: unknown[] };
   const lines = events.map((event) => JSON.stringify(event));
   const file = join(folder, version, `${name}.json`);
@@ -96,6 +96,9 @@ export async function recordHistory(name: string, handle: WorkflowHandle): Promi
   writeFileSync(file, `{"events":[\n${lines.join(',\n')}\n]}\n`);
   return file;
 }
+
+export const recordHistory = async (name: string, handle: WorkflowHandle): Promise<string> =>
+  writeHistory(name, await handle.fetchHistory());
 
 /** Records the latest run of the workflow type that `name` begins with. */
 export async function recordLatest(client: Client, name: string): Promise<void> {

@@ -8,10 +8,12 @@ import { recordNodeRoll } from './node-roll-scenes.ts';
 import { recordNodes } from './node-scenes.ts';
 import { recordProduct } from './product-scenes.ts';
 import { recordServices } from './service-scenes.ts';
+import { recordTables } from './table-scenes.ts';
 import { recordToys } from './toy-scenes.ts';
 
 const PARTS = {
   toys: () => recordToys().then(recordKeepers),
+  tables: recordTables,
   services: recordServices,
   attached: recordAttached,
   operations: recordProduct,

@@ -9,7 +9,8 @@ import { halfOf, inTrace, assertUnreleased, recordedHistories, type Recorded } f
 import { secretsIn } from './secrets.ts';
 
 const recorded = recordedHistories();
-const toys = recorded.filter(({ type }) => type.startsWith('Toy'));
+const toys = recorded.filter(({ type }) => type === 'ToyZone');
+const teams = recorded.filter(({ type }) => type === 'ToyTeam');
 const product = recorded.filter(({ type }) => !type.startsWith('Toy'));
 
 before(silenceSdkLogs);
@@ -68,6 +69,14 @@ test(
     assertReplayed(await replayed(bundle, halves), halves);
     const traced = newest.map(inTrace);
     assertReplayed(await replayed(bundle, traced), traced);
+  },
+);
+
+test(
+  "a team's workflow replays with today's zonewright/workflow",
+  { skip: teams.length === 0 && 'none is recorded' },
+  async () => {
+    assertReplayed(await replayed(await toyBundle('test/workflows/replay/toys-team.ts', []), teams), teams);
   },
 );
 

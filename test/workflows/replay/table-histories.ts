@@ -55,18 +55,24 @@ export async function historiesOfRelease(release: Release, file: string): Promis
   return read(folder, release, file);
 }
 
-/** Runs a test file of this checkout. */
-export async function historiesOfToday(file: string): Promise<Recorded[]> {
+/** Runs a test file of this checkout, or only its tests with these titles. */
+export async function historiesOfToday(file: string, titles: readonly string[] = []): Promise<Recorded[]> {
   const folder = mkdtempSync(join(tmpdir(), 'histories-'));
   try {
-    await record(ROOT, file, folder);
+    await record(ROOT, file, folder, {}, titles);
     return read(folder, PRESENT, file);
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
-async function record(root: string, file: string, folder: string, variables: object = {}): Promise<void> {
+async function record(
+  root: string,
+  file: string,
+  folder: string,
+  variables: object = {},
+  titles: readonly string[] = [],
+): Promise<void> {
   const env = {
     ...process.env,
     ...variables,
@@ -75,6 +81,7 @@ async function record(root: string, file: string, folder: string, variables: obj
     ZONEWRIGHT_HISTORIES: folder,
   };
   const args = ['--import', RECORDER, '--test-skip-pattern=^sweep of', '--test-reporter=spec'];
+  args.push(...titles.map((title) => `--test-name-pattern=^${title.replaceAll(/[^\w ]/g, '.')}$`));
   // A workflow whose task keeps failing never ends.
   args.push(`--test-timeout=${10 * MINUTE}`, file);
   try {
