@@ -49,14 +49,38 @@ async function restartKeepersAndWatches(client: Client): Promise<void> {
   const query = `WorkflowType IN ('${LOCK_MANAGER_WORKFLOW_TYPE}', '${ZONE_WATCH_WORKFLOW_TYPE}', '${SPOT_WATCH_WORKFLOW_TYPE}', '${POOL_WATCH_WORKFLOW_TYPE}') AND ExecutionStatus = 'Running'`;
   for await (const { workflowId } of client.workflow.list({ query })) {
     try {
-      await restartRun(client, workflowId);
+      await restartRun(client, workflowId, 'an earlier worker version became current');
     } catch (error) {
       if (!isGrpcServiceError(error) || Number(error.code) !== NOT_FOUND) throw error;
     }
   }
 }
 
-async function restartRun(client: Client, workflowId: string): Promise<void> {
+/** How Temporal's SDK fails every workflow task once an abandoned activity has timed out. Watches before 0.7.0 abandon their polls. */
+const ABANDONED_POLL_FAILURE = 'ActivityMachine in state Canceled';
+
+/**
+ * Resets each ZoneWatch whose history the SDK can no longer process, so that no workflow code could free it.
+ *
+ * @returns their workflow ids
+ */
+export async function restartHungWatches(client: Client): Promise<string[]> {
+  const query = `WorkflowType = '${ZONE_WATCH_WORKFLOW_TYPE}' AND ExecutionStatus = 'Running'`;
+  const restarted: string[] = [];
+  for await (const { workflowId, runId } of client.workflow.list({ query })) {
+    const handle = client.workflow.getHandle(workflowId, runId);
+    if (((await handle.describe()).raw.pendingWorkflowTask?.attempt ?? 1) <= 1) continue;
+    const failure = (await handle.fetchHistory()).events?.findLast(
+      (event) => event.workflowTaskFailedEventAttributes ?? event.workflowTaskCompletedEventAttributes,
+    )?.workflowTaskFailedEventAttributes?.failure;
+    if (!failure?.message?.includes(ABANDONED_POLL_FAILURE)) continue;
+    await restartRun(client, workflowId, 'an abandoned poll has timed out, which fails every workflow task');
+    restarted.push(workflowId);
+  }
+  return restarted;
+}
+
+async function restartRun(client: Client, workflowId: string, reason: string): Promise<void> {
   const { namespace } = client.options;
   // Temporal's workflow list is eventually consistent: the workflow might have ended or continued as new.
   const { status, runId } = await client.workflow.getHandle(workflowId).describe();
@@ -69,7 +93,7 @@ async function restartRun(client: Client, workflowId: string): Promise<void> {
     workflowExecution: { workflowId, runId },
     workflowTaskFinishEventId: firstTask,
     resetReapplyExcludeTypes: EXCLUDE_SIGNALS_AND_UPDATES,
-    reason: 'an earlier worker version became current',
+    reason,
     requestId: randomUUID(),
   });
 }

@@ -5,7 +5,12 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WORKER_DEPLOYMENT_NAME, workerVersions, type WorkerVersion } from '../connections/deployments.ts';
-import { deleteOldWorkerVersions, promoteWorkerVersion } from '../connections/version-changes.ts';
+import {
+  deleteOldWorkerVersions,
+  promoteWorkerVersion,
+  restartHungWatches,
+} from '../connections/version-changes.ts';
+import { MINUTE } from '../domain/durations.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
 import { writeLog } from './log.ts';
 import { StrandedRuns } from './stranded-runs.ts';
@@ -73,6 +78,9 @@ const RECHECK_MS = 10_000;
  */
 const CHECKS_BEFORE_TAKEOVER = 4;
 
+/** How often to look for hung watches, which takes a request for each zone. */
+const WATCH_CHECK_MS = MINUTE;
+
 interface MaintainedVersion {
   readonly version: string;
   readonly takesOver: boolean;
@@ -85,7 +93,7 @@ const FIRST_CHECK_MS = 60_000;
 
 /**
  * Until `ended` aborts, registers this worker version again whenever Temporal has no current version, and takes over the
- * runs of versions without workers whenever this version is the current one. Returns after the first check.
+ * runs of versions without workers, and hung watches, whenever this version is the current one. Returns after the first check.
  */
 export async function maintainWorkerVersion(
   client: Client,
@@ -97,11 +105,23 @@ export async function maintainWorkerVersion(
     const message = 'cannot take over the operations of other worker versions';
     if (!ended.aborted) writeLog({ level: 'WARN', message, error: reasonOf(error) });
   };
+  let watchesCheckedAt = -Infinity;
+  const takeOver = async (): Promise<void> => {
+    await stranded.takeOver().catch(logFailure);
+    if (performance.now() < watchesCheckedAt + WATCH_CHECK_MS) return;
+    watchesCheckedAt = performance.now();
+    for (const operation of await restartHungWatches(client))
+      writeLog({
+        level: 'WARN',
+        message: 'restarted a zone watch of an earlier version that hung',
+        operation,
+      });
+  };
   const check = async (): Promise<void> => {
     try {
       const current = (await workerVersions(client)).versions.find(({ state }) => state === 'current');
       if (current === undefined) await registerTemporalWorkerVersion(client, version, takesOver);
-      else if (current.version === version) await stranded.takeOver().catch(logFailure);
+      else if (current.version === version) await takeOver().catch(logFailure);
     } catch {
       // Temporal is unreachable, or the process is stopping. The next check, if any, tries again.
     }

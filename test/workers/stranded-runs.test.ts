@@ -235,6 +235,25 @@ test('a version that Temporal does not list as polling gets time to return befor
   await stopSecond();
 });
 
+test('an upgrade frees a zone watch whose abandoned poll has timed out, and resets no other watch', async () => {
+  const [first, second] = await toyReleases();
+  const stopFirst = await serve(first);
+  const watch = (workflowId: string, abandons: boolean) =>
+    client.workflow.start('ZoneWatch', { workflowId, taskQueue: TASK_QUEUES.workflows, args: [abandons] });
+  const [healthy, hung] = [await watch('watch-healthy', false), await watch('watch-hung', true)];
+  await untilValue(
+    () => hung.describe(),
+    ({ raw }) => raw.pendingWorkflowTask?.attempt > 1,
+  );
+  await stopFirst();
+  const stopSecond = await serve(second);
+  assert.equal((await healthy.describe()).runId, healthy.firstExecutionRunId);
+  assert.notEqual((await hung.describe()).runId, hung.firstExecutionRunId);
+  assert.equal(await endOf(client.workflow.getHandle(hung.workflowId)), 'new');
+  await healthy.terminate();
+  await stopSecond();
+});
+
 test('a run stays on a version that has workers, or that alone can replay it, and can move twice', async () => {
   const [first, second] = await toyReleases();
   const stopFirst = await serve(first);
