@@ -22,6 +22,7 @@ import { ec2Principal } from '../../domain/aws/partitions.ts';
 import { allPages } from '../../connections/pagination.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
+import { withoutLoadBalancerTypeWildcard } from '../../domain/zone/spec/cloud-roles.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { ignoreIamNotFound, ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import {
@@ -46,7 +47,10 @@ const trustPolicy = (region: string) => ({
   Statement: [{ Effect: 'Allow', Principal: { Service: ec2Principal(region) }, Action: 'sts:AssumeRole' }],
 });
 
-const policyOf = (plan: Plan) => ({ Version: '2012-10-17', Statement: plan.statements });
+const policyOf = (plan: Plan) => ({
+  Version: '2012-10-17',
+  Statement: withoutLoadBalancerTypeWildcard(plan.statements),
+});
 
 export interface RoleSettings {
   /** ARN of the permissions boundary for new roles. Set it if the Temporal workers' IAM policy requires one. */
@@ -83,10 +87,12 @@ export function roleHandler(
       const policy = await getPolicy(plan.roleName, signal);
       const trust = trustPolicy(await iam.config.region());
       const planned = plain(policyOf(plan));
+      // Versions before 0.7.0 wrote the statements exactly as planned.
+      const accepted = [undefined, planned, plain({ ...policyOf(plan), Statement: plan.statements })];
       const found = toFoundResource(owner, role.Tags, roleRefOf(role), {
         path: [role.Path, IAM_PATH],
         'trust policy': [isDeepStrictEqual(parseDocument(role.AssumeRolePolicyDocument), trust), true],
-        policy: policy === undefined || isDeepStrictEqual(policy, planned) ? [1, 1] : [policy, planned],
+        policy: accepted.some((one) => isDeepStrictEqual(policy, one)) ? [1, 1] : [policy, planned],
       });
       return [
         {

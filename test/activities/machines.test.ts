@@ -16,7 +16,7 @@ import {
   type EC2Client,
   type Image,
 } from '@aws-sdk/client-ec2';
-import { CreateRoleCommand, GetRolePolicyCommand } from '@aws-sdk/client-iam';
+import { CreateRoleCommand, GetRolePolicyCommand, PutRolePolicyCommand } from '@aws-sdk/client-iam';
 import { GetObjectCommand } from '@aws-sdk/client-s3';
 import { saveConsoleOutput } from '../../activities/image/bake-mutations.ts';
 import { toAwsTagList } from '../../activities/cloud/aws/tags.ts';
@@ -108,6 +108,25 @@ suite('resource handlers for machines', () => {
     await role.delete(input);
     await role.delete(input);
     assert.deepEqual(await role.describe(input), []);
+  });
+
+  test("writes no wildcard for the type of a load balancer's ARN, and accepts the policy of an earlier version", async () => {
+    const [role, arn] = [
+      handlerRunner('role', roleHandler(cloud.clients)),
+      'arn:aws:elasticloadbalancing:us-east-1:123456789012:*',
+    ];
+    const statements = [
+      { Effect: 'Allow' as const, Action: ['elasticloadbalancing:AddTags'], Resource: [`${arn}/*`] },
+    ];
+    const input = { owner: uniqueOwner('role'), plan: { roleName: 'zone03-controllers', statements } };
+    const named = { RoleName: input.plan.roleName, PolicyName: 'zonewright' };
+    const ref = await role.create(input);
+    const { PolicyDocument = '' } = await cloud.clients.iam.send(new GetRolePolicyCommand(named));
+    assert.deepEqual(JSON.parse(decodeURIComponent(PolicyDocument)).Statement[0].Resource, [arn]);
+    const earlier = JSON.stringify({ Version: '2012-10-17', Statement: statements });
+    await cloud.clients.iam.send(new PutRolePolicyCommand({ ...named, PolicyDocument: earlier }));
+    assert.deepEqual(await role.create(input), ref);
+    await role.delete(input);
   });
 
   test('neither adopts nor deletes a role with the same name and tags but another path', async () => {

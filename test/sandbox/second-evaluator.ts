@@ -32,17 +32,11 @@ const versioned = (policy: object): object => ({ Version: '2012-10-17', ...polic
 
 /**
  * Known difference: the evaluator takes a wildcard for a resource's type literally, but EC2's own example policies use one.
- * Every resource has a type, so a single wildcard means the same. The cloud controller's policy uses the same form for load
- * balancers, for which AWS has no such example; it is part of zones' approved plans.
+ * Every resource has a type, so a single wildcard means the same.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/supported-iam-actions-tagging.html
  */
 const withoutTypeWildcards = (policy: object): object =>
-  JSON.parse(
-    JSON.stringify(policy).replaceAll(
-      /("arn:[\w-]+:(?:ec2|elasticloadbalancing):[^":]*:[^":]*:\*)\/\*"/g,
-      '$1"',
-    ),
-  );
+  JSON.parse(JSON.stringify(policy).replaceAll(/("arn:[\w-]+:ec2:[^":]*:[^":]*:\*)\/\*"/g, '$1"'));
 
 /**
  * Known difference: the evaluator drops these keys, because it expects a slash before the variable part of a key.

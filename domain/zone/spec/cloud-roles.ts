@@ -104,6 +104,18 @@ export function controllerPolicyStatements(
   ];
 }
 
+/**
+ * The statements as IAM gets them. Only EC2 documents a wildcard for the resource type in an ARN. Plans keep that form for
+ * load balancers too, because released clients hash it.
+ */
+export const withoutLoadBalancerTypeWildcard = <S extends { readonly Resource: readonly string[] }>(
+  statements: readonly S[],
+): S[] =>
+  statements.map((one) => ({
+    ...one,
+    Resource: one.Resource.map((arn) => arn.replace(/(:elasticloadbalancing:[^:]*:[^:]*:\*)\/\*$/, '$1')),
+  }));
+
 /** Allows creating the service-linked role that Elastic Load Balancing needs for an account's first load balancer. */
 const serviceLinkedRole = (region: string, accountId: string): Statement => ({
   Effect: 'Allow',
