@@ -36,6 +36,13 @@ export function whyPodKeepsNode(pod: V1Pod): string | undefined {
   return whyVolumesKeepNode(pod, view.pod);
 }
 
+/** As in Kubernetes' Cluster Autoscaler, pods with a lower priority only use room that is free anyway. */
+export const isExpendable = ({ spec }: V1Pod): boolean => (spec?.priority ?? 0) < -10;
+
+/** True if a scale-down may evict the pod although no other pod of its workload is ready. */
+export const mayBeInterrupted = (pod: V1Pod): boolean =>
+  isExpendable(pod) || pod.metadata?.annotations?.[SAFE_TO_EVICT] === 'true';
+
 /** A scale-down is never urgent, so it also spares the temporary files of a pod. */
 function whyVolumesKeepNode(pod: V1Pod, name: string): string | undefined {
   const volumes = (pod.spec?.volumes ?? []).filter((one) => !isDisposable(pod, one.name));

@@ -25,11 +25,10 @@ import {
 } from '../cloud/kubernetes/sole-pods.ts';
 import { volumeClaimsOf, volumesByClaim } from '../cloud/kubernetes/persistent-volumes.ts';
 import { parseResources } from '../cloud/kubernetes/pod-needs.ts';
+import { workloadNameOfPod } from '../cloud/kubernetes/workloads.ts';
+import { dataOfIdlePods, listIdlePodsWithData } from '../cloud/kubernetes/absent-pods.ts';
 import { labelledPod } from './pod-relations.ts';
-import { whyNodeItselfStays, whyPodKeepsNode } from './removal-checks.ts';
-
-/** As in Kubernetes' Cluster Autoscaler, pods with a lower priority only use room that is free anyway. */
-export const isExpendable = ({ spec }: V1Pod): boolean => (spec?.priority ?? 0) < -10;
+import { isExpendable, mayBeInterrupted, whyNodeItselfStays, whyPodKeepsNode } from './removal-checks.ts';
 
 const STARTING_MS = 10 * MINUTE;
 /** Longer than the zone watch waits by default before it replaces a machine. */
@@ -67,6 +66,9 @@ interface ListedPod extends ClusterPod {
   readonly isDaemon: boolean;
   /** The service of an application whose requests the pod answers. */
   readonly serves: string | undefined;
+  /** The workload for which the pod is ready. The instances of a service get surge pods instead. */
+  readonly readyFor: string | undefined;
+  readonly mayBeInterrupted: boolean;
   /** The Deployment that could start a second pod beside this pod. */
   readonly deployment: string | undefined;
   readonly keepsNode: string | undefined;
@@ -76,10 +78,11 @@ interface ListedPod extends ClusterPod {
 
 export async function readClusterSnapshot(cluster: KubernetesApis): Promise<ClusterSnapshot> {
   const { core, apps } = cluster;
-  const [nodes, { items: volumes }, daemonSets, deployments] = await Promise.all([
+  const [nodes, { items: volumes }, daemonSets, idle, deployments] = await Promise.all([
     core.listNode(),
     core.listPersistentVolume(),
     apps.listDaemonSetForAllNamespaces(),
+    listIdlePodsWithData(cluster),
     listAs(
       (page) => apps.listDeploymentForAllNamespaces(page),
       (one) => [[`${one.metadata?.namespace}/${one.metadata?.name}`, readyPodsIfRestartable(one)] as const],
@@ -88,6 +91,7 @@ export async function readClusterSnapshot(cluster: KubernetesApis): Promise<Clus
   const pods = await listPods(cluster, volumes);
   const [byNode, readyPods] = [Map.groupBy(pods, ({ node }) => node), new Map(deployments)];
   const byService = Map.groupBy(pods, ({ serves }) => serves);
+  const byWorkload = Map.groupBy(pods, ({ readyFor }) => readyFor);
   const describe = (node: V1Node): ClusterNode => {
     const listed = byNode.get(node.metadata?.name ?? '') ?? [];
     const restarted = deploymentsToRestart(
@@ -95,12 +99,15 @@ export async function readClusterSnapshot(cluster: KubernetesApis): Promise<Clus
       readyPods,
     );
     const own = listed.map((pod) => ({ ...pod, isReplacedFirst: restarted.includes(pod.deployment ?? '') }));
+    const [data] = dataOfIdlePods(idle, node, nodes.items);
     return {
       ...describeNode(node),
       pods: own.filter(({ isDaemon }) => !isDaemon),
       daemons: own.filter(({ isDaemon }) => isDaemon),
       staysBecause:
-        whyNodeItselfStays(node, volumes) ?? own.map((pod) => whyPodStays(pod, byService)).find(Boolean),
+        whyNodeItselfStays(node, volumes) ??
+        (data && `it holds the ${data.what}`) ??
+        own.map((pod) => whyPodStays(pod, byService, byWorkload)).find(Boolean),
     };
   };
   return {
@@ -114,15 +121,14 @@ export async function readClusterSnapshot(cluster: KubernetesApis): Promise<Clus
   };
 }
 
-function whyPodStays(
-  pod: ListedPod,
-  byService: ReadonlyMap<string | undefined, readonly ListedPod[]>,
-): string | undefined {
+type PodGroups = ReadonlyMap<string | undefined, readonly ListedPod[]>;
+
+function whyPodStays(pod: ListedPod, byService: PodGroups, byWorkload: PodGroups): string | undefined {
   if (pod.keepsNode !== undefined || pod.isReplacedFirst) return pod.keepsNode;
   const isAlone = pod.serves && byService.get(pod.serves)?.every(({ node }) => node === pod.node);
-  return isAlone
-    ? `no other node serves ${pod.serves}, and its Deployment cannot start a second pod`
-    : pod.evictionRefusal;
+  if (isAlone) return `no other node serves ${pod.serves}, and its Deployment cannot start a second pod`;
+  const isOnly = pod.readyFor && !pod.mayBeInterrupted && byWorkload.get(pod.readyFor)?.length === 1;
+  return pod.evictionRefusal ?? (isOnly ? `it has the only ready pod of ${pod.readyFor}` : undefined);
 }
 
 function describeNode(node: V1Node): Omit<ClusterNode, 'pods' | 'daemons'> {
@@ -164,6 +170,9 @@ async function listPods(
         node: pod.spec?.nodeName ?? pod.status?.nominatedNodeName,
         isDaemon: !needsEviction(view),
         serves: isPodServing(view) ? view.deploymentOf : undefined,
+        readyFor:
+          isPodServing(view) && needsEviction(view) && !view.service ? workloadNameOfPod(pod) : undefined,
+        mayBeInterrupted: mayBeInterrupted(pod),
         deployment: deploymentOfCopyablePod(pod, byClaim, budgets),
         keepsNode: whyPodKeepsNode(pod),
         evictionRefusal: refusal && `${view.pod} cannot be evicted: ${refusal}`,

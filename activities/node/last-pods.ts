@@ -3,6 +3,7 @@ import type { V1Deployment, V1Pod, V1StatefulSet } from '@kubernetes/client-node
 import { MINUTE } from '../../domain/durations.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import { isPodFinished } from '../../domain/zone/kubernetes/pods.ts';
+import { mayBeInterrupted } from '../autoscaling/removal-checks.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { volumeClaimsOf } from '../cloud/kubernetes/persistent-volumes.ts';
 import { listAs, podNameOf, summarizePod, type KubernetesApis } from '../cloud/kubernetes/pods.ts';
@@ -74,7 +75,12 @@ async function whyLastPodStays(
     isStandby(pod, last) ||
     (lacksRoom(pod) && (mayStop?.includes(workloadName(workload)) ?? true));
   const failing = starting.find((pod) => !isExcused(pod));
-  if (failing === undefined) return starting.length > 0 ? undefined : whyNoPodStarts(last, owner, others);
+  if (failing === undefined) {
+    const because = starting.length > 0 ? undefined : whyNoPodStarts(last, owner, others);
+    if (because === undefined && scaleDownSince && !mayBeInterrupted(last))
+      throw keepNode(`it has the only ready pod of ${workloadName(workload)}`);
+    return because;
+  }
   const why = `${podNameOf(failing).name} is not ready: ${await whyNotReady(cluster, failing)}`;
   if (scaleDownSince && Number(failing.metadata?.creationTimestamp) < Date.parse(scaleDownSince) - MOUNT_MS)
     throw keepNode(`it has the last ready pod of ${workloadName(workload)}, and ${why}`);

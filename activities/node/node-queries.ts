@@ -36,7 +36,7 @@ import {
 } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import { deploymentOfPod, findDeploymentsToRestart } from '../cloud/kubernetes/sole-pods.ts';
 import { findSurgePodCandidates } from '../service/surge-pod-sets.ts';
-import { dataOfAbsentPods } from './absent-pods.ts';
+import { dataOfAbsentPods } from '../cloud/kubernetes/absent-pods.ts';
 
 export interface NodeDescription extends NodeDrainSummary {
   /** UID of the Node object. Absent if the instance has no node. */

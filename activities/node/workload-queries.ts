@@ -5,7 +5,7 @@ import { formatDuration, MINUTE } from '../../domain/durations.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import type { WorkloadBaseline } from '../../domain/zone/kubernetes/workload-baseline.ts';
-import { isExpendable } from '../autoscaling/snapshot.ts';
+import { isExpendable } from '../autoscaling/removal-checks.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { listRawAs } from '../cloud/kubernetes/raw-lists.ts';
 import { workloadName, workloadNameOfPod, type WorkloadRef } from '../cloud/kubernetes/workloads.ts';

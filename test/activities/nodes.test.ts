@@ -14,6 +14,7 @@ import {
   nodeOutOfServiceHandler,
   nodeDeregistrationHandler,
 } from '../../activities/node/node-handlers.ts';
+import { readClusterSnapshot } from '../../activities/autoscaling/snapshot.ts';
 import { nodeQueries } from '../../activities/node/node-queries.ts';
 import {
   INSTANCE_NUMBER_LABEL,
@@ -185,6 +186,60 @@ suite('draining a node', () => {
         }),
       { age },
     );
+
+  /** A ready node with these pods, and why a scale-down would keep it. */
+  async function readyNode(at: number, pods = {}) {
+    const { namespace: own, ...target } = await createDrainCase(api(), at, { when: '', pods, then: {} });
+    const status = { conditions: [{ type: 'Ready', status: 'True' }] };
+    await api().core.patchNodeStatus({ name: target.node, body: { status } });
+    const whyStays = async () =>
+      (await readClusterSnapshot(api())).nodes.find(({ instanceId }) => instanceId === target.instanceId)
+        ?.staysBecause;
+    return { own, target, whyStays };
+  }
+
+  test('counts the host path of an idle workload as data of the only node that it selects', async () => {
+    const { own, target, whyStays } = await readyNode(800);
+    const label = (name: string, role: string | null) =>
+      api().core.patchNode({ name, body: { metadata: { labels: { role } } } });
+    const held = async (node = target) =>
+      (await inActivity(() => checks()['node.look'](node))).data?.length ?? 0;
+    const [labels, volumes] = [{ app: 'db' }, [{ name: 'db', hostPath: { path: '/data/db' } }]];
+    const containers = [{ name: 'db', image: 'db', volumeMounts: [{ name: 'db', mountPath: '/db' }] }];
+    const pod = { volumes, containers, nodeSelector: { role: 'db' } };
+    const spec = {
+      replicas: 0,
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec: pod },
+    };
+    const jobTemplate = { spec: { template: { spec: { ...pod, restartPolicy: 'Never' } } } };
+    const named = <S>(one: S) => ({ namespace: own, body: { metadata: { name: 'db' }, spec: one } });
+    await api().apps.createNamespacedDeployment(named(spec));
+    await api().apps.createNamespacedStatefulSet(named(spec));
+    await api().batch.createNamespacedCronJob(named({ schedule: '@daily', jobTemplate }));
+    await label(target.node, 'db');
+    assert.deepEqual([await held(), await held({ ...plan, uid })], [3, 0]);
+    assert.match((await whyStays()) ?? '', /holds the host path \/data\/db of case-800\/db/);
+    await label(NODE, 'db');
+    assert.deepEqual([await held(), await whyStays()], [0, undefined]);
+    await Promise.all([label(NODE, null), label(target.node, null)]);
+  });
+
+  test('a scale-down spares the only ready pod of a workload, unless it is safe to evict', async () => {
+    const { own, target, whyStays } = await readyNode(801, { db: { controller: 'StatefulSet' } });
+    const scaleDown = () => drain({ ...target, scaleDownSince: new Date().toISOString() });
+    const only = /it has the only ready pod of StatefulSet case-801\/owner/;
+    assert.match((await whyStays()) ?? '', only);
+    await assert.rejects(scaleDown(), only);
+    await addPod(api(), { namespace: own, node: 'elsewhere', name: 'db-1' }, { controller: 'StatefulSet' });
+    assert.equal(await whyStays(), undefined);
+    await api().core.deleteNamespacedPod({ namespace: own, name: 'db-1' });
+    const annotations = { 'cluster-autoscaler.kubernetes.io/safe-to-evict': 'true' };
+    await api().core.patchNamespacedPod({ namespace: own, name: 'db', body: { metadata: { annotations } } });
+    assert.equal(await whyStays(), undefined);
+    await scaleDown();
+    assert.deepEqual((await api().core.listNamespacedPod({ namespace: own })).items, []);
+  });
 
   suite('has the expected outcome when', () => {
     for (const [at, one] of DRAIN_CASES.entries())

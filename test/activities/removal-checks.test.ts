@@ -1,7 +1,11 @@
 /** Why a node is not removed automatically, according to the table in docs/operate/autoscaling.md. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { whyNodeItselfStays, whyPodKeepsNode } from '../../activities/autoscaling/removal-checks.ts';
+import {
+  mayBeInterrupted,
+  whyNodeItselfStays,
+  whyPodKeepsNode,
+} from '../../activities/autoscaling/removal-checks.ts';
 import {
   listVolumesWithRecreatableData,
   volumeClaimsOf,
@@ -135,4 +139,18 @@ test('a volume counts as recreatable only if it or its own claim says so', async
 test("a pod's claims leave out its other volumes", () => {
   const volumes = [{ emptyDir: {} }, { persistentVolumeClaim: { claimName: 'data' } }];
   assert.deepEqual(volumeClaimsOf({ metadata: { namespace: 'shop' }, spec: { volumes } }), ['shop/data']);
+});
+
+test("a scale-down may interrupt only a pod below the Cluster Autoscaler's priority cutoff, or one that is safe to evict", () => {
+  const annotated = (value) => ({
+    metadata: { annotations: { 'cluster-autoscaler.kubernetes.io/safe-to-evict': value } },
+  });
+  const pods = [
+    {},
+    { spec: { priority: -10 } },
+    annotated('false'),
+    { spec: { priority: -11 } },
+    annotated('true'),
+  ];
+  assert.deepEqual(pods.map(mayBeInterrupted), [false, false, false, true, true]);
 });

@@ -51,6 +51,8 @@ export const BORDER_RULES: readonly BorderRule[] = [
   { group: 'apps', resource: 'replicasets', verbs: ['list'] },
   { group: 'apps', resource: 'statefulsets', verbs: ['list'] },
   { namespace: 'kube-node-lease', group: 'coordination.k8s.io', resource: 'leases', verbs: ['list'] },
+  // For finding the nodes that hold a CronJob's data. With older roles that lack this rule, only its pods count.
+  { group: 'batch', resource: 'cronjobs', verbs: ['list'] },
   // Running services and test pods.
   { namespace: SERVICES, group: '', resource: 'pods', verbs: ['get', 'watch', 'create', 'patch'] },
   { namespace: SERVICES, group: '', resource: 'events', verbs: ['list'] },
