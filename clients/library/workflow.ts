@@ -12,12 +12,15 @@ import {
   getExternalWorkflowHandle,
   log,
   ParentClosePolicy,
+  setHandler,
   startChild,
+  TerminatedFailure,
   workflowInfo,
   type ChildWorkflowHandle,
   type Workflow,
 } from '@temporalio/workflow';
 import { APPROVAL_REQUEST_SIGNAL, type ApprovalRequest } from '../../domain/operations/approval-request.ts';
+import { CHILD_TERMINATED_SIGNAL } from '../../domain/operations/resets.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import type * as api from './workflow-api.ts';
 
@@ -49,9 +52,37 @@ export const startOperation: typeof api.startOperation = async (type, input, opt
     parentClosePolicy: ParentClosePolicy.REQUEST_CANCEL,
     cancellationType: ChildWorkflowCancellationType.WAIT_CANCELLATION_COMPLETED,
   });
-  cancelAlsoAfterReset(child);
-  return child;
+  const result = resultUnlessTerminatedByReset(type, child);
+  const handle = { ...child, result: () => result };
+  cancelAlsoAfterReset(handle);
+  return handle;
 };
+
+/** By the id of its first run, ends the wait for a child. */
+const childWaits = new Map<unknown, () => void>();
+
+/** Temporal does not tell a parent that the reset of an earlier run has terminated its child, so the reset run sends a signal. */
+function resultUnlessTerminatedByReset<R>(
+  type: string,
+  child: { readonly workflowId: string; readonly firstExecutionRunId: string; result(): Promise<R> },
+): Promise<R> {
+  const { workflowId, firstExecutionRunId: runId } = child;
+  setHandler(defineSignal<[unknown]>(CHILD_TERMINATED_SIGNAL), (id) => childWaits.get(id)?.());
+  const result = new Promise<R>((resolve, reject) => {
+    child.result().then(resolve, reject);
+    childWaits.set(runId, () => {
+      const cause = new TerminatedFailure(
+        'terminated by the reset of an earlier run with the same workflow id',
+      );
+      reject(
+        new ChildWorkflowFailure(undefined, { workflowId, runId }, type, 'NON_RETRYABLE_FAILURE', cause),
+      );
+    });
+  });
+  const forget = (): void => void childWaits.delete(runId);
+  result.then(forget, forget);
+  return result;
+}
 
 /** Temporal cancels a child only for the run that started it. A parent that has been reset is another run. */
 function cancelAlsoAfterReset(child: ChildWorkflowHandle<Workflow>): void {

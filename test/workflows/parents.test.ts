@@ -10,6 +10,7 @@ import { Client, type WorkflowHandle } from '@temporalio/client';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import { loadPayloadCodec } from '../../clients/library/index.ts';
+import { resetQueries } from '../../activities/lock/reset-queries.ts';
 import { EncryptionCodec } from '../../connections/payloads/codec.ts';
 import { createFilePayloadKey } from '../../connections/payloads/keys.ts';
 import { approvalPolicySchema, type ApprovalPolicy } from '../../domain/approvals/policy.ts';
@@ -65,6 +66,7 @@ async function grantLock(request: LockRequest): Promise<void> {
   await client.workflow.getHandle(workflowId).signal(LOCK_MANAGER_MESSAGES.answer, answer);
 }
 
+const WITH_FINAL_RECORD = { send: async () => ({ LastModified: new Date() }) };
 const CLOUD_CALLS = ['vpc', 'subnet']
   .flatMap((kind) => [`${kind}.create`, `${kind}.ready`, `${kind}.delete`])
   .concat('sweep', 'record.write', 'page.write', 'page.read');
@@ -72,6 +74,10 @@ const activities = {
   ...Object.fromEntries(CLOUD_CALLS.map((name) => [name, (input: unknown) => cloud.perform(name, input)])),
   'input.plan': plan,
   'keeper.ask': grantLock,
+  'keeper.checkReset': (input) =>
+    resetQueries({ s3: WITH_FINAL_RECORD }, client, { bucket: 'store', quietMs: 0 })['keeper.checkReset'](
+      input,
+    ),
   'keeper.yield': async () => undefined,
   'keeper.release': async () => undefined,
   // test/activities/proofs.test.ts checks real signatures.
@@ -227,6 +233,19 @@ test('cancelling a parent that has been reset rolls the child back too', async (
   await creation.began;
   await (await reset(client, await parent.describe(), (await resetPoints(parent)).at(-1))).cancel();
   assert.match(await failureOf(child), /^Aborted; everything was undone/);
+});
+
+test('the reset of an ended operation ends the wait for a later child with the same workflow id', async () => {
+  const first = await start('WithHelper', [DOCUMENTED, 'reject']);
+  await failureOf(first.parent);
+  const [ended, points] = [await first.child.describe(), await resetPoints(first.child)];
+  const { parent, child } = await start('WithHelper', [DOCUMENTED], 'team', first.parent.workflowId);
+  await untilValue(
+    () => client.workflow.count(`WorkflowId = '${child.workflowId}'`),
+    ({ count }) => count === 2,
+  );
+  await reset(client, ended, points.at(-1));
+  assert.match(await failureOf(parent), /terminated by the reset of an earlier run/);
 });
 
 test('a cancelled parent can still run an operation as its compensation', async () => {
