@@ -41,11 +41,21 @@ export const workloadQueries = (access: KubernetesAccess) => ({
     baselineOf(await readWorkloads(access, Context.current().cancellationSignal)),
   ),
 
-  /** Waits until every workload is as healthy as it was, or has been deleted. */
+  /** Waits until every workload is as healthy as it was, or has been deleted. Says so if a node may have died unnoticed. */
   'workloads.healthy': asActivity('check the workloads', async (check: WorkloadCheck) => {
     await requireHealthyWorkloads(access, check);
+    return (await wasPeriodTooShort(access, check)) ? 'unconfirmed' : undefined;
   }),
 });
+
+/** Workflows before 0.7.0 ask for no period, and expect no result. */
+async function wasPeriodTooShort(
+  access: KubernetesAccess,
+  { steadyMs, withoutLeasesMs }: WorkloadCheck,
+): Promise<boolean> {
+  if (steadyMs === undefined || withoutLeasesMs !== undefined) return false;
+  return steadyMs === 0 || (await readNodeLeases(access, Context.current().cancellationSignal)) === undefined;
+}
 
 export function baselineOf(all: readonly Workload[]): WorkloadBaseline {
   const unhealthy = all.filter(isUnhealthy);

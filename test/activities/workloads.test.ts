@@ -171,6 +171,18 @@ test('waits longer, and says why, if it may not see whether the nodes report', a
   await assert.rejects(attempt(), /must stay so for 60 s, because .* whether nodes report/);
 });
 
+test('says if its period was too short to notice a dead node', async () => {
+  const baseline = await look(plane.asUnprivileged);
+  const passed = (input) =>
+    inActivity(() => workloadQueries(plane.asUnprivileged)['workloads.healthy']({ ...baseline, ...input }), {
+      heartbeatDetails: { since: Date.now() - 61_000, readAt: Date.now() },
+    });
+  assert.equal(await passed({ steadyMs: 12_000 }), 'unconfirmed');
+  assert.equal(await passed({ steadyMs: 12_000, withoutLeasesMs: 60_000 }), undefined);
+  assert.equal(await check({ ...(await look()), steadyMs: 0 }), 'unconfirmed');
+  assert.equal(await check(await look()), undefined);
+});
+
 test("counts the pods of an operator's workload, until its object is deleted", async () => {
   const objects = createKubernetesObjectClient(access, new AbortController().signal);
   const versions = [

@@ -7,7 +7,7 @@ import type { WorkloadBaseline } from '../../domain/zone/kubernetes/workload-bas
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
-import { steadily } from '../shared/steady-workloads.ts';
+import { steadily, waitForSteadyWorkloads } from '../shared/steady-workloads.ts';
 import { unlessFailing } from './drain.ts';
 
 /** Notes which workloads are healthy. Returns `undefined` if the zone's border is too old for that. */
@@ -69,7 +69,7 @@ export async function areWorkloadsHealthySoon(
   const healthy = operation.waitOrThrow['workloads.healthy'](
     steadily(baseline, healthTimeoutMs),
     options,
-  ).then(() => true);
+  ).then((result) => result !== 'unconfirmed');
   return (await unlessFailing(healthy)) ?? false;
 }
 
@@ -79,12 +79,7 @@ export async function waitForWorkloads(
   { zone, healthTimeoutMs = HEALTH_TIMEOUT_MS }: InputOf<'UpdateZone'>,
   baseline: WorkloadBaseline,
 ): Promise<void> {
-  await operation.skippable('these workloads', () =>
-    operation.waitFor['workloads.healthy'](
-      steadily(baseline, healthTimeoutMs),
-      waiting(zone, healthTimeoutMs),
-    ),
-  );
+  await waitForSteadyWorkloads(operation, baseline, waiting(zone, healthTimeoutMs));
 }
 
 /** Taints the nodes that will be removed, so that an evicted pod goes to a node that stays. */

@@ -1,4 +1,5 @@
 import type { WorkloadBaseline } from '../../domain/zone/kubernetes/workload-baseline.ts';
+import type { Operation } from '../runtime/operation.ts';
 
 /** Long enough for every kubelet to report, and for a pod that crashes right after its start. */
 const STEADY_MS = 12_000;
@@ -11,3 +12,23 @@ export const steadily = (baseline: WorkloadBaseline, timeoutMs: number) => ({
   steadyMs: timeoutMs >= 2 * STEADY_MS ? STEADY_MS : 0,
   ...(timeoutMs >= 2 * WITHOUT_LEASES_MS && { withoutLeasesMs: WITHOUT_LEASES_MS }),
 });
+
+/**
+ * Asks the user unless the workloads are healthy in time. If that time was too short to notice a dead node, they must then stay
+ * healthy for the full period. Needs no patch: only a border that got `steadyMs` returns a result.
+ */
+export function waitForSteadyWorkloads(
+  operation: Operation,
+  baseline: WorkloadBaseline,
+  waiting: { readonly what: string; readonly giveUpMs: number; readonly zone: string },
+): Promise<unknown> {
+  const wait = (giveUpMs: number) =>
+    operation.waitFor['workloads.healthy'](steadily(baseline, giveUpMs), {
+      ...waiting,
+      giveUpMs,
+      cancelsAtOnce: true,
+    });
+  return operation.skippable('these workloads', async () => {
+    if ((await wait(waiting.giveUpMs)) === 'unconfirmed') await wait(2 * WITHOUT_LEASES_MS);
+  });
+}

@@ -3,7 +3,7 @@ import { MINUTE } from '../../domain/durations.ts';
 import type { InputOf } from '../../domain/operations.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { UncheckedWave } from '../../domain/zone/state/unchecked-wave.ts';
-import { steadily } from '../shared/steady-workloads.ts';
+import { waitForSteadyWorkloads } from '../shared/steady-workloads.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { readPlanSection } from '../runtime/plan.ts';
 
@@ -36,12 +36,6 @@ export async function checkEarlierWave(
 ): Promise<void> {
   const { baseline } = await readPlanSection(operation, 'UpdateZone', 'uncheckedWave');
   const giveUpMs = Math.min(healthTimeoutMs, RECHECK_MS);
-  await operation.skippable('these workloads', () =>
-    operation.waitFor['workloads.healthy'](steadily(baseline, giveUpMs), {
-      what: 'the workloads to recover from the earlier update',
-      giveUpMs,
-      cancelsAtOnce: true,
-      zone,
-    }),
-  );
+  const what = 'the workloads to recover from the earlier update';
+  await waitForSteadyWorkloads(operation, baseline, { what, giveUpMs, zone });
 }
