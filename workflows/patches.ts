@@ -355,6 +355,11 @@ export const PATCHES = {
     before:
       'Older runs judge only the requests to the new pods of a rolled service, and send none themselves.',
   },
+  'update-start-allows-scale-ups': {
+    release: '0.7.0',
+    before:
+      'Older runs of an update keep scale-ups waiting during a backup, the changes in place, and the first director of a Kubernetes upgrade.',
+  },
 } as const satisfies Record<string, Patch>;
 
 export type PatchId = keyof typeof PATCHES;

@@ -12,7 +12,7 @@
  * 5. Apply changed `resources`, and revoke what the old settings needed: see `update-settings.ts`.
  *
  * In a zone with pools that scale, a long wait for workloads gives up the zone lock, because their pods may need a node.
- * A slow drain or join, or a question, keeps the lock but lets pools grow: see `node/allow-scale-ups.ts`.
+ * A slow drain, join or backup, or a question, keeps the lock but lets pools grow: see `node/allow-scale-ups.ts`.
  * With a maintenance window, the update waits without the zone lock before steps 1 and 4, and before each machine or wave.
  * If a repair or a pool has changed the machines meanwhile, it plans its machine changes again: see `update-window.ts`.
  *
@@ -20,6 +20,7 @@
  * has worked yet, the zone manifest gets the directors' previous settings back.
  * For a zone's only director or border, see `node/replace-only-machine.ts`.
  */
+import { MINUTE } from '../../domain/durations.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import { withEncryptSecrets } from '../../domain/plans/zone/encrypt-secrets.ts';
@@ -36,7 +37,7 @@ import {
   collapseFinishedSteps,
 } from '../runtime/continue-as-new.ts';
 import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
-import { allowingScaleUpsWhileAsking } from '../node/allow-scale-ups.ts';
+import { allowingScaleUps, allowingScaleUpsWhileAsking } from '../node/allow-scale-ups.ts';
 import { EveryMachineMustJoin } from '../node/join/every-machine.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../node/join/join.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
@@ -135,8 +136,14 @@ async function update(
   if (first.kubernetes !== undefined) setWayBackAfterUpgrade(operation, input.zone, first.kubernetes);
   if (first.changesOutside && labelled !== undefined && operation.checkpoint === undefined)
     await checkpoint(operation, { outline: first, done, labelled });
-  if (labelled !== undefined) await changeInPlace(operation, input, { outline: first, done }, labelled);
-  const outline = await changeMachines(operation, input, { outline: first, done, ...(wave && { wave }) });
+  if (labelled !== undefined)
+    await askingAtStart(operation, first, () =>
+      changeInPlace(operation, input, { outline: first, done }, labelled),
+    );
+  // A new node can have the old settings even if no machine change is left, such as in a pool that was empty.
+  const mustPlan = labelled !== undefined && operation.mayHaveNewNodes && poolsMayGrowAtStart(first);
+  const rest = mustPlan ? await planRestAgain(operation, input, { outline: first, done }) : first;
+  const outline = await changeMachines(operation, input, { outline: rest, done, ...(wave && { wave }) });
   const { moves } = outline;
   if (outline.encryption !== undefined || outline.changesSettings) {
     await checkpoint(operation, { outline, done: moves.length });
@@ -152,6 +159,17 @@ async function update(
     removed: moves.flatMap(({ remove = [] }) => remove),
   };
 }
+
+/** Until the new spec is recorded, a new node gets the old labels and tags. The update changes those only once. */
+const poolsMayGrowAtStart = ({ changesPoolLabels, tags }: ZoneUpdatePlanSummary): boolean =>
+  !changesPoolLabels && tags === undefined && isPatched('update-start-allows-scale-ups');
+
+/** Runs a step from before the new spec is recorded, and lets pools grow during its questions if that is safe. */
+const askingAtStart = (
+  operation: Update,
+  outline: ZoneUpdatePlanSummary,
+  step: () => Promise<void>,
+): Promise<void> => (poolsMayGrowAtStart(outline) ? allowingScaleUpsWhileAsking(operation, step) : step());
 
 /** Returns the summary of the plan that has run. */
 async function changeMachines(
@@ -304,16 +322,20 @@ async function begin(operation: Update, input: Input, approved: ZoneUpdatePlanSu
   let outline = revised ?? approved;
   if (operation.mayHaveNewNodes) outline = await planRestAgain(operation, input, { outline });
   const done = await launchMissingBorders(operation, input, outline);
-  const backup = outline.backsUp ? await backUpEtcd(operation, input) : undefined;
-  if (outline.changesOutside) await updateOutsideAccess(operation, input);
-  if (outline.encryption !== undefined) await startEncryptingSecrets(operation, input, outline.encryption);
+  const backup = outline.backsUp
+    ? await backUpEtcd(operation, input, poolsMayGrowAtStart(outline))
+    : undefined;
+  const { changesOutside, encryption } = outline;
+  if (changesOutside) await askingAtStart(operation, outline, () => updateOutsideAccess(operation, input));
+  if (encryption !== undefined)
+    await askingAtStart(operation, outline, () => startEncryptingSecrets(operation, input, encryption));
   if (outline.kubernetes?.firstMoves === undefined) return { outline, done, labelled: 0 };
   const upgrade = outline.kubernetes;
   if (operation.mayHaveNewNodes) outline = await planRestAgain(operation, input, { outline, done });
   const firstMoves = outline.moves.findIndex(({ join }) => join?.startsWith('director-')) + 1;
   const kubernetes = { ...upgrade, firstMoves, backup };
   await upgradeFirstDirector(operation, input, kubernetes, done, (at, onceUp) =>
-    runMove(operation, input, outline, at, onceUp),
+    askingAtStart(operation, outline, () => runMove(operation, input, outline, at, onceUp)),
   );
   return { outline: { ...outline, kubernetes }, done: firstMoves, labelled: 0 };
 }
@@ -347,20 +369,29 @@ async function pauseBetweenMachines(
   hasUntriedSettings = false;
   const revised = await wait();
   if ((revised ?? outline).moves.slice(done).some(({ remove }) => remove?.startsWith('director-')))
-    await backUpEtcd(operation, input);
+    await backUpEtcd(operation, input, isPatched('update-start-allows-scale-ups'));
   await createManifestEditor(operation, input).hold();
   // Only the workflow knows the backup from before a Kubernetes upgrade.
   return revised ? { ...revised, kubernetes: outline.kubernetes } : outline;
 }
 
+/** The backup asks its own questions, which the update sees only as a long wait. */
+const SLOW_BACKUP = { afterMs: 5 * MINUTE };
+
 /** Takes and proves a backup, and returns its name. */
-async function backUpEtcd(operation: Update, { zone, bucket }: Input): Promise<string> {
-  const result = await runChildOperation(operation, {
-    type: 'EtcdBackupRestore',
-    id: `backup-${zone}-before-update`,
-    what: 'back up etcd',
-    input: { zone, bucket },
-  });
+async function backUpEtcd(
+  operation: Update,
+  { zone, bucket }: Input,
+  poolsMayGrow: boolean,
+): Promise<string> {
+  const backUp = () =>
+    runChildOperation(operation, {
+      type: 'EtcdBackupRestore',
+      id: `backup-${zone}-before-update`,
+      what: 'back up etcd',
+      input: { zone, bucket },
+    });
+  const result = await (poolsMayGrow ? allowingScaleUps(operation, SLOW_BACKUP, backUp) : backUp());
   return (result as { readonly backup: string }).backup;
 }
 
@@ -471,7 +502,8 @@ async function changeMachine(
   }
   if (remove === undefined) return;
   const successor = !join && remove.role === 'director' ? outline.moves[at + 1]?.join : undefined;
-  await removeMachine(operation, input, remove, await describeMachine(operation, input, remove), successor);
+  const found = await describeMachine(operation, input, remove);
+  await removeMachine(operation, input, remove, found, successor);
 }
 
 async function replaceOnlyDirector(

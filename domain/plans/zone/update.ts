@@ -291,6 +291,15 @@ const poolLabels = ({ workers }: ZoneSpec, at: number): Tags => ({
   ...labelsForSchedulingGroups(workers[at]?.groups ?? []),
 });
 
+const havePoolLabelsChanged = (before: ZoneSpec, after: ZoneSpec): boolean =>
+  before.workers.some(
+    (_, at) =>
+      !isEqualJson(
+        { ...before.labels, ...poolLabels(before, at) },
+        { ...after.labels, ...poolLabels(after, at) },
+      ),
+  );
+
 /**
  * The labels of a pool in the new spec. Pools have no names, so they are matched by index, unless a pool was removed or
  * the list was only reordered. `indexes` matches them in a zone with a pool that scales.
@@ -324,6 +333,8 @@ export interface UpdatePlan {
   /** Changes for `network.routes` and `awsRoles`. Absent if there are none. */
   readonly outside?: OutsideAccessUpdate | undefined;
   readonly labels: readonly LabelPlan[];
+  /** True if a pool's nodes get other labels, even if it has no node now. */
+  readonly changesPoolLabels?: true | undefined;
   /** Changes to AWS tags. Absent if there are none. */
   readonly tags?: TagChanges | undefined;
   /** Set if the update changes `monitoring`, `https` or another setting of `update-settings.ts`, or finishes doing so. */
@@ -359,6 +370,7 @@ export interface ZoneUpdatePlanSummary extends Pick<
   | 'watch'
   | 'backups'
   | 'tags'
+  | 'changesPoolLabels'
   | 'encryptSecrets'
   | 'encryption'
   | 'kubernetes'
@@ -466,6 +478,7 @@ export function planUpdate(
     zone,
     domain,
     ...inPlace,
+    changesPoolLabels: havePoolLabelsChanged(manifest.spec, spec) || undefined,
     moves,
     missingBorders,
     scaledNodes,
@@ -539,6 +552,7 @@ export const summarizeUpdatePlan = ({
   rules,
   outside,
   labels,
+  changesPoolLabels,
   tags,
   settings,
   moves,
@@ -567,6 +581,7 @@ export const summarizeUpdatePlan = ({
   waves,
   rules: rules.length,
   labels: labels.length,
+  changesPoolLabels,
   changesSettings: settings && true,
   changesOutside: outside && true,
   checksEarlierWave: uncheckedWave && true,

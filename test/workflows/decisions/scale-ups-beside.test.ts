@@ -107,6 +107,64 @@ test('a Kubernetes upgrade also replaces a node that has joined beside its last 
   );
 });
 
+const onOldKubernetes = () =>
+  activeZone({ ...settings, kubernetes: { ...zoneSpec().kubernetes, version: '1.35.2' } });
+const workerVersions = ({ manifest }) =>
+  machineKubernetesVersions(manifest).flatMap(({ role, version }) => (role === 'worker' ? [version] : []));
+const upgrade = (changes = {}) => ({
+  spec: withKubernetesVersion(zoneSpec({ ...settings, ...changes }), '1.36.3'),
+  imageId: IMAGE_OF_1_36,
+});
+
+for (const [what, step] of [
+  ['its first director', 'instance.create'],
+  ['a change in place', 'zone.poolsWatched'],
+])
+  test(`pools grow while a Kubernetes upgrade asks about ${what}, and it replaces the new node`, async () => {
+    const world = onOldKubernetes();
+    const answers = { [step]: failsOnce(world, () => joinNodes(world, 0)) };
+    const end = await run('UpdateZone', upgrade(), world, answers, 'retry');
+    assert.equal(end.type, 'done', end.message);
+    assert.equal(world.scaleUps.wereAllowed, true);
+    assert.deepEqual(workerVersions(world), ['1.36.3', '1.36.3']);
+  });
+
+test('pools grow while the backup of a Kubernetes upgrade asks, and it replaces the new node', async () => {
+  const world = onOldKubernetes();
+  const settle = () => {
+    if (!world.scaleUps.areAllowed) return fails('CloudRefused');
+    joinNodes(world, 0);
+    world.scaleUps.haveRun = true;
+    return DEFAULT_REPLY;
+  };
+  const end = await run('UpdateZone', upgrade(), world, { 'backup.settle': settle }, 'retry');
+  assert.equal(end.type, 'done', end.message);
+  assert.deepEqual(workerVersions(world), ['1.36.3', '1.36.3']);
+});
+
+test('an update without machine changes replaces a node that has joined with the old settings', async () => {
+  const empty = { instanceType: 't3.small', count: 0, min: 0, max: 9 };
+  const world = activeZone({ director, workers: [...workers, empty] });
+  const changes = { workers: [...workers, { ...empty, rootVolume: { sizeGib: 41 } }], selfReplace: {} };
+  const answers = { 'zone.watched': failsOnce(world, () => joinNodes(world, 1)) };
+  const end = await run('UpdateZone', update(changes)(world), world, answers, 'retry');
+  assert.equal(end.type, 'done', end.message);
+  assert.deepEqual([end.result.joined.length, end.result.removed.length], [1, 1]);
+});
+
+for (const changes of [{ labels: { team: 'shop' } }, { tags: { team: 'shop' } }])
+  test(`pools do not grow before an update has changed the ${Object.keys(changes).join()}, which a new node would lack`, async () => {
+    const world = onOldKubernetes();
+    const end = await run(
+      'UpdateZone',
+      upgrade(changes),
+      world,
+      { 'instance.create': failsOnce(world) },
+      'retry',
+    );
+    assert.deepEqual([end.type, world.scaleUps.wereAllowed], ['done', false]);
+  });
+
 test('pools do not grow while a director has no machine, because its retry must not wait', async () => {
   const world = activeZone({ workers, director: { ...director, count: 3, etcdVolume: {} } });
   const answers = { 'instance.create': failsOnce(world) };
