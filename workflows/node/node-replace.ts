@@ -29,7 +29,12 @@ import {
 import { allowingScaleUpsWhileAsking } from './allow-scale-ups.ts';
 import { joinMachine } from './node-join.ts';
 import type { NodeReplaceResult } from '../../domain/operations/node.ts';
-import { describeMachine, describeMachineRemoval, type StateOfMachineToRemove } from './remove-machine.ts';
+import {
+  alreadyReplaced,
+  describeMachine,
+  describeMachineRemoval,
+  type StateOfMachineToRemove,
+} from './remove-machine.ts';
 import { regainQuorum, checkFailedDirectors } from './regain-quorum.ts';
 import { stopMachine } from './down-machine.ts';
 import { checkRepair, repairMachine } from './repair-machine.ts';
@@ -96,7 +101,7 @@ async function replaceMachine(
   // The old machine's pods may have changed during the join.
   const found = await describeMachine(operation, input, remove);
   refuseIfRunning(input, found);
-  const removed = await removeMachine(operation, input, remove, found);
+  const removed = await removeMachine(operation, input, remove, alreadyReplaced(found));
   return { zone: input.zone, joined, removed };
 }
 

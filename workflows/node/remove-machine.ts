@@ -37,7 +37,7 @@ export interface RemoveMachineInput extends Pick<
   readonly repair?: AutomaticRepair | undefined;
 }
 
-type DescribedNode = NodeDescription & Pick<DrainInput, 'withoutSurge' | 'scaleDownSince'>;
+type DescribedNode = NodeDescription & Pick<DrainInput, 'withoutSurge' | 'scaleDownSince' | 'mayStop'>;
 
 /** The current state of a machine that is to be removed. */
 export interface StateOfMachineToRemove {
@@ -55,6 +55,12 @@ export async function describeMachine(
   const parts = await readMachineParts(operation, input, plan);
   return { parts, ...(await describeLiveMachine(operation, input, plan)) };
 }
+
+/** Once its replacement has joined, the deletion of a node frees no room. Its drain then keeps a last ready pod whose new pods find no node. */
+export const alreadyReplaced = (state: StateOfMachineToRemove): StateOfMachineToRemove => ({
+  ...state,
+  seen: state.seen && { ...state.seen, mayStop: [] },
+});
 
 export const readMachineParts = (
   operation: Operation,

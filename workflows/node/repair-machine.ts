@@ -33,7 +33,12 @@ import { readMachineStates, readHealthUnlessSilent, stopMachine } from './down-m
 import { isMachineRunning } from './machine.ts';
 import { joinMachine } from './node-join.ts';
 import { removeMachine } from './node-remove.ts';
-import { describeMachine, readMachineParts, type StateOfMachineToRemove } from './remove-machine.ts';
+import {
+  alreadyReplaced,
+  describeMachine,
+  readMachineParts,
+  type StateOfMachineToRemove,
+} from './remove-machine.ts';
 import { replaceMachineInPlace, replaceWithoutHealthCheck } from './replace-in-slot.ts';
 import { restartMachine, sameMachineResult } from './restart-machine.ts';
 
@@ -178,7 +183,11 @@ async function joinThenRemove(
   // The old machine and its pods may have changed during the join.
   const found = await describeMachine(operation, input, plan.remove);
   if (!repair.deletes) await refuseDataLoss(operation, plan.remove, found);
-  return { zone, joined, removed: await removeMachine(operation, input, plan.remove, found) };
+  return {
+    zone,
+    joined,
+    removed: await removeMachine(operation, input, plan.remove, alreadyReplaced(found)),
+  };
 }
 
 async function joinSuccessor(

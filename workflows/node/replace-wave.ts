@@ -17,7 +17,12 @@ import { allowingScaleUps, SLOW_DRAIN } from './allow-scale-ups.ts';
 import { deleteMachineResources } from './delete-machine.ts';
 import { EveryMachineMustJoin } from './join/every-machine.ts';
 import { joinWorkerNodes, runStages } from './node-join.ts';
-import { describeLiveMachine, emptyMachine, type RemoveMachineInput } from './remove-machine.ts';
+import {
+  alreadyReplaced,
+  describeLiveMachine,
+  emptyMachine,
+  type RemoveMachineInput,
+} from './remove-machine.ts';
 
 interface Wave {
   /** The wave's index in the plan. */
@@ -110,10 +115,8 @@ async function drainNodes(operation: Operation, input: RemoveMachineInput, { ind
   const plans = await readPlanItem(operation, 'UpdateZone', 'waveRemovals', index);
   await allowingScaleUps(operation, SLOW_DRAIN, () =>
     forAll(operation, plans, async (plan) => {
-      await emptyMachine(operation, input, plan, {
-        parts: [],
-        ...(await describeLiveMachine(operation, input, plan)),
-      });
+      const found = await describeLiveMachine(operation, input, plan);
+      await emptyMachine(operation, input, plan, alreadyReplaced({ parts: [], ...found }));
     }),
   );
 }

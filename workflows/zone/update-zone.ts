@@ -44,7 +44,7 @@ import { createManifestEditor } from '../shared/zone-manifest.ts';
 import { changeRules, finishSettingsUpdate, startSettingsUpdate } from './update-settings.ts';
 import { relabelNode } from '../node/label-node.ts';
 import { joinMachine, joinWorkerNodes } from '../node/node-join.ts';
-import { describeMachine } from '../node/remove-machine.ts';
+import { alreadyReplaced, describeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 import { finishEncryptingSecrets, startEncryptingSecrets } from '../shared/encrypt-secrets.ts';
 import { setWayBackAfterUpgrade, upgradeFirstDirector } from './upgrade-kubernetes.ts';
@@ -503,7 +503,7 @@ async function changeMachine(
   if (remove === undefined) return;
   const successor = !join && remove.role === 'director' ? outline.moves[at + 1]?.join : undefined;
   const found = await describeMachine(operation, input, remove);
-  await removeMachine(operation, input, remove, found, successor);
+  await removeMachine(operation, input, remove, join ? alreadyReplaced(found) : found, successor);
 }
 
 async function replaceOnlyDirector(

@@ -33,6 +33,15 @@ decisionTable({ type: 'NodeReplace', world, input }, [
   { when: 'every step passes', then: 'done', left: PARTS, gone: world.stepsBelow(OLD) },
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
+    when: "a workload's new pods find no node, so that its last ready pod stays",
+    answers: {
+      'node.drain': ({ mayStop }) =>
+        mayStop?.length === 0 ? fails('Conflict', 'last ready pod') : DEFAULT_REPLY,
+    },
+    then: 'Conflict',
+    left: PARTS,
+  },
+  {
     when: 'the slot for the new machine is taken',
     input: { joining: 'worker-0' },
     then: 'Conflict',

@@ -27,6 +27,7 @@ async function update(
     answers = {},
     choices = {},
     window,
+    healthTimeoutMs,
     bounds,
     instanceType = 'm6i.large',
     world = activeZone(withWorkers(count)),
@@ -37,7 +38,7 @@ async function update(
   const run = await server.start({
     type: 'UpdateZone',
     world,
-    input: { zone: 'zone03', bucket: 'store', spec, window, imageId: zoneFacts().imageId },
+    input: { zone: 'zone03', bucket: 'store', spec, window, healthTimeoutMs, imageId: zoneFacts().imageId },
     choices: { approve: 'approve', ...choices },
     answers: { 'nodes.outdated': ({ machines }) => tainted.push(machines.length), ...answers },
   });
@@ -108,6 +109,30 @@ test('going back to the old file does not wait for the workload that stopped the
   const { type, order } = await update(3, 1, { ...(await stoppedByWorkload()), instanceType: 't3.medium' });
   assert.deepEqual([type, order], ['done', '+-?']);
 });
+
+test('keeps the last ready pods on the nodes that it has replaced', async () => {
+  const asked = new Set();
+  const note = ({ mayStop }) => asked.add(JSON.stringify(mayStop)) && DEFAULT_REPLY;
+  const { order } = await update(3, 2, { answers: { 'node.drain': note } });
+  assert.deepEqual([order, [...asked]], ['+-?++--?', ['[]']]);
+});
+
+for (const bounds of [undefined, { min: 1, max: 9 }])
+  test(`notices a node that has just died despite a short timeout, in a pool ${bounds ? 'that scales' : 'of fixed size'}`, async () => {
+    const world = activeZone({
+      ...withWorkers(2),
+      workers: [{ instanceType: 't3.medium', count: 2, ...bounds }],
+    });
+    // Kubernetes marks a silent node as not ready within 55 seconds.
+    const withoutLeases = ({ withoutLeasesMs = 0 }) =>
+      withoutLeasesMs > 55_000
+        ? fails('NotYet', 'Deployment shop/cart has 1 of 2 pods ready')
+        : 'unconfirmed';
+    const answers = { 'workloads.healthy': withoutLeases };
+    const { message, order } = await update(2, 1, { world, bounds, answers, healthTimeoutMs: 30_000 });
+    assert.match(order, /^\+-\?+$/);
+    assert.match(message, /Deployment shop\/cart/);
+  });
 
 test('continues if the user skips a workload', async () => {
   const answers = { 'workloads.healthy': inSequence(fails('GateFailed'), DEFAULT_REPLY) };
