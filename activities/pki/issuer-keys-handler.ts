@@ -13,7 +13,7 @@ import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { certificateAuthoritiesFolder } from '../../domain/zone/steps/access-steps.ts';
 import { ISSUER_KEYS_STEP } from '../../domain/zone/steps/outside-steps.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { cloudErrorCode } from '../cloud/aws/errors.ts';
+import { cloudErrorCode, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import { missingComponentsField } from '../cloud/aws/tags.ts';
 import { assertMayMutate } from '../cloud/mutation-guard.ts';
 import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
@@ -97,7 +97,8 @@ export async function publishIssuerKeys(
 
 async function readKeySet(s3: S3Client, { bucket, zone }: ZoneInStore, signal: AbortSignal) {
   const name = { bucket: tokenIssuerBucket(bucket), key: ISSUER_KEYS_KEY };
-  const object = await readObject(s3, name, signal);
+  // Only "zonewright aws issuer" creates this bucket.
+  const object = await undefinedIfNotFound(readObject(s3, name, signal));
   const keys = object
     ? parse(keySetSchema, parseObjectJson(object.text, name), `${name.bucket}/${name.key}`).keys
     : [];

@@ -122,6 +122,10 @@ test('a plan names the networks that the role lacks, and only warns if the worke
   assert.deepEqual(warnings, []);
 });
 
+test('a sweep works in an account without a token issuer, whose bucket does not exist', async () => {
+  assert.deepEqual(await leftovers('zone03'), []);
+});
+
 test('a sweep works for a worker whose policy lacks the new permissions', async () => {
   assert.deepEqual(await leftovers('zone03', pki), []);
 });
