@@ -160,9 +160,19 @@ async function update(
   };
 }
 
-/** Until the new spec is recorded, a new node gets the old labels and tags. The update changes those only once. */
-const poolsMayGrowAtStart = ({ changesPoolLabels, tags }: ZoneUpdatePlanSummary): boolean =>
-  !changesPoolLabels && tags === undefined && isPatched('update-start-allows-scale-ups');
+/**
+ * Until the new spec is recorded, a new node gets the old labels, tags and security groups. The update changes labels and tags
+ * only once, and EC2 cannot delete a security group that a node uses.
+ */
+const poolsMayGrowAtStart = ({
+  changesPoolLabels,
+  tags,
+  deletesSecurityGroup,
+}: ZoneUpdatePlanSummary): boolean =>
+  !changesPoolLabels &&
+  tags === undefined &&
+  !deletesSecurityGroup &&
+  isPatched('update-start-allows-scale-ups');
 
 /** Runs a step from before the new spec is recorded, and lets pools grow during its questions if that is safe. */
 const askingAtStart = (

@@ -382,6 +382,8 @@ export interface ZoneUpdatePlanSummary extends Pick<
   readonly rules?: number;
   /** True if the plan has `outside`. */
   readonly changesOutside?: true | undefined;
+  /** True if `outside` deletes a group of `network.securityGroups`. */
+  readonly deletesSecurityGroup?: true | undefined;
   /** True if the plan has `settings`. */
   readonly changesSettings?: true | undefined;
   /** True if etcd is backed up before the update, because a director will be removed. */
@@ -584,6 +586,7 @@ export const summarizeUpdatePlan = ({
   changesPoolLabels,
   changesSettings: settings && true,
   changesOutside: outside && true,
+  deletesSecurityGroup: outside?.remove.some(({ kind }) => kind === 'security-group') || undefined,
   checksEarlierWave: uncheckedWave && true,
   missingBorders,
   fallbackMove: fallback?.move,

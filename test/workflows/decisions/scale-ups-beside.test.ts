@@ -20,6 +20,7 @@ const workers = [{ instanceType: 't3.medium', count: 1, min: 1, max: 9 }];
 const director = { instanceType: 't3.medium', count: 1 };
 const settings = { workers, director };
 const { border } = zoneSpec();
+const TRANSIT = { cidr: '10.0.0.0/8', transitGateway: 'tgw-0123456789abcdef0' };
 
 async function run(type, input, world, answers, choice) {
   const started = await server.start({
@@ -164,6 +165,23 @@ for (const changes of [{ labels: { team: 'shop' } }, { tags: { team: 'shop' } }]
     );
     assert.deepEqual([end.type, world.scaleUps.wereAllowed], ['done', false]);
   });
+
+test('pools do not grow before an update has deleted a security group, which a new node would keep in use', async () => {
+  const empty = { instanceType: 't3.small', count: 0, min: 0, max: 9 };
+  const world = activeZone({
+    director,
+    workers: [...workers, { ...empty, securityGroups: ['database'] }],
+    network: { ...zoneSpec().network, securityGroups: { database: {} } },
+  });
+  const changes = { workers: [...workers, empty], network: { ...zoneSpec().network, routes: [TRANSIT] } };
+  const answers = { 'transit-attachment.create': failsOnce(world) };
+  const end = await run('UpdateZone', update(changes)(world), world, answers, 'retry');
+  assert.ok(
+    end.calls.some((call) => call.startsWith('security-group.delete')),
+    end.message,
+  );
+  assert.deepEqual([end.type, world.scaleUps.wereAllowed], ['done', false]);
+});
 
 test('pools do not grow while a director has no machine, because its retry must not wait', async () => {
   const world = activeZone({ workers, director: { ...director, count: 3, etcdVolume: {} } });
