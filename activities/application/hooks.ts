@@ -11,7 +11,7 @@ import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { pollCheck } from '../service/watch-changes.ts';
 import { bundledRef, type ApplicationCluster } from './cluster.ts';
 import { savePreviousSecret } from './previous-secrets.ts';
-import { asInstalled } from './objects.ts';
+import { asInstalled, takeOverFields } from './objects.ts';
 import { refusalOf } from './refused-fields.ts';
 
 export interface Hooks {
@@ -63,7 +63,8 @@ async function replaceHook(cluster: ApplicationCluster, one: BundledObject): Pro
   const [live, installed] = [await cluster.read(bundledRef(one)), asInstalled(one)];
   if (live && !live.metadata['deletionTimestamp']) {
     const refusal = await refusalOf('Secret', cluster.api.replace(one.content, one.namespace));
-    if (refusal === undefined) return;
+    // The unchanged fields would still be Helm's, and every later release would count as the takeover.
+    if (refusal === undefined) return takeOverFields(cluster, one, live);
     // Validation comes before the check of the name, so the old object stays if the new one is invalid.
     await installObjects(cluster.dryRun, 'create', [installed]);
   }

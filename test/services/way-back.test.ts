@@ -554,6 +554,22 @@ test("a hook's Secret outlasts a release that ends before that hook, and is othe
   }
 });
 
+test("a hook's Secret is taken over from Helm once, and not copied by every later release", async () => {
+  const app = new TestApplication(lab, 'helmed');
+  const key = (value) => hook(object('Secret', 'key', { stringData: { value } }), 'pre-install,pre-upgrade');
+  await app.kubectlApply([key('0')], '--server-side', '--field-manager=helm');
+  for (const value of ['1', '2']) await app.apply([deployment('helmed'), key(value)]);
+  const selector = '--selector=zonewright.dev/previous-secret-of=helmed';
+  const copies = await app.kubectl(
+    'get',
+    'secrets',
+    '-n=kube-system',
+    selector,
+    '-o=jsonpath={..data.value}',
+  );
+  assert.equal(copies, btoa('0'));
+});
+
 test('a kept release names the partition that its way back has left at 0', async () => {
   const app = new TestApplication(lab, 'kept');
   const version = (tag, partition) => [
