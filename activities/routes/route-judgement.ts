@@ -36,7 +36,13 @@ import {
   silentRouters,
   type RouterCounts,
 } from './client-counts.ts';
-import { NODE_ROUTERS, readNodeCounts, routeThroughNodes, type ExcusedService } from './node-clients.ts';
+import {
+  baselineOfNodes,
+  readNodeCounts,
+  routeThroughNodes,
+  withoutNodes,
+  type ExcusedService,
+} from './node-clients.ts';
 import { brokenRoute, routesText, type RouteWatch } from './route-watch.ts';
 import { arePodsStarting } from './starting-pods.ts';
 import { forSomeRoutes, SyntheticRequests } from './synthetic-requests.ts';
@@ -163,10 +169,10 @@ class Judge {
     );
   }
 
-  /** The period begins again if a router has lost its counts, as after a restart of the router or of this activity's worker. */
+  /** The period begins again if a border's router has lost its counts, as after a restart of the router or of this activity's worker. */
   #periodAt(counts: RouterCounts): Period {
     const progress = this.#progress;
-    if (progress.period && hasLostCounts(progress.period.start, counts))
+    if (progress.period && hasLostCounts(withoutNodes(progress.period.start), counts))
       [progress.period, progress.routersReplyBy] = [undefined, temporalNow() + ROUTER_REPLY_MS];
     progress.silent = silentRouters(counts);
     if (
@@ -242,8 +248,8 @@ class Judge {
   }
 
   #comparisonOf(group: string): ClientsComparison {
-    const [{ baseline }, ofNodes] = [this.#input, this.#progress.period?.start[NODE_ROUTERS]?.groups];
-    const clients = { ...ofNodes, ...baseline.clients };
+    const { baseline, excused = [] } = this.#input;
+    const clients = { ...baselineOfNodes(this.#progress.period?.start ?? {}, excused), ...baseline.clients };
     return new ClientsComparison({ ...baseline, clients }, group, thresholdOf(this.#routes, group));
   }
 

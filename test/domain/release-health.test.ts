@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { countBetween } from '../../activities/routes/client-counts.ts';
+import { nodeCountsOf, routeThroughNodes } from '../../activities/routes/node-clients.ts';
 import { RequestCounter } from '../../agents/router/request-counts.ts';
 import { instanceWeights } from '../../domain/discovery/traffic.ts';
 import { errorRateProblem } from '../../domain/services/health/error-rates.ts';
@@ -23,6 +25,19 @@ for (const [when, earlier, old, next, isRefused] of [
     const counts = { earlier: count(earlier), old: count(old), next: count(next) };
     assert.equal(errorRateProblem([counts], 2, true) !== undefined, isRefused);
   });
+
+test('a worker node that dies takes neither requests nor failures from the counts of the others', () => {
+  const web = { service: 'web', countAs: 'roll', threshold: 2 };
+  const report = (next) => ({
+    counts: { roll: { earlier: count('0/500'), old: count('0/0'), next: count(next) } },
+  });
+  const read = (nodes) => nodeCountsOf(new Map(Object.entries(nodes)), [web]);
+  const first = read({ staying: report('0/100'), dying: report('900/1000') });
+  assert.deepEqual(
+    countBetween(first, read({ staying: report('300/500') }), routeThroughNodes(web).backends[0]),
+    { ...count('300/400'), rejected: 0 },
+  );
+});
 
 test('weights give the new instances their percentage, within what HAProxy accepts', () => {
   for (const old of [1, 3, 20, 500])
