@@ -12,8 +12,11 @@ type Path = readonly string[];
 export function setInYaml(text: string, path: Path, value: unknown): string {
   const root = documentOf(text).contents;
   if (!isMap(root)) throw new Error('the file has no keys');
-  if (value !== undefined && isEqualJson(valueAt(valuesOf(text, 'core'), path) ?? null, value)) return text;
-  const edited = editMap(text, root, path, value);
+  const present = valueAt(valuesOf(text, 'core'), path);
+  if (value !== undefined && isEqualJson(present ?? null, value)) return text;
+  const edited =
+    editEachKey(text, root.getIn(path), path, value) ??
+    editMap(text, root, path, value, addedItems(present, value));
   // Read as text, `007` differs from `7`.
   const [before, after] = [text, edited].map((one) => withoutPath(valuesOf(one, 'failsafe'), path));
   if (
@@ -76,12 +79,29 @@ function pairText(text: string, map: YAMLMap, key: string, value: unknown): stri
 
 const yamlText = (value: unknown): string => stringify(value, { ...ONE_LINE, singleQuote: false }).trimEnd();
 
-function editMap(text: string, map: YAMLMap, [key = '', ...rest]: Path, value: unknown): string {
+/** Keeps the comments of a section. Returns `undefined` unless both the old and the new value have keys, and no merge key. */
+function editEachKey(text: string, node: unknown, path: Path, value: unknown): string | undefined {
+  const fields = Array.isArray(value) ? {} : fieldsOf(value);
+  const keys = isMap(node) ? node.items.map(({ key }) => (isScalar(key) && key.source) || '<<') : [];
+  if (keys.length === 0 || keys.includes('<<') || Object.keys(fields).length === 0) return undefined;
+  // From the end, so that an alias is removed before its anchor.
+  return [...new Set([...Object.keys(fields), ...keys.toReversed()])].reduce(
+    (edited, key) => setInYaml(edited, [...path, key], fields[key]),
+    text,
+  );
+}
+
+function editMap(
+  text: string,
+  map: YAMLMap,
+  [key = '', ...rest]: Path,
+  value: unknown,
+  added?: unknown[],
+): string {
   const pair = map.items.find((one) => isScalar(one.key) && one.key.source === key);
-  if (rest.length > 0 && isMap(pair?.value)) return editMap(text, pair.value, rest, value);
+  if (rest.length > 0 && isMap(pair?.value)) return editMap(text, pair.value, rest, value, added);
   if (value === undefined) return pair && rest.length === 0 ? removePair(text, map, pair) : text;
-  const added = rest.length === 0 && isSeq(pair?.value) ? addedItems(pair.value, value) : undefined;
-  if (added) return appendItems(text, pair!.value as YAMLSeq, added);
+  if (added && rest.length === 0 && isSeq(pair?.value)) return appendItems(text, pair.value, added);
   const nested = rest.reduceRight((inner, name) => ({ [name]: inner }), value);
   const written = pairText(text, map, key, nested);
   if (pair) return splice(text, startOf(pair.key), endOf(text, pair), written);
@@ -91,12 +111,9 @@ function editMap(text: string, map: YAMLMap, [key = '', ...rest]: Path, value: u
 }
 
 /** Returns `undefined` unless the new list begins with the old one, whose comments then stay. */
-function addedItems(list: YAMLSeq, value: unknown): unknown[] | undefined {
-  const isKept =
-    Array.isArray(value) && list.items.every((item, at) => isScalar(item) && item.value === value[at]);
-  return isKept && value.every((item) => typeof item === 'string')
-    ? value.slice(list.items.length)
-    : undefined;
+function addedItems(list: unknown, value: unknown): unknown[] | undefined {
+  const isKept = Array.isArray(list) && Array.isArray(value) && list.every((item, at) => item === value[at]);
+  return isKept && value.every((item) => typeof item === 'string') ? value.slice(list.length) : undefined;
 }
 
 function appendItems(text: string, list: YAMLSeq, items: readonly unknown[]): string {

@@ -124,6 +124,31 @@ test('an edit that would reach another key is refused', () => {
   assert.equal(setInYaml('a: &one { b: 1 }\n', ['a', 'b'], 2), 'a: &one { "b": 2 }\n');
 });
 
+test('a section that gets new values keeps its comments, and the anchors of its other values', () => {
+  const lines = ['a: # head', '  b: 1 # mine', '  # b: 0', '  c: &c x', '  d: &d y', '  e: *d', 'z: *c', ''];
+  assert.equal(
+    setInYaml(lines.join('\n'), ['a'], { b: 2, c: 'x', f: 3 }),
+    'a: # head\n  b: 2 # mine\n  # b: 0\n  c: &c x\n  f: 3\nz: *c\n',
+  );
+  assert.equal(setInYaml('a:\n  <<: { b: 1 }\n', ['a'], { c: 2 }), 'a:\n  c: 2\n');
+});
+
+test('a list that grows keeps its aliases and comments', () => {
+  const text = 'a: &a x\nb:\n  - *a # the office\n  - z\n';
+  assert.equal(setInYaml(text, ['b'], ['x', 'z', 'w']), `${text}  - w\n`);
+});
+
+test('the receiver for alerts.email does not replace a receiver of the same name', () => {
+  const context = {
+    aws: { region: 'us-east-1', permissionsBoundary: 'arn:aws:iam::123456789012:policy/boundary' },
+  };
+  const { receivers } = loadYaml(
+    withEmailReceiver(context, 'receivers: { alerts-email: { command: [mail] } }'),
+  );
+  assert.deepEqual(receivers['alerts-email'], { command: ['mail'] });
+  assert.ok(receivers['alerts-email-2'].sns);
+});
+
 test('the receiver for alerts.email is added to every accepted form, whose values stay', () => {
   const context = {
     aws: { region: 'us-east-1', permissionsBoundary: 'arn:aws:iam::123456789012:policy/boundary' },

@@ -21,7 +21,9 @@ export function withEmailReceiver({ aws }: SharedContext, text = 'receivers: {}'
     sns: { topic: alertTopicArn({ region: aws.region, accountId }) },
     events: NOTIFICATION_EVENTS.filter((event) => event !== 'done'),
   };
-  return JSON.stringify({ ...file, receivers: { ...receivers, 'alerts-email': email } }, null, 2);
+  let name = 'alerts-email';
+  for (let number = 2; name in receivers; number++) name = `alerts-email-${number}`;
+  return JSON.stringify({ ...file, receivers: { ...receivers, [name]: email } }, null, 2);
 }
 
 function readOrUndefined(text: string): object | undefined {
