@@ -1,6 +1,7 @@
 /** Every command that edits a user's YAML or JSON file does so here. */
 import {
   accessSync,
+  appendFileSync,
   chmodSync,
   constants,
   readFileSync,
@@ -8,6 +9,7 @@ import {
   renameSync,
   rmSync,
   statSync,
+  truncateSync,
   writeFileSync,
 } from 'node:fs';
 import { ClientError } from '../../connections/errors.ts';
@@ -39,10 +41,10 @@ export function editFile(file: string, ...changes: readonly FileChange[]): void 
 
 /** Another command may be reading the file, and a full disk must not leave half of it. */
 function replaceFile(path: string, bytes: Buffer): void {
-  const [{ mode, uid, nlink }, draft] = [statSync(path), `${path}.${process.pid}`];
-  // A new file would have another owner, or lose its other names.
-  const keepsFile = uid !== (process.getuid?.() ?? uid) || nlink > 1;
-  if (keepsFile && isWritable(path)) return writeFileSync(path, bytes);
+  const [{ mode, uid, gid, nlink }, draft] = [statSync(path), `${path}.${process.pid}`];
+  // A new file would have another owner or group, or lose its other names.
+  const keepsFile = uid !== (process.getuid?.() ?? uid) || gid !== (process.getgid?.() ?? gid) || nlink > 1;
+  if (keepsFile && isWritable(path)) return overwrite(path, bytes);
   try {
     writeFileSync(draft, bytes, { mode });
     chmodSync(draft, mode);
@@ -51,8 +53,21 @@ function replaceFile(path: string, bytes: Buffer): void {
     rmSync(draft, { force: true });
     // The folder is read-only, or the file is mounted into a container.
     if (!['EACCES', 'EBUSY', 'EROFS'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
-    writeFileSync(path, bytes);
+    overwrite(path, bytes);
   }
+}
+
+/** Takes the additional space first, so that a full disk stops the change before any old byte is lost. */
+function overwrite(path: string, bytes: Buffer): void {
+  const { size } = statSync(path);
+  try {
+    appendFileSync(path, '\n'.repeat(Math.max(0, bytes.length - size)));
+  } catch (error) {
+    truncateSync(path, size);
+    throw error;
+  }
+  writeFileSync(path, bytes, { flag: 'r+' });
+  truncateSync(path, bytes.length);
 }
 
 function isWritable(path: string): boolean {

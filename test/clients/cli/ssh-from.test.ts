@@ -1,11 +1,13 @@
 /** `zone update --ssh-from` edits the user's zone file. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { chownSync, linkSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { parse } from 'yaml';
 import { applySshFrom } from '../../../clients/cli/zone/ssh-from.ts';
+import { editFile } from '../../../clients/project/edit-file.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-ssh-from-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -58,5 +60,39 @@ test('a bad range, or a section that a merge key provides, leaves the file alone
   ] as const) {
     await assert.rejects(admit(text, range), error);
     assert.equal(readFileSync(join(folder, 'zone.yaml'), 'utf8'), text);
+  }
+});
+
+test('the file keeps its group', { skip: process.getuid?.() !== 0 && 'needs root' }, async () => {
+  const file = join(folder, 'shared.yaml');
+  writeFileSync(file, '');
+  chownSync(file, 0, 1234);
+  assert.match(await admit(EXAMPLE, '203.0.113.10', 'shared.yaml'), /203\.0\.113\.10/);
+  assert.equal(statSync(file).gid, 1234);
+});
+
+const noLimit = spawnSync('prlimit', ['--version']).status !== 0 && 'needs "prlimit" from util-linux';
+
+test('a file with a hard link stays whole if there is no room for the change', { skip: noLimit }, () => {
+  const [file, link] = [join(folder, 'linked.yaml'), join(folder, 'link.yaml')];
+  writeFileSync(file, EXAMPLE);
+  linkSync(file, link);
+  const module = new URL('../../../clients/project/edit-file.ts', import.meta.url);
+  const script = `import('${module.href}').then((m) => m.editFile(process.argv[1], [['border', 'count'], 2]))`;
+  const limit = `--fsize=${statSync(file).size + 3}`;
+  const { stderr } = spawnSync('prlimit', [limit, process.execPath, '--eval', script, file], {
+    env: { NODE_DISABLE_COMPILE_CACHE: '1' },
+  });
+  assert.match(String(stderr), /EFBIG/);
+  assert.equal(readFileSync(link, 'utf8'), EXAMPLE);
+});
+
+test('a file with a hard link can grow and shrink', () => {
+  const [file, link] = [join(folder, 'resized.yaml'), join(folder, 'resized-link.yaml')];
+  writeFileSync(file, 'a: 1\n');
+  linkSync(file, link);
+  for (const value of [12_345, 2]) {
+    editFile(file, [['a'], value]);
+    assert.equal(readFileSync(link, 'utf8'), `a: ${value}\n`);
   }
 });
