@@ -23,7 +23,8 @@ import { markedNamespace } from '../../domain/services/kubernetes/namespace-mark
 import { totalInstances } from '../../domain/plans/service/rollout-settings.ts';
 import { unshareableClaimProblem } from '../../domain/services/spec/deployment.ts';
 import { generationsOf } from '../../domain/services/state/record.ts';
-import { notReadyReason } from '../../domain/zone/kubernetes/readiness.ts';
+import { hookOf } from '../../domain/zone/kubernetes/helm-hooks.ts';
+import { notReadyReason, runsToCompletion } from '../../domain/zone/kubernetes/readiness.ts';
 import { listStatefulSets } from '../service/stateful-sets.ts';
 import { bundledRef, type ApplicationCluster, type LiveObject } from './cluster.ts';
 import {
@@ -226,12 +227,17 @@ async function rolloutOf(
   // Kubernetes' default of 25% limits neither a canary, which needs room for its last step, nor a trial that will serve alone.
   const isUnlimited =
     strategy?.rollingUpdate?.maxSurge === undefined &&
-    (target.hasCanary || (await losesService(cluster, live, services)));
+    (target.hasCanary || (!bundle.some(runsBesideTrial) && (await losesService(cluster, live, services))));
   return {
     method: 'trial',
     trialSize: isUnlimited ? count : Math.min(count, rollingUpdateLimits(content).surge),
   };
 }
+
+/** The release waits for such a Job, which would never start if the trial had filled the quota or the cluster. */
+const runsBesideTrial = ({ content }: BundledObject): boolean =>
+  runsToCompletion(content) &&
+  (hookOf(content)?.events.some((event) => /^post-(upgrade|rollback)$/.test(event)) ?? true);
 
 async function losesService(
   cluster: ApplicationCluster,

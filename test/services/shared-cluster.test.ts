@@ -122,7 +122,7 @@ suite('capacity', { concurrency: 4 }, () => {
     assert.match(counted.join(), /recounted 0,.*recounted 1/);
   });
 
-  test('a trial has all pods if its Service leaves the old ones, unless maxSurge forbids that', async () => {
+  test('a trial has all pods if its Service leaves the old ones, unless maxSurge or a Job needs the room', async () => {
     const app = new TestApplication(lab, 'alone');
     const version = (tag, { selector = {}, port = {}, containerPort = 8080, strategy } = {}) => [
       deployment('alone', {
@@ -144,6 +144,14 @@ suite('capacity', { concurrency: 4 }, () => {
       [{ selector: { tag: '2' }, strategy: { rollingUpdate: { maxSurge: 2 } } }, 2],
     ])
       assert.match((await app.plan(version('2', change))).text, new RegExp(`a trial of ${Number(size)} pod`));
+    for (const [other, size] of [
+      [job('beside'), 1],
+      [hook(job('after'), 'post-upgrade'), 1],
+      [hook(job('before'), 'pre-upgrade,post-install'), 4],
+    ]) {
+      const { text } = await app.plan([...version('2', { selector: { tag: '2' } }), other]);
+      assert.match(text, new RegExp(`a trial of ${Number(size)} pod`));
+    }
   });
 
   test('without a revision history, a restart fails no release, but another image does', async () => {
