@@ -95,7 +95,12 @@ async function permissionShortfalls(account: ControlPlaneAccount): Promise<Short
   return [
     ...(refusal === undefined
       ? []
-      : [{ text: `${refusal}: use the credentials of an administrator`, blocks }]),
+      : [
+          {
+            text: `${refusal}: use the credentials of an administrator, with MFA if your policies require it`,
+            blocks,
+          },
+        ]),
     ...doubts.map((text) => ({ text })),
   ];
 }

@@ -138,6 +138,9 @@ test('a certain denial refuses an installation and an upgrade', (t) =>
       await assert.rejects(check(account), { kind: 'refused', message: /may not call ec2:RunInstances/ });
   }));
 
+test('a caller who may not use the simulator is reminded of MFA', (t) =>
+  as(t, 'no-simulator', (account) => assert.rejects(firstDay(account), { message: /with MFA if/ })));
+
 async function assertOnlyWarns(account, imageId: string, warning: RegExp): Promise<void> {
   assert.match((await planDown({ account })).plan.at(-1), warning);
   const wanted = { release: '0.6.0', imageId, instanceType: 't3.small', settings: 'lost' };
