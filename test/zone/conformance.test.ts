@@ -11,7 +11,7 @@ import {
   skip,
 } from './kubernetes-e2e.ts';
 
-const EXPECTED_SPECS = 384;
+const EXPECTED_SPECS = 399;
 const LEFT_OUT = [
   /\[(Serial|Slow|Disruptive)\]/,
   // Its images, sample-apiserver and etcd, have no stand-ins.
@@ -19,6 +19,10 @@ const LEFT_OUT = [
   // These make nodes pull from public registries, whose names the suite cannot replace.
   /Deployment deployment should support (rollover|proportional scaling)/,
   /ValidatingAdmissionPolicy .* should (validate against a Deployment|allow expressions to refer variables)/,
+  // It must pull its image, and the sandbox has no registry.
+  /ImageVolume .* pull policy of Always/,
+  // They read the limits in a container's cgroup, and containerd sets none in the sandbox.
+  /Pod InPlace Resize Container/,
 ];
 
 suite("Kubernetes' conformance suite", { skip }, () => {
