@@ -24,6 +24,8 @@ import { killServer, startServer } from './server-process.ts';
 import { loadResponseValidator } from './response-validator.ts';
 
 export const ADMIN = { accessKeyId: 'AKIASANDBOXADMIN0000', secretAccessKey: 'secret-of-the-administrator' };
+// The SDK sets this field of the credentials that it is given. Hidden, it stays out of the contexts that tests write.
+Object.defineProperty(ADMIN, '$source', { writable: true, enumerable: false });
 export const ACCOUNT = '123456789012';
 export const REGION = 'us-east-1';
 /** A trust policy that lets the administrator assume the role. */
@@ -260,8 +262,7 @@ export const clientSettings = (
 ) => ({
   region: REGION,
   endpoint: front.url,
-  // The SDK adds a field to this object, which other test files may share.
-  credentials: { ...credentials },
+  credentials,
   maxAttempts: 1,
 });
 
