@@ -1,6 +1,5 @@
 /** Waits for all workloads of a release, and distinguishes a slow start from a failure. */
 import type { V1Pod } from '@kubernetes/client-node';
-import pMap from 'p-map';
 import { rollingUpdateLimits, isTrial } from '../../domain/applications/deployment.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import { startsNewPods } from '../../domain/applications/release.ts';
@@ -29,6 +28,7 @@ import { valueAt } from '../../domain/applications/references.ts';
 import { SERVING_READINESS_GATE } from '../../domain/discovery/values.ts';
 import { quotaRefusalOf, retryRefusedPods } from './quota.ts';
 import { replaceStuckPods } from './workloads.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 const DELAY_MS = 150;
 /** How long a trial's pods must be unschedulable or over quota before `#makeRoom` acts. */
@@ -107,7 +107,7 @@ export class ReleaseReadiness {
     if (others.length > 0) await this.#unblock(indices);
     this.#trials = {};
     const awaited = deployments.filter(({ method }) => isUnfinished || method !== 'none');
-    const waiting = (await pMap(awaited, (one) => this.#waitingOf(one), CONCURRENT_REQUESTS)).flat();
+    const waiting = (await mapWrites(awaited, (one) => this.#waitingOf(one), CONCURRENT_REQUESTS)).flat();
     const starting = waiting
       .filter(({ pods }) => !pods.some(({ restarts }) => restarts > 0))
       .map(({ service }) => service);

@@ -1,5 +1,4 @@
 /** The steps of a release on the border. `release-handler.ts` has its beginning and its undo. */
-import pMap from 'p-map';
 import type { Release } from '../../domain/applications/release.ts';
 import { NotYet } from '../../domain/errors.ts';
 import { asActivity } from '../runtime/failures.ts';
@@ -36,6 +35,7 @@ import { withdrawObjects, withdrawPods } from './withdrawn-objects.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { predictHandOver } from './trial.ts';
 import { replacePodsOfRelease } from './workloads.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 /** An old pod that is not back in its Services after this long has lost its node. */
 const READMISSION_MS = 30_000;
@@ -85,7 +85,7 @@ export function applicationMutations(access: ApplicationAccess) {
     /** Applies the objects, and starts the new pods of all Deployments. */
     'application.start': asActivity('apply the manifests', ({ release, sizes, recounts = [] }: Start) =>
       inRelease(release, async (running): Promise<void> => {
-        await pMap(recounts, (one) => countAgain(running.cluster, one), CONCURRENT_REQUESTS);
+        await mapWrites(recounts, (one) => countAgain(running.cluster, one), CONCURRENT_REQUESTS);
         await running.start(sizes);
       }),
     ),
@@ -106,7 +106,7 @@ export function applicationMutations(access: ApplicationAccess) {
       ({ release, shifts }: { readonly release: Release; readonly shifts: readonly Shift[] }) =>
         inRelease(release, async (running): Promise<Record<string, number[]>> => {
           const byService = new Map(running.deployments.map((one) => [one.service, one]));
-          const idle = await pMap(
+          const idle = await mapWrites(
             shifts,
             async (one) =>
               [
@@ -140,7 +140,7 @@ export function applicationMutations(access: ApplicationAccess) {
           const wanted = withoutWhatWaits(await snapshots.all(), onFailure);
           await goBack(cluster, snapshots, wanted, way);
           if (stopsTrials)
-            await pMap(way.versions, (one) => stopFailedTrial(cluster, one), CONCURRENT_REQUESTS);
+            await mapWrites(way.versions, (one) => stopFailedTrial(cluster, one), CONCURRENT_REQUESTS);
           for (const one of wanted) await replacePodsOfRelease(cluster, one);
         });
       },
@@ -153,7 +153,7 @@ export function applicationMutations(access: ApplicationAccess) {
         inRelease(release, async (running): Promise<void> => {
           const trials = running.deployments.filter(({ method }) => method === 'trial');
           for (const one of trials) if (complete.includes(one.service)) await prepareOldPods(running, one);
-          await pMap(trials, (one) => running.handOver(one), CONCURRENT_REQUESTS);
+          await mapWrites(trials, (one) => running.handOver(one), CONCURRENT_REQUESTS);
         }),
     ),
 
@@ -162,7 +162,11 @@ export function applicationMutations(access: ApplicationAccess) {
       ({ release, objects = [], services = [] }: Withdrawal) =>
         inRelease(release, async ({ cluster, snapshots }): Promise<void> => {
           await withdrawObjects(cluster, snapshots, objects);
-          await pMap(services, (one) => withdrawPods(cluster, one, release.operation), CONCURRENT_REQUESTS);
+          await mapWrites(
+            services,
+            (one) => withdrawPods(cluster, one, release.operation),
+            CONCURRENT_REQUESTS,
+          );
         }),
     ),
 

@@ -1,6 +1,5 @@
 /** Carries out the approved changes of a release. Every method can be repeated. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import pMap from 'p-map';
 import {
   applyRank,
   isAppliedBeforePods,
@@ -59,6 +58,7 @@ import {
 import { deleteSavedLogs } from './failed-trial.ts';
 import { recordTargetPorts } from './target-ports.ts';
 import { withLiveFields } from '../../domain/applications/way-back.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 /** The API server starts using a changed CustomResourceDefinition shortly after the write, and does not say when. */
 const NEW_SCHEMA_MS = 1_000;
@@ -127,7 +127,7 @@ export class RunningRelease {
     await this.#apply(changes.filter(comesFirst));
     if (changes.some((change) => change.action === 'update' && isCrd(this.objectOf(change).content)))
       await sleep(NEW_SCHEMA_MS);
-    await pMap(
+    await mapWrites(
       this.deployments,
       (one) => this.#startDeployment(one, sizes[one.service] ?? 0),
       CONCURRENT_REQUESTS,
@@ -224,7 +224,7 @@ export class RunningRelease {
     for (const sameRank of Map.groupBy(changes, (change) =>
       applyRank(this.objectOf(change).content),
     ).values())
-      await pMap(sameRank, (change) => this.#applyOne(change), CONCURRENT_REQUESTS);
+      await mapWrites(sameRank, (change) => this.#applyOne(change), CONCURRENT_REQUESTS);
   }
 
   async #applyOne(change: ObjectChange): Promise<void> {

@@ -1,5 +1,4 @@
 /** Ends a committed release. Afterwards the cluster holds only what the manifests describe. */
-import pMap from 'p-map';
 import type { DeploymentName } from '../../domain/applications/release.ts';
 import { WHOLE_DEPLOYMENT } from '../../domain/discovery/deployment-pods.ts';
 import { NotYet } from '../../domain/errors.ts';
@@ -17,6 +16,7 @@ import { readmitServices } from './withdrawn-objects.ts';
 import { listNewPods } from './traffic.ts';
 import { isTrial } from '../../domain/applications/deployment.ts';
 import { whyObjectIsClaimed } from '../../domain/applications/deletion.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 const DELAY_MS = 500;
 
@@ -26,7 +26,7 @@ export async function settleRelease(running: RunningRelease): Promise<readonly s
   const { deletions, isUnfinished } = release.live;
   const wanted = new Set(bundle.map((one) => objectKey(bundledRef(one))));
   const changed = deployments.filter(({ method }) => isUnfinished || method !== 'none');
-  await pMap(changed, (one) => settleDeployment(running, one), CONCURRENT_REQUESTS);
+  await mapWrites(changed, (one) => settleDeployment(running, one), CONCURRENT_REQUESTS);
   for (const one of release.removed)
     await removeService(cluster, one, !wanted.has(objectKey(deploymentRef(one))));
   await readmitServices(cluster, await deleteUnlessNeeded(cluster, deletions));

@@ -1,6 +1,5 @@
 /** Before a release changes an object, it saves the object in a Secret. An undo takes back only the release's own changes. */
 import { gunzipSync, gzipSync } from 'node:zlib';
-import pMap from 'p-map';
 import { applyRank } from '../../domain/applications/bundle.ts';
 import { valueAt } from '../../domain/applications/references.ts';
 import type { Stay } from '../../domain/applications/way-back.ts';
@@ -17,6 +16,7 @@ import {
 } from './cluster.ts';
 import { ObjectUndo } from './restore-object.ts';
 import type { Snapshot } from './snapshot.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 const OPERATION_LABEL = 'zonewright.dev/release';
 const MAX_NAMED_FIELDS = 5;
@@ -88,7 +88,7 @@ export class Snapshots {
   async discard(whose: 'own' | 'all'): Promise<void> {
     const selector = whose === 'own' ? this.#selector : `${APPLICATION_LABEL}=${this.#cluster.application}`;
     const secrets = await this.#cluster.list(SECRETS, selector);
-    await pMap(
+    await mapWrites(
       secrets,
       ({ metadata: { name } }) => this.#cluster.api.remove({ ...SECRETS, name }),
       CONCURRENT_REQUESTS,

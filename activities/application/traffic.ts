@@ -23,6 +23,7 @@ import { isRestoredFirst, type Snapshot } from './snapshot.ts';
 import type { Snapshots } from './snapshots.ts';
 import { isTrial, podsNeededFor, type Deployment } from '../../domain/applications/deployment.ts';
 import { steersTraffic } from '../../domain/applications/service-changes.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 const DELAY_MS = 250;
 
@@ -255,7 +256,7 @@ export async function goBack(
     return existed && !(set && isTrial(set));
   };
   const instant = (
-    await pMap(
+    await mapWrites(
       versions,
       async (version) => {
         // The few old pods of a Deployment that Kubernetes is rolling back could not handle all requests.

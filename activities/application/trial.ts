@@ -170,7 +170,12 @@ async function adopt(
 ): Promise<void> {
   // If two ReplicaSets match its template, a Deployment uses the older. So delete empty matches from its revision history.
   for (const other of await listReplicaSets(cluster, target))
-    if (!isTrial(other) && other.spec.replicas === 0 && hasTemplate(other, live.spec.template))
+    if (
+      other.metadata.name !== set.metadata.name &&
+      !isTrial(other) &&
+      other.spec.replicas === 0 &&
+      hasTemplate(other, live.spec.template)
+    )
       await cluster.api.remove({ ...replicaSetRef(target, hash), name: other.metadata.name });
   // These annotations tell a paused Deployment that a full trial is complete. It would otherwise shrink both versions to fit
   // maxSurge.

@@ -1,7 +1,6 @@
 /** Collects a backup's recovery set. This runs on the `aws` worker, which can copy sealed documents but not open them. */
 import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
-import pMap from 'p-map';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { backupFolder } from '../../domain/etcd/backup.ts';
 import {
@@ -34,6 +33,7 @@ import { caObjectNames, encryptionContextOf, sealedKeySchema } from '../pki/auth
 import { asActivity } from '../runtime/failures.ts';
 import { bundleKey } from '../../domain/services/spec/deployment.ts';
 import { kmsEncryptedTextSchema } from '../../connections/backups/sealed-text.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 /** The number of missing documents that are named in a workflow history. The set itself names all of them. */
 const MAX_NAMED = 10;
@@ -209,7 +209,7 @@ class DocumentCopier {
   }
 
   async copyAll(wanted: readonly WantedDocument[]): Promise<void> {
-    await pMap(wanted, (one) => this.copy(one), BOUNDED_CONCURRENCY);
+    await mapWrites(wanted, (one) => this.copy(one), BOUNDED_CONCURRENCY);
   }
 
   /** Copies a document once, or records why it cannot. Returns the result of `parse`, if the document was copied. */

@@ -1,12 +1,12 @@
 import type { V1Node } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
-import pMap from 'p-map';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { patchNode } from '../cloud/kubernetes/nodes.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { SLOT_LABEL } from '../../domain/zone/spec/node-labels.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 /** Only a preference, so that a pod that fits on no new node still runs. */
 export const OUTDATED_TAINT = { key: 'zonewright.dev/outdated', effect: 'PreferNoSchedule' } as const;
@@ -28,7 +28,7 @@ export const taintMutations = (access: KubernetesAccess) => ({
           await undefinedIf404(patchNode(access, node, { taints }, signal));
       };
       const { items } = await connectKubernetes(access, signal).core.listNode();
-      await pMap(items, update, BOUNDED_CONCURRENCY);
+      await mapWrites(items, update, BOUNDED_CONCURRENCY);
     },
   ),
 });

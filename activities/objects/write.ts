@@ -1,7 +1,6 @@
 /** Writes the objects of an approved plan to the running zone. A repeated attempt skips what is already written. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inflateRawSync } from 'node:zlib';
-import pMap from 'p-map';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { claimWaves } from '../../domain/ingress/claim-order.ts';
 import { INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
@@ -31,6 +30,7 @@ import type { CollectionClient, ResourceType } from '../cloud/kubernetes/collect
 import type { BackupObjects, Candidate } from './backup-objects.ts';
 import { matchesCandidate } from './compare.ts';
 import { refusalOf, type Refusal } from './refusals.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 export interface WriteOutcome {
   readonly created: number;
@@ -93,7 +93,7 @@ export async function writeObjects(
     for (const batch of Map.groupBy(open, (write) => write.batch).values()) {
       for (const [at, wave] of inWaves(batch).entries()) {
         if (at > 0) await sleep(WAVE_PAUSE_MS, undefined, { signal });
-        await pMap(wave, tryWrite, BOUNDED_CONCURRENCY);
+        await mapWrites(wave, tryWrite, BOUNDED_CONCURRENCY);
       }
       await waitForQuotas(
         api,

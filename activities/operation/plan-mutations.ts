@@ -1,5 +1,4 @@
 import { Context } from '@temporalio/activity';
-import pMap from 'p-map';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
@@ -42,6 +41,7 @@ import type { ActivitySettings } from '../settings.ts';
 import { probeUserData } from '../../machine/probe-user-data.ts';
 import { supersedesStoredPlan } from '../../domain/plans/zone/replan-update.ts';
 import { appliesSameChanges } from '../../domain/plans/service/apply.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 export interface PlanRequest<T extends PlannedOperation = PlannedOperation> {
   readonly operation: string;
@@ -102,7 +102,7 @@ export const planMutations = (
         await requireSameInputs(store, operation, inputsHash, signal);
       return textPageAt(planJsonAtPath(stored, part), 0);
     }
-    await pMap(texts, ([name, content]) => store.write(name, content, signal), BOUNDED_CONCURRENCY);
+    await mapWrites(texts, ([name, content]) => store.write(name, content, signal), BOUNDED_CONCURRENCY);
     if (stored !== undefined) {
       await store.overwrite(planSourcesKey(operation), inputsHash, signal);
       await store.overwrite(planKey(operation), text, signal);

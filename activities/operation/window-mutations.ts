@@ -1,5 +1,4 @@
 import { Context } from '@temporalio/activity';
-import pMap from 'p-map';
 import type { InputOf } from '../../domain/operations.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { planners } from '../../domain/plans/planners.ts';
@@ -10,6 +9,7 @@ import { planStore, readPlan } from '../cloud/store/plans.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
 import { createCompatibilityChecks, createPlannerDependencies } from './plan-mutations.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 export interface ReplanRequest {
   readonly operation: string;
@@ -36,7 +36,7 @@ export const windowMutations = (
     await recheck?.('UpdateZone', input, fresh);
     const plan = replanUpdate(approved, fresh, done);
     const { text, texts } = serializePlanSplittingUserData(plan, { bucket, operation });
-    await pMap(texts, ([key, userData]) => store.write(key, userData, signal), BOUNDED_CONCURRENCY);
+    await mapWrites(texts, ([key, userData]) => store.write(key, userData, signal), BOUNDED_CONCURRENCY);
     await store.overwrite(planKey(operation), text, signal);
     return approved.revisions?.length ?? 0;
   }),

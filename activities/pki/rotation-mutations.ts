@@ -1,6 +1,5 @@
 /** The `pki` worker's part of a rotation: it changes the stored keys, and tells machines to load them. */
 import { Context } from '@temporalio/activity';
-import pMap from 'p-map';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import {
@@ -44,6 +43,7 @@ import { orderIn, signMachineAgain } from './machine-renewal.ts';
 import { deriveSecretboxKey } from './secrets-encryption.ts';
 import { publishIssuerKeys } from './issuer-keys-handler.ts';
 import { ISSUER_KEYS_STEP } from '../../domain/zone/steps/outside-steps.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 type Clients = Pick<WorkerAwsClients, 'ec2' | 's3' | 'kms'>;
 
@@ -91,7 +91,9 @@ export const rotationMutations = (
     }: RotationStep & { readonly machines: readonly string[] }): Promise<void> => {
       const { manifest, rotation } = await readRotation(clients, bucket, input);
       const deliver = (machine: string) => deliverOrder(clients, manifest, machine, orderOf(rotation));
-      const waiting = (await pMap(machines, deliver, BOUNDED_CONCURRENCY)).filter((why) => why !== undefined);
+      const waiting = (await mapWrites(machines, deliver, BOUNDED_CONCURRENCY)).filter(
+        (why) => why !== undefined,
+      );
       if (waiting.length > 0) throw new NotYet(`waiting: ${waiting.slice(0, 5).join('; ')}`, pollMs);
     },
   ),

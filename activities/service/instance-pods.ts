@@ -4,7 +4,6 @@
  */
 import { addAbortSignal } from 'node:stream';
 import { ApiException, PatchStrategy, type V1Pod, type V1Service } from '@kubernetes/client-node';
-import pMap from 'p-map';
 import type { Dispatcher } from 'undici';
 import {
   DEREGISTERED_ANNOTATION,
@@ -23,6 +22,7 @@ import {
   TEMPLATE_HASH_LABEL,
   WHOLE_DEPLOYMENT,
 } from '../../domain/discovery/deployment-pods.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 /** The pod of one service instance. */
 export interface InstancePod extends PodName {
@@ -182,7 +182,7 @@ export async function setPodsDeregistered(
     );
     await response?.dump();
   };
-  await pMap(pods, patch, { concurrency: CONCURRENT_PATCHES });
+  await mapWrites(pods, patch, { concurrency: CONCURRENT_PATCHES });
 }
 
 async function pathOf(

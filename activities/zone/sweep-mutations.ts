@@ -1,6 +1,5 @@
 import { Context } from '@temporalio/activity';
 import { setTimeout as sleep } from 'node:timers/promises';
-import pMap from 'p-map';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { kinds } from '../../domain/resources/index.ts';
@@ -22,6 +21,7 @@ import {
 } from './sweep-queries.ts';
 import type { RemainingResource } from '../../domain/operations/environment.ts';
 import type { ActivitySettings } from '../settings.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 /** How long cleanup keeps trying, since instances and gateways are slow to delete. What remains is then reported. */
 const REMOVAL_MS = 30_000;
@@ -92,7 +92,7 @@ async function removeOnce(
   for (const kind of kinds.toReversed()) {
     const handler = handlers[kind] as AnyResourceHandler | undefined;
     const ofKind = items.filter((item) => item.kind === kind);
-    await pMap(
+    await mapWrites(
       ofKind,
       async ({ leftover }) => {
         try {
