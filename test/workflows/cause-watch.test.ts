@@ -93,7 +93,8 @@ suite('over hours', () => {
     await toys.env.sleep(4 * HOUR);
     const later = (await eventsOf(run)).length - first;
     t.diagnostic(`events in the first hour: ${first - before}, in the next four: ${later}`);
-    assert.ok(first - before <= 40, `${first - before} events`);
+    // Usually 39. One more workflow task adds up to three events, and one more change of the cause six.
+    assert.ok(first - before <= 42, `${first - before} events`);
     assert.ok(later > 0 && later <= 12, `${later} events`);
     await run.handle.terminate();
   });
