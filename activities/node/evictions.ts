@@ -33,6 +33,8 @@ import type { ServicesAccess } from '../service/access.ts';
 import { readEffectiveRouting } from '../service/current-routing.ts';
 import { withDrainLock } from './drain-lock.ts';
 import { blockedByRouters, drainStatus, type EvictionStatus } from '../service/pod-draining.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 export interface EvictionOptions {
   /** Id of the operation, recorded on the service instances that it deregisters. */
@@ -179,7 +181,7 @@ async function deregisterWithinBudget(
   return withDrainLock(discovery, `services/${service}`, async () => {
     const steps = await plan();
     const going = pods.map(podNameOf).filter(({ uid }) => steps.get(uid) === 'withdraw');
-    await Promise.all(going.map((pod) => setPodDeregistered(cluster, pod, operation)));
+    await mapWrites(going, (pod) => setPodDeregistered(cluster, pod, operation), BOUNDED_CONCURRENCY);
     return steps;
   });
 }

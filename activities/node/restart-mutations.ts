@@ -13,6 +13,8 @@ import {
   splitName,
 } from '../cloud/kubernetes/sole-pods.ts';
 import { listPodsOfWorkload } from './last-pods.ts';
+import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
+import { mapWrites } from '../runtime/map-writes.ts';
 
 export const restartMutations = (access: KubernetesAccess) => ({
   /** Leaves out the Deployments that have changed since the node was described, whose change a policy refuses, or whose quota has no room for another pod. */
@@ -20,7 +22,7 @@ export const restartMutations = (access: KubernetesAccess) => ({
     'restart the Deployments',
     async ({ deployments, at }: Restarts): Promise<Restarts> => {
       const cluster = connectKubernetes(access, Context.current().cancellationSignal);
-      const done = await Promise.all(deployments.map((name) => restart(cluster, name, at)));
+      const done = await mapWrites(deployments, (name) => restart(cluster, name, at), BOUNDED_CONCURRENCY);
       return { deployments: deployments.filter((_, index) => done[index]), at };
     },
   ),
