@@ -43,10 +43,10 @@ export async function readNodeCounts(
 
 /** One entry for each node with requests. A sum would lose the counts of a node that dies, and so hide those of the others. */
 export function nodeCountsOf(
-  reports: ReadonlyMap<string, Pick<RouterReport, 'counts'>>,
+  reports: ReadonlyMap<string, Pick<RouterReport, 'counts' | 'startedAt'>>,
   services: readonly ExcusedService[],
 ): RouterCounts {
-  const nodes = [...reports].flatMap(([node, { counts }]) => {
+  const nodes = [...reports].flatMap(([node, { counts, startedAt = 0 }]) => {
     const groups = services.flatMap(({ service, countAs }) => {
       const { earlier = NO_REQUESTS, old = NO_REQUESTS, next = NO_REQUESTS } = counts?.[countAs] ?? {};
       const since = { ...sumRequestCounts([old, next]), rejected: 0 };
@@ -55,7 +55,7 @@ export function nodeCountsOf(
     });
     return groups.length === 0
       ? []
-      : [[NODE_PREFIX + node, { began: 0, groups: Object.fromEntries(groups) }] as const];
+      : [[NODE_PREFIX + node, { began: startedAt, groups: Object.fromEntries(groups) }] as const];
   });
   return Object.fromEntries(nodes);
 }

@@ -299,7 +299,9 @@ class Router {
       drained,
       draining,
       unreached,
-      ...(Object.keys(this.#counts).length === 0 ? {} : { counts: this.#counts }),
+      ...(Object.keys(this.#counts).length === 0
+        ? {}
+        : { counts: this.#counts, startedAt: performance.timeOrigin }),
       ...(Object.keys(this.#routeCounts).length === 0 ? {} : { routeCounts: this.#routeCounts }),
       at: new Date().toISOString(),
       ...(error === undefined ? {} : { error: error.slice(0, 1_000) }),

@@ -174,6 +174,8 @@ export const routerReportSchema = z.object({
   draining: z.record(z.string(), z.array(z.number())).optional(),
   /** The requests of running rolls, by the `countAs` of their traffic splits. */
   counts: z.record(z.string(), rollCountsSchema).optional(),
+  /** When the agent that holds `counts` started, in Unix milliseconds. Routers before 0.7.0 omit this. */
+  startedAt: z.number().optional(),
   /** The requests of the routes that releases are watching, by the name of their key. Routers before 0.7.0 omit this. */
   routeCounts: z.record(z.string(), routeCountsSchema).optional(),
   /**

@@ -39,6 +39,18 @@ test('a worker node that dies takes neither requests nor failures from the count
   );
 });
 
+test("a worker node's router that restarts has counted only requests since the first reading", () => {
+  const web = { service: 'web', countAs: 'roll', threshold: 2 };
+  const read = (startedAt, next) => {
+    const roll = { earlier: count('0/500'), old: count('0/0'), next: count(next) };
+    return nodeCountsOf(new Map([['node', { counts: { roll }, startedAt }]]), [web]);
+  };
+  assert.deepEqual(
+    countBetween(read(1, '900/1000'), read(2, '300/500'), routeThroughNodes(web).backends[0]),
+    { ...count('300/500'), rejected: 0 },
+  );
+});
+
 test('weights give the new instances their percentage, within what HAProxy accepts', () => {
   for (const old of [1, 3, 20, 500])
     for (let percent = 1; percent < 100; percent++) {
