@@ -21,11 +21,12 @@ const KUBECTL = 'zonewright zone tunnel zone01 -- kubectl get pods';
 const status = () => alice.json('zonewright control-plane status');
 const eventually = (what, check) => until(what, 420, check, 3_000);
 const answer = () => alice.run(`curl -fsS --max-time 5 https://${HOST}/`);
-const emailAbout = (pattern, text = /./) =>
+/** @param earlier how many of the first emails to ignore */
+const emailAbout = (pattern, text = /./, earlier = 0) =>
   eventually(`an email about ${pattern}`, async () =>
-    (await sandboxCall('email')).find(
-      ({ to, subject, body }) => to === EMAIL && pattern.test(subject) && text.test(body),
-    ),
+    (await sandboxCall('email'))
+      .slice(earlier)
+      .find(({ to, subject, body }) => to === EMAIL && pattern.test(subject) && text.test(body)),
   );
 
 async function instancesOf(step) {
@@ -189,6 +190,7 @@ test('the zone recovers when its border hangs and its director is lost while EC2
   const [[border], [director]] = await Promise.all(
     ['border', 'director'].map((role) => instancesOf(`machines/${role}-*/instance`)),
   );
+  const earlier = (await sandboxCall('email')).length;
   t.after(() => sandboxCall('capacity', { exhausted: [] }));
   async function strike() {
     await sandboxCall('capacity', { exhausted: [{}] });
@@ -200,7 +202,7 @@ test('the zone recovers when its border hangs and its director is lost while EC2
     (await instancesOf('machines/director-*/instance')).length === 1 && hasNoRepair();
   await assertRecovers(t, strike, isRepaired, true);
   assert.deepEqual(await instancesOf('machines/border-*/instance'), [border]);
-  await emailAbout(/replace-zone01-director-0 has repaired a machine/);
+  await emailAbout(/replace-zone01-director-0 has repaired a machine/, /./, earlier);
 });
 
 test("a mistake in the only director's settings is taken back", async () => {
