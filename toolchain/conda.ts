@@ -14,6 +14,8 @@ const SUBDIRS: Readonly<Record<string, string>> = {
   'darwin-arm64': 'osx-arm64',
 };
 
+export class NoMicromambaError extends Error {}
+
 export interface CondaOptions {
   readonly name: string;
   readonly version: string;
@@ -41,7 +43,7 @@ export function condaPackage({
     cacheKey: async () => [...packages, ...programs],
     make: async (folder, context, finalFolder) => {
       const [micromamba] = executablesOnPath('micromamba');
-      if (micromamba === undefined) throw new Error('micromamba is not on PATH');
+      if (micromamba === undefined) throw new NoMicromambaError('micromamba is not on PATH');
       const subdir = SUBDIRS[platformName(context.platform)];
       if (subdir === undefined) throw new Error(`no packages for ${platformName(context.platform)}`);
       const root = join(cacheRoot(), 'conda');

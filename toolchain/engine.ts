@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { createToolBuildContext } from './build-context.ts';
 import { CacheError, writableCacheFolder } from './cache-folder.ts';
 import { ensureCacheFolder, cacheFolderOfPackage } from './cache.ts';
+import { NoMicromambaError } from './conda.ts';
 import { DebianError, installPackages, missingPackages } from './debian.ts';
 import { executablesOnPath, findAcceptedProgramOnPath } from './on-path.ts';
 import { isThisPlatform, type Platform, platformName, thisPlatform } from './platform.ts';
@@ -126,7 +127,9 @@ async function tryEachSource(tool: Tool, context: BuildContext, options: ObtainO
       if (context.signal?.aborted || error instanceof CacheError) throw error;
       causes.push(`${from}: ${error instanceof Error ? error.message : String(error)}`);
       needsInstallation =
-        error instanceof DebianError || (error instanceof ToolUnavailableError && error.needsInstallation);
+        error instanceof DebianError ||
+        error instanceof NoMicromambaError ||
+        (error instanceof ToolUnavailableError && error.needsInstallation);
       // A wrong checksum can mean tampering, so report it instead of falling back to the next source.
       if (error instanceof ChecksumError) break;
     }

@@ -30,7 +30,7 @@ main()
 /** The AWS emulator behind the sandbox's AWS API proxy. */
 export const moto = pythonServer({
   name: 'moto',
-  version: '5.2.5',
+  version: '5.2.7',
   command: 'moto_server',
   main: MAIN,
 });

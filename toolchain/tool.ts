@@ -107,7 +107,7 @@ export class ToolUnavailableError extends Error {
   override readonly name = 'ToolUnavailableError';
   readonly exitCode = 2;
   readonly tool: string;
-  /** True if it needs a system package that zonewright cannot install, for lack of root or of apt. */
+  /** True if it needs a system package that zonewright cannot install, for lack of root, apt or micromamba. */
   readonly needsInstallation: boolean;
 
   constructor(tool: Tool, causes: readonly string[], advice: string, needsInstallation = false) {

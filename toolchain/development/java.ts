@@ -1,6 +1,16 @@
+import { condaPackage } from '../conda.ts';
 import type { Tool } from '../tool.ts';
 
-const MINIMUM = 17;
+const MINIMUM = 25;
+const FILE = 'bin/java';
+
+const conda = condaPackage({
+  name: 'java',
+  version: '25.0.2',
+  packages: ['openjdk'],
+  programs: [FILE],
+  keepEnvironment: true,
+});
 
 export const java: Tool = {
   name: 'java',
@@ -11,5 +21,5 @@ export const java: Tool = {
     pattern: /version "(\d+)/,
     accepts: (version) => Number(version) >= MINIMUM,
   },
-  source: { kind: 'apt', packages: ['default-jre-headless'], file: '/usr/bin/java', seconds: 20 },
+  source: { kind: 'packages', packages: [conda], file: FILE },
 };

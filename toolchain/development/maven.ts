@@ -7,8 +7,9 @@ import { z } from 'zod';
 import { versionAtLeast } from '../on-path.ts';
 import { ChecksumError, type BuildContext, type Tool } from '../tool.ts';
 
-const MINIMUM = '3.6.1';
+const MINIMUM = '3.10';
 
+/** Without a Maven on PATH, Debian's older one does the one job that it has here. */
 export const maven: Tool = {
   name: 'maven',
   version: MINIMUM,
@@ -21,7 +22,7 @@ export const maven: Tool = {
   source: { kind: 'apt', packages: ['maven'], file: '/usr/bin/mvn', seconds: 30 },
 };
 
-const COPY = 'org.apache.maven.plugins:maven-dependency-plugin:2.8:copy-dependencies';
+const COPY = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies';
 
 /** Schema of a jar list. Paths are relative to a Maven repository: `io/grpc/grpc-api/1.76.0/grpc-api-1.76.0.jar`. */
 const jars = z.array(z.strictObject({ path: z.string(), sha256: z.string().length(64) }));

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { fetchJars, parseJarList, readJarList } from './maven.ts';
 import type { ToolPackage, Tool } from '../tool.ts';
 
-const VERSION = '1.38.0';
+const VERSION = '1.42.0';
 
 const wrapperScript = (java: string): string => `#!/bin/sh
 here=$(dirname "$(readlink -f "$0")")

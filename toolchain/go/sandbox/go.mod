@@ -1,7 +1,7 @@
 // What a sandbox starts with, in one module: what these programs share has one version, and is compiled once.
 module zonewright.local/sandbox
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	go.etcd.io/etcd/etcdctl/v3

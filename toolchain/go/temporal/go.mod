@@ -1,7 +1,7 @@
 // Apart from ../sandbox, since it needs an older tablewriter. All else that both have is of one version: it is compiled once.
 module zonewright.local/temporal
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/temporalio/cli/cmd/temporal
 

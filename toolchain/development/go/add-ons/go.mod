@@ -1,7 +1,7 @@
 // Controllers that zones begin with, in one module: what they share is compiled once.
 module zonewright.local/add-ons
 
-go 1.26.5
+go 1.27.0
 
 tool (
 	github.com/kubernetes-csi/external-attacher/v4/cmd/csi-attacher

@@ -1,6 +1,6 @@
 module zonewright.local/argo-rollouts
 
-go 1.26.5
+go 1.27.0
 
 tool github.com/argoproj/argo-rollouts/cmd/rollouts-controller
 

@@ -1,6 +1,6 @@
 module zonewright.local/compose-spec
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/compose-spec/compose-go/v2/cmd
 

@@ -1,6 +1,6 @@
 module zonewright.local/temporal-server
 
-go 1.26.2
+go 1.27.0
 
 tool (
 	go.temporal.io/server/cmd/server

@@ -1,6 +1,6 @@
 module zonewright.local/temporal-ui
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/temporalio/ui-server/v2/cmd/server
 

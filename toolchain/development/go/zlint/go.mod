@@ -1,6 +1,6 @@
 module zonewright.local/zlint
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/zmap/zlint/v3/cmd/zlint
 
