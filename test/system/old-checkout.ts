@@ -1,5 +1,5 @@
 /** A runnable checkout of an earlier release in the tool cache, and the variables that give it today's tools. */
-import { realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { ensureCacheFolder, cacheFolderOfPackage } from '../../toolchain/cache.ts';
@@ -10,23 +10,17 @@ import { RELEASE_COMMITS } from '../releases/commits.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
-/**
- * `packages` are the npm packages that a release needs and today's code does not, at the versions of its lock file.
- * `kubernetes` is the version of its example zone, and the only one that 0.1.0 and 0.2.0 can run.
- */
-const RELEASES = {
-  '0.1.0': {
-    packages: ['cli-table3@0.6.5', 'listr2@9.0.5'],
-    kubernetes: '1.36.3',
-  },
-  '0.2.0': { packages: [], kubernetes: '1.36.3' },
-  '0.3.0': { packages: [], kubernetes: '1.34.3' },
-  '0.4.0': { packages: [], kubernetes: '1.34.3' },
-  '0.5.0': { packages: [], kubernetes: '1.34.3' },
-  '0.6.0': { packages: [], kubernetes: '1.34.3' },
+/** The Kubernetes version of each release's example zone. It is the only one that 0.1.0 and 0.2.0 can run. */
+const KUBERNETES = {
+  '0.1.0': '1.36.3',
+  '0.2.0': '1.36.3',
+  '0.3.0': '1.34.3',
+  '0.4.0': '1.34.3',
+  '0.5.0': '1.34.3',
+  '0.6.0': '1.34.3',
 } as const;
 
-export type Release = keyof typeof RELEASES;
+export type Release = keyof typeof KUBERNETES;
 
 const SANDBOX_TOOLS = ['debian-packages', 'base-root', 'temporal', 'moto', 'versitygw', 'unbound'] as const;
 const IMAGE_TOOLS = [
@@ -44,26 +38,16 @@ const IMAGE_TOOLS = [
 ] as const;
 
 /**
- * Unpacks the release from git, once. It uses today's `node_modules`, and finds the packages that are not there in the
- * `node_modules` of its parent folder.
+ * Unpacks the release from git, once, and installs the npm packages of its own lock file.
  *
  * @returns the root of the checkout
  */
 export async function obtainCheckout(release: Release): Promise<string> {
-  const { packages } = RELEASES[release];
-  const modules = realpathSync(join(ROOT, 'node_modules'));
-  const folder = cacheFolderOfPackage('zonewright', release, [
-    RELEASE_COMMITS[release],
-    modules,
-    ...packages,
-  ]);
+  const folder = cacheFolderOfPackage('zonewright', release, [RELEASE_COMMITS[release]]);
   const make = async (partial: string): Promise<void> => {
     await unpack(release, partial);
-    symlinkSync(modules, join(partial, 'checkout/node_modules'));
-    if (packages.length === 0) return;
-    writeFileSync(join(partial, 'package.json'), '{}\n');
-    const flags = ['--save-exact', '--ignore-scripts', '--no-audit', '--no-fund'];
-    await runCommand('npm', ['install', ...flags, ...packages], { cwd: partial });
+    const flags = ['--include=dev', '--ignore-scripts', '--no-audit', '--no-fund'];
+    await runCommand('npm', ['ci', ...flags], { cwd: join(partial, 'checkout') });
   };
   await ensureCacheFolder(folder, { make, onWait: () => {}, signal: undefined });
   return join(folder, 'checkout');
@@ -88,7 +72,11 @@ async function unpack(release: Release, folder: string): Promise<void> {
 export async function toolVariables(release: Release): Promise<Record<string, string>> {
   const paths = {
     ...(await obtainAllTools(SANDBOX_TOOLS)),
-    ...(await obtainAllTools(IMAGE_TOOLS, { pinned: true, kubernetes: RELEASES[release].kubernetes })),
+    ...(await obtainAllTools(IMAGE_TOOLS, {
+      pinned: true,
+      kubernetes: KUBERNETES[release],
+      hasLibatomic: false,
+    })),
   };
   return {
     ...Object.fromEntries(Object.entries(paths).map(([tool, path]) => [envVariableForToolPath(tool), path])),
