@@ -1,5 +1,5 @@
 # Images for the workers and the Slack bot, for one-shot backups and for the sandbox. Their settings come from the context mounted below ZONEWRIGHT_HOME.
-FROM node:24.21.0-bookworm-slim AS workers
+FROM node:26.15.1-bookworm-slim AS workers
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
 # The image runs the TypeScript sources, so it does not need the build that "prepare" starts.

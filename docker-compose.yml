@@ -62,7 +62,7 @@ services:
     extends:
       file: workers/compose/switch.yml
       service: demo${POSTGRES_PASSWORD+-with-settings}
-    image: node:24.21.0-bookworm-slim
+    image: node:26.15.1-bookworm-slim
     init: true
     command: [node, /src/bin/container-demo.mjs, --compose]
     volumes:

@@ -191,6 +191,8 @@ export default {
     'typescript/no-redundant-type-constituents': 'off',
     'typescript/no-base-to-string': 'off',
     'typescript/await-thenable': 'off',
+    // It forbids `void (await call())`, which waits for a call and drops its result.
+    'typescript/no-meaningless-void-operator': 'off',
     'unicorn/prefer-string-starts-ends-with': 'off',
     'typescript/restrict-template-expressions': [
       'error',

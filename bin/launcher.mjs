@@ -14,7 +14,7 @@ export const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..');
 /** True in a source checkout, which runs its TypeScript directly and ignores a possibly outdated `dist/`. */
 export const IS_CHECKOUT = existsSync(join(ROOT, 'bin/installation.ts'));
 
-const SUPPORTED = 'Node 22 from 22.19, or Node 24.2 or later';
+const SUPPORTED = 'Node 26 or later';
 
 /** A failure that is reported as one line, with exit code 2. */
 export class LaunchError extends Error {}
@@ -46,7 +46,8 @@ export function cacheRoot(env = process.env, platform = process.platform) {
 }
 
 /**
- * True if zonewright runs on this Node version. Node 23, 24.0 and 24.1 are excluded: they lack `import.meta.main`.
+ * True if zonewright runs on this Node version. It is made for Node 26, but installations of earlier releases on Node 22
+ * and 24 must keep working after an upgrade. Node 23, 24.0 and 24.1 are excluded: they lack `import.meta.main`.
  *
  * @param {string} version such as `v24.21.0`
  * @returns {boolean}
@@ -92,7 +93,7 @@ async function cachedNode() {
   const record = join(cacheRoot(), `launcher-node-${process.platform}-${process.arch}`);
   const remembered = existsSync(record) ? readFileSync(record, 'utf8').trim() : '';
   if (remembered !== '' && isSupported(versionOf(remembered))) return remembered;
-  process.stderr.write(`zonewright does not run on Node ${process.versions.node}; obtaining Node 24 …\n`);
+  process.stderr.write(`zonewright does not run on Node ${process.versions.node}; obtaining Node 26 …\n`);
   try {
     if (IS_CHECKOUT) module.register('./typescript-hooks.mjs', import.meta.url);
     const { obtainNodeJsExecutable } = await import(
@@ -100,14 +101,14 @@ async function cachedNode() {
     );
     const node = await obtainNodeJsExecutable();
     if (!isSupported(versionOf(node)))
-      throw new Error(`"${node}" does not run, or is not a supported version`);
+      throw new Error(`"${node}" does not run; on Linux, it needs the library libatomic`);
     mkdirSync(dirname(record), { recursive: true });
     writeFileSync(record, `${node}\n`);
     return node;
   } catch (error) {
     throw new LaunchError(
       [
-        'Cannot obtain Node 24',
+        'Cannot obtain Node 26',
         `  expected: ${SUPPORTED}, on PATH or in ZONEWRIGHT_NODE`,
         `  because: ${error.message}`,
       ].join('\n'),

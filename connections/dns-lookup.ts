@@ -139,7 +139,7 @@ function queryOverTcp({ address, port }: Server, query: Packet): Promise<DnsMess
     const socket = connect({ host: address, port, timeout: TIMEOUT_MS });
     let received = Buffer.alloc(0);
     socket.once('connect', () => socket.write(dnsPacket.streamEncode(query)));
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       received = Buffer.concat([received, bytes]);
       if (received.length < 2 || received.length < 2 + received.readUInt16BE(0)) return;
       socket.destroy();

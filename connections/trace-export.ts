@@ -1,18 +1,27 @@
 /** Sets up OpenTelemetry's tracer provider and exporters from the standard `OTEL_*` variables. */
 import { readFileSync } from 'node:fs';
-import { diag, DiagConsoleLogger } from '@opentelemetry/api';
-import { diagLogLevelFromString, getStringFromEnv, getStringListFromEnv } from '@opentelemetry/core';
+import { context, diag, DiagConsoleLogger, propagation, trace } from '@opentelemetry/api';
+import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
+import {
+  CompositePropagator,
+  diagLogLevelFromString,
+  getStringFromEnv,
+  getStringListFromEnv,
+  W3CBaggagePropagator,
+  W3CTraceContextPropagator,
+} from '@opentelemetry/core';
 import * as resources from '@opentelemetry/resources';
 import {
   BatchSpanProcessor,
   ConsoleSpanExporter,
-  NodeTracerProvider,
+  TracerProvider,
   type IdGenerator,
   type SpanExporter,
-} from '@opentelemetry/sdk-trace-node';
+} from '@opentelemetry/sdk-trace';
 import { hasProxy, proxyFor } from '../domain/network/proxy.ts';
 import { printWarning } from './deprecation.ts';
 import { OutboundAgent } from './proxy.ts';
+import { batchSettings, sampler, spanLimits } from './trace-settings.ts';
 
 /** By their names in `OTEL_NODE_RESOURCE_DETECTORS`. Later ones take precedence. */
 const DETECTORS = {
@@ -23,21 +32,27 @@ const DETECTORS = {
   env: resources.envDetector,
 };
 
-/** The SDK itself reads the variables for sampling, batching and span limits. */
 export async function registerTracerProvider(
   service: string,
   idGenerator: IdGenerator,
-): Promise<NodeTracerProvider> {
+): Promise<TracerProvider> {
   const logLevel = diagLogLevelFromString(getStringFromEnv('OTEL_LOG_LEVEL'));
   if (logLevel !== undefined) diag.setLogger(new DiagConsoleLogger(), logLevel);
   const names = [...new Set(getStringListFromEnv('OTEL_TRACES_EXPORTER') ?? ['otlp'])];
   const exporters = names.includes('none') ? [] : await Promise.all(names.map(createExporter));
-  const provider = new NodeTracerProvider({
+  const provider = new TracerProvider({
     idGenerator,
+    sampler: sampler(),
+    spanLimits: spanLimits(),
     resource: describeProcess(getStringFromEnv('OTEL_SERVICE_NAME') ?? service),
-    spanProcessors: exporters.flatMap((exporter) => (exporter ? [new BatchSpanProcessor(exporter)] : [])),
+    spanProcessors: exporters.flatMap((exporter) =>
+      exporter ? [new BatchSpanProcessor({ exporter, ...batchSettings() })] : [],
+    ),
   });
-  provider.register();
+  trace.setGlobalTracerProvider(provider);
+  context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
+  const propagators = [new W3CTraceContextPropagator(), new W3CBaggagePropagator()];
+  propagation.setGlobalPropagator(new CompositePropagator({ propagators }));
   return provider;
 }
 

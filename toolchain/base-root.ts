@@ -23,6 +23,7 @@ export const BASE_PACKAGES = [
   'kmod',
   'lego',
   'less',
+  'libatomic1',
   'nftables',
   'openssh-server',
   'openssl',

@@ -9,7 +9,7 @@ const FILE = 'bin/node';
 
 const conda = condaPackage({
   name: 'node',
-  version: '24.16.0',
+  version: '26.10.0',
   packages: ['nodejs'],
   programs: [FILE],
   keepEnvironment: true,
@@ -18,7 +18,7 @@ const conda = condaPackage({
 const runtime: Tool = {
   name: 'node',
   version: node.version,
-  onPath: { command: 'node', args: ['--version'], pattern: /^v(\S+)/, accepts: versionAtLeast('24.2') },
+  onPath: { command: 'node', args: ['--version'], pattern: /^v(\S+)/, accepts: versionAtLeast('26') },
   source: { kind: 'packages', packages: [prebuiltNodeJsPackage, conda, nodeFromNpm], file: FILE },
 };
 

@@ -23,7 +23,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: npm run check
@@ -43,8 +43,19 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: toolchain/go/sandbox/go.mod
+          cache: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 25
       - run: npm ci
       - run: sudo install -d -o "$USER" "$ZONEWRIGHT_CACHE"
       # A tool's folder is named after its version and sources, so an older cache is safe to start from.

@@ -5,7 +5,7 @@ import {
   decode,
   visit,
   walkGetWorkflowExecutionHistoryResponse,
-} from '@temporalio/common/lib/internal-non-workflow/index.js';
+} from '@temporalio/common/internal/internal-non-workflow';
 import type { temporal } from '@temporalio/proto';
 
 export type HistoryEvent = temporal.api.history.v1.IHistoryEvent;

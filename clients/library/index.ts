@@ -15,7 +15,7 @@ async function loadClient(): Promise<typeof import('./client.ts')> {
   const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
   if (!(major > 24 || (major === 24 && minor >= 2) || (major === 22 && minor >= 19))) {
     throw new ZonewrightClientError('usage', `Cannot use the library on Node ${process.versions.node}`, {
-      expectation: 'Node 22 from 22.19, or Node 24.2 or later',
+      expectation: 'Node 26 or later',
     });
   }
   return import('./client.ts');

@@ -36,7 +36,7 @@ export async function sendNotification(
       ? `the command took longer than ${DELIVERY_TIMEOUT_MS / 1_000} s`
       : `the command exited with ${error.code ?? error.signal}`;
     // Do not reuse the error's message: it includes the arguments, which may contain a token.
-    throw new Error([ended, error.stderr?.trim()].filter(Boolean).join(': '));
+    throw new Error([ended, error.stderr?.toString().trim()].filter(Boolean).join(': '));
   });
 }
 

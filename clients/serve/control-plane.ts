@@ -3,7 +3,7 @@ import { mkdirSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Client } from '@temporalio/client';
-import { msToTs } from '@temporalio/common/lib/time.js';
+import { msToTs } from '@temporalio/common/time';
 import { ClientError } from '../../connections/errors.ts';
 import { assertServerContext, connectTemporal } from '../../connections/temporal.ts';
 import { createProgressEstimator, obtainToolByName } from '../../toolchain/index.ts';

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
 import { isGrpcServiceError, NamespaceNotFoundError, type Client } from '@temporalio/client';
-import { msToTs } from '@temporalio/common/lib/time.js';
+import { msToTs } from '@temporalio/common/time';
 import proto from '@temporalio/proto';
 import { ClientError } from '../../connections/errors.ts';
 import { DAY } from '../../domain/durations.ts';

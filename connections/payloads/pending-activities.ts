@@ -5,7 +5,7 @@ import {
   decode,
   visit,
   walkDescribeWorkflowExecutionResponse,
-} from '@temporalio/common/lib/internal-non-workflow/index.js';
+} from '@temporalio/common/internal/internal-non-workflow';
 
 /** Applies the client's codec to the heartbeat details and last failure of each pending activity, in place. */
 export async function withDecodedActivities(

@@ -71,9 +71,10 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
   const lacks = IMAGE_FEATURES.filter(
     (extra) => !extras.includes(extra) && whole.files.some((file) => file.for === extra),
   );
+  const hasLibatomic = recipe.packages.includes('libatomic1');
   const sources = await collectRecipeFiles(
     read.layers.map((layer) => withExtras(layer, extras)),
-    { image: { architecture: recipe.architecture, kubernetes }, cache, hashes, resolveTool },
+    { image: { architecture: recipe.architecture, kubernetes, hasLibatomic }, cache, hashes, resolveTool },
   );
   await mustHaveZoneUnits(join(folder, 'recipe.yaml'), recipe, sources);
   const entries = await listEntries(recipe, sources, hashes);

@@ -14,13 +14,15 @@ import type { FileHashes } from './hashes.ts';
 import { findRecipeArchiveIssues, assertUnixScripts, type ArchiveSource } from './validate.ts';
 
 /** The properties of a machine image that determine which build of a tool it needs. */
-export interface ImageArchAndKubernetesVersion {
+export interface ImageTarget {
   readonly architecture: Recipe['architecture'];
   readonly kubernetes: string;
+  /** Node 26 needs it. Recipes written for releases before 0.7.0 do not install it, and their tests expect Node 24. */
+  readonly hasLibatomic: boolean;
 }
 
 /** Resolves the path of a tool's file or folder: for the given image, or else for the local machine. */
-export type ToolResolver = ((name: string, image?: ImageArchAndKubernetesVersion) => Promise<string>) & {
+export type ToolResolver = ((name: string, image?: ImageTarget) => Promise<string>) & {
   readonly names?: () => Promise<readonly string[]>;
 };
 
@@ -30,7 +32,7 @@ export interface RecipeLayer extends Pick<Recipe, 'files' | 'units' | 'install'>
 }
 
 export interface RecipeSourceOptions {
-  readonly image: ImageArchAndKubernetesVersion;
+  readonly image: ImageTarget;
   readonly cache: string;
   readonly hashes: FileHashes;
   readonly resolveTool: ToolResolver;

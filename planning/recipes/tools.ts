@@ -22,7 +22,11 @@ export const toolResolver = (output: { readonly progress: (line: string) => void
     }
     const { obtainToolByName, createProgressEstimator } = await loadToolchain();
     onProgress ??= createProgressEstimator((line) => output.progress(`tools: ${line}`));
-    const target = image && { platform: imagePlatform(image.architecture), kubernetes: image.kubernetes };
+    const target = image && {
+      platform: imagePlatform(image.architecture),
+      kubernetes: image.kubernetes,
+      hasLibatomic: image.hasLibatomic,
+    };
     return obtainToolByName(name as ToolName, { onProgress, pinned: true, ...target });
   };
   return Object.assign(pathOf, { names: toolNames });

@@ -53,11 +53,12 @@ suite('cleaning up after terminated operations', () => {
       ...createTemporalActivities(cloud.clients, env.client, settings),
     };
     const connection = env.nativeConnection;
+    const bundle = await workflowBundle();
     workers = await Promise.all([
       Worker.create({
         connection,
         taskQueue: TASK_QUEUES.workflows,
-        workflowBundle: await workflowBundle(),
+        workflowBundle: bundle,
         ...workflowWorkerActivities(),
       }),
       Worker.create({ connection, taskQueue: TASK_QUEUES.aws, activities }),

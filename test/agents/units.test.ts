@@ -5,7 +5,7 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import { beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { podSchema, type Pod } from '../../agents/host/pods.ts';
 import { SystemdServiceRunner } from '../../agents/presence/units.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -131,7 +131,7 @@ test('a generated name or path is refused, or reaches the unit without anything 
   const seed = Number(seedOfRun);
   const letter = fc.constantFrom(...Array.from('aaaabbbb00--%$"\'\\ \n'));
   const word = fc.string({ unit: letter, minLength: 1, maxLength: 3 });
-  const samples = fc.sample(fc.tuple(word, word, fc.option(word, { freq: 2, nil: undefined })), {
+  const samples = await fc.sample(fc.tuple(word, word, fc.option(word, { freq: 2, nil: undefined })), {
     seed,
     numRuns: 300,
   });

@@ -11,7 +11,7 @@ import { openTestStore } from '../machine/stand-ins.ts';
 import { until } from '../waiting.ts';
 import { startKubeadmCluster } from './kubeadm.ts';
 import { attachCommand, ClusterUser } from './user.ts';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseCronJobSettings } from '../../clients/etcd/cron-job.ts';
 import { parseCron } from '../../domain/cron.ts';
 import { creationTimeOfStoredNamespace } from '../../domain/etcd/identity.ts';
@@ -115,7 +115,7 @@ test('Kubernetes accepts the schedule of the CronJob for each generated expressi
     '@Daily',
     '0 2 * * 7',
     ' 0\t2 1-31 * sat-sun',
-    ...fc.sample(accepted, { seed: Number(seed), numRuns: 200 }),
+    ...(await fc.sample(accepted, { seed: Number(seed), numRuns: 200 })),
   ];
   const template = { spec: { restartPolicy: 'Never', containers: [{ name: 'a', image: 'a' }] } };
   const items = expressions.map((expression, at) => {

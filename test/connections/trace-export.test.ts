@@ -37,6 +37,9 @@ for (const [variables, expected] of [
   [{ OTEL_RESOURCE_ATTRIBUTES: 'team=green' }, /team.*green/s],
   [{ OTEL_NODE_RESOURCE_DETECTORS: 'os' }, /^(?!.*process\.pid).*os\.type/s],
   [{ OTEL_TRACES_SAMPLER: 'traceidratio', OTEL_TRACES_SAMPLER_ARG: '0' }, /^$/],
+  [{ OTEL_TRACES_SAMPLER: 'parentbased_always_off' }, /^$/],
+  [{ OTEL_TRACES_SAMPLER_ARG: '7', OTEL_TRACES_SAMPLER: 'parentbased_traceidratio' }, /the-span/],
+  [{ OTEL_BSP_MAX_QUEUE_SIZE: '0' }, /^$/],
   [{ OTEL_TRACES_EXPORTER: 'zipkin', OTEL_EXPORTER_ZIPKIN_ENDPOINT: `${url}/z` }, /^\/z .*the-span/],
 ] as const)
   test(Object.keys(variables)[0] ?? 'the defaults', async () =>

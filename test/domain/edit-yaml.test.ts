@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { loadYaml } from '@kubernetes/client-node';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { withEmailReceiver } from '../../clients/control-plane/instance/email.ts';
 import { setInYaml } from '../../domain/input/edit-yaml.ts';
 import { seed } from '../sampling.ts';

@@ -9,7 +9,7 @@ import { planRestore, etcdRevisionBumpForRestore } from '../../domain/plans/etcd
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { backup, CREATED, SHA256 } from './backup-fixture.ts';
 import { activeZone } from './zone-fixtures.ts';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { seed } from '../sampling.ts';
 
 const zone = activeZone({}, CREATED);
@@ -89,12 +89,12 @@ suite('restore plan', () => {
     assert.ok(Number.isSafeInteger(second + 1_000_000_000));
   });
 
-  test('does not reuse revisions in any series of restores, whichever of them were backed up', () => {
+  test('does not reuse revisions in any series of restores, whichever of them were backed up', async () => {
     const restore = fc.record({
       afterSeconds: fc.integer({ min: 10, max: 2_000 }),
       isBackedUp: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(restore), (restores) => {
         let [now, revision, lastRevision] = [Date.parse('2026-01-01'), 2_250, '2250'];
         for (const { afterSeconds, isBackedUp } of restores) {

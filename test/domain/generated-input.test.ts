@@ -3,7 +3,7 @@
  * with a path, or be parsed and planned. Set ZONEWRIGHT_SEED to repeat a run.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -168,7 +168,7 @@ const property = <S extends z.ZodType>(
   schema: S,
   use: (read: z.output<S>) => void | Promise<void>,
 ) =>
-  fc.asyncProperty(editsArbitrary, async (edits) => {
+  fc.property(editsArbitrary, async (edits) => {
     try {
       const read = parse(schema, parseYaml(textOf(document, edits), 'it', schema), 'it');
       assert.deepEqual(parse(schema, read, 'it'), read, 'parsing a parsed value does not change it');

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'node:test';
 import { requiredSubstrings } from '../../domain/logs/required-text.ts';
 import { seed as seedOfRun } from '../sampling.ts';
@@ -22,7 +22,7 @@ for (const [pattern, needed] of cases)
   test(`a line that matches "${pattern}" must contain ${JSON.stringify(needed)}`, () =>
     assert.deepEqual(requiredSubstrings(pattern), needed));
 
-test('the required text never excludes a matching line, for random patterns', () => {
+test('the required text never excludes a matching line, for random patterns', async () => {
   const parts = [
     'a',
     'b',
@@ -47,7 +47,7 @@ test('the required text never excludes a matching line, for random patterns', ()
     .filter(isPattern);
   const line = fc.string({ unit: fc.constantFrom('a', 'b', '.'), maxLength: 8 });
   let matched = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(pattern, line, (text, words) => {
       if (!new RegExp(text, 'u').test(words)) return;
       matched++;

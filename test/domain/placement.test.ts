@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'node:test';
 import {
   workerNodesInGroup,
@@ -38,7 +38,7 @@ const machines = ({ nodes }: Placement) => Object.keys(nodes);
 const lost = (before: Placement, after: Placement) =>
   machines(before).filter((machine) => !(machine in after.nodes));
 
-test('adding or removing a worker node moves at most one instance, and only if necessary', () => {
+test('adding or removing a worker node moves at most one instance, and only if necessary', async () => {
   const property = fc.property(zones, services, counts, ([one, ...others], service, count) => {
     const without = placeOn(service, others, count);
     const withIt = placeOn(service, [...others, one!], count);
@@ -48,19 +48,19 @@ test('adding or removing a worker node moves at most one instance, and only if n
     // A removed node is replaced by the node that would have been chosen without it.
     assert.deepEqual(placementAfterNodeRemoval(service, withIt, others), without);
   });
-  fc.assert(property, settings);
+  await fc.assert(property, settings);
 });
 
-test('scaling adds or removes nodes and keeps the others', () => {
+test('scaling adds or removes nodes and keeps the others', async () => {
   const property = fc.property(zones, services, counts, (workers, service, count) => {
     const [fewer, more] = [placeOn(service, workers, count), placeOn(service, workers, count + 1)];
     assert.deepEqual(lost(fewer, more), []);
     assert.equal(machines(more).length, Math.min(count + 1, workers.length));
   });
-  fc.assert(property, settings);
+  await fc.assert(property, settings);
 });
 
-test('instances are spread evenly over the availability zones that have free worker nodes', () => {
+test('instances are spread evenly over the availability zones that have free worker nodes', async () => {
   const property = fc.property(zones, services, counts, (workers, service, count) => {
     const placed = placeOn(service, workers, count);
     const byZone = Map.groupBy(workers, ({ availabilityZone }) => availabilityZone);
@@ -71,7 +71,7 @@ test('instances are spread evenly over the availability zones that have free wor
     const most = Math.max(...taken.map(({ has }) => has));
     for (const { has, isFull } of taken) assert.ok(isFull || has >= most - 1, JSON.stringify(taken));
   });
-  fc.assert(property, settings);
+  await fc.assert(property, settings);
 });
 
 test('services are spread over all workers', () => {

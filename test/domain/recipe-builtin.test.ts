@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { packRecipe } from '../../planning/recipes/pack.ts';
-import type { ImageArchAndKubernetesVersion } from '../../planning/recipes/sources.ts';
+import type { ImageTarget } from '../../planning/recipes/sources.ts';
 import { testedKubernetesVersion } from '../../domain/recipe.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'zonewright-builtin-'));
@@ -19,7 +19,7 @@ function folderWith(files: Record<string, string>): string {
 }
 
 /** Stands in for each tool with a file that holds the requested name, architecture and version. */
-async function resolveTool(name: string, image?: ImageArchAndKubernetesVersion): Promise<string> {
+async function resolveTool(name: string, image?: ImageTarget): Promise<string> {
   return join(folderWith({ tool: `${name} ${image?.architecture} ${image?.kubernetes}` }), 'tool');
 }
 
@@ -95,6 +95,21 @@ test("tools are resolved for the recipe's architecture, not the local one", asyn
     );
     assert.equal(read('root/usr/local/bin/node'), `node ${architecture} 1.36.3`);
     assert.equal(read('root/usr/local/lib/zonewright/agents'), `zonewright-agents ${architecture} 1.36.3`);
+  }
+});
+
+test('a recipe that does not install libatomic1 keeps Node 24, which starts without it', async () => {
+  const own =
+    'name: own\narchitecture: x86_64\ninstanceType: t3.small\nfiles: [{ to: /bin/node, tool: node }]';
+  for (const [recipe, expected] of [
+    [own, false],
+    [`${own}\npackages: [libatomic1]`, true],
+    ['extends: builtin:zone', true],
+  ]) {
+    const asked = new Set();
+    const resolve = (name, image) => (asked.add(image.hasLibatomic), resolveTool(name, image));
+    await packRecipe(folderWith({ 'recipe.yaml': recipe }), { resolveTool: resolve, cache: folderWith({}) });
+    assert.deepEqual([...asked], [expected]);
   }
 });
 

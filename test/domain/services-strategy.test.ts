@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parse } from '../../domain/input/parse.ts';
@@ -115,7 +115,7 @@ const of = (generation: number, first: number, count: number): Generation => ({
   count,
 });
 
-test('a roll stays within surge and max_unavailable, and replaces every instance', () => {
+test('a roll stays within surge and max_unavailable, and replaces every instance', async () => {
   const generations = fc
     .array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 3 })
     .map((counts) => counts.map((count, at) => of(at + 1, at * 100 + 1, count)));
@@ -123,7 +123,7 @@ test('a roll stays within surge and max_unavailable, and replaces every instance
     surge: fc.integer({ min: 0, max: 30 }),
     missing: fc.integer({ min: 0, max: 10 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 40 }),
       generations,

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { stringify } from 'yaml';
 import { readServices } from '../../planning/services/read-services.ts';
 import {
@@ -123,7 +123,7 @@ suite('generated values', () => {
 
   test('arrive as written, in each style of YAML', () =>
     fc.assert(
-      fc.asyncProperty(
+      fc.property(
         values,
         name,
         fc.constantFrom('', ':ro', ':rw'),
@@ -144,7 +144,7 @@ suite('generated values', () => {
 
   test('keep their spelling without quotes, where YAML would read a number or a boolean', () =>
     fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.oneof(
           fc.stringMatching(/^[-+]?(0[xo]?)?[0-9]{1,22}(\.[0-9]{0,3})?([eE][0-9]{1,3})?$/),
           fc.constantFrom('0022', '1.10', 'true', 'False', 'no', '.inf', '2030-01-31', '1_000'),
@@ -158,8 +158,8 @@ suite('generated values', () => {
       { seed, numRuns: 100 },
     ));
 
-  test('are escaped only where the kubelet would change them', () => {
-    fc.assert(
+  test('are escaped only where the kubelet would change them', async () => {
+    await fc.assert(
       fc.property(values, (given) => {
         // Such a variable expands to its own reference.
         fc.pre(Object.entries(given.environment).every(([key, value]) => value !== `$(${key})`));
@@ -182,7 +182,7 @@ suite('generated values', () => {
     );
     const end = fc.constantFrom('', '', '', '\\', "'a", '"a', `' "a\\\\"`);
     return fc.assert(
-      fc.asyncProperty(fc.array(part, { maxLength: 5 }), end, async (parts, last) => {
+      fc.property(fc.array(part, { maxLength: 5 }), end, async (parts, last) => {
         const args = parts.join('') + last;
         const expected = splitBySh(args);
         if (expected === undefined) await assert.rejects(read({ args }), /a closing quote/);

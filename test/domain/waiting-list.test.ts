@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
@@ -27,9 +27,9 @@ const requestOf = (name: number, atMs = name): LockRequest => ({
   wait: true,
 });
 
-test('requests stay in order of arrival, however they are added, repeated and removed', () => {
+test('requests stay in order of arrival, however they are added, repeated and removed', async () => {
   const change = fc.record({ name: fc.nat(12), atMs: fc.option(fc.nat(5)) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { size: 'medium' }), (changes) => {
       const [list, expected] = [new WaitingList(), new Map<number, LockRequest>()];
       for (const { name, atMs } of changes) {
@@ -56,9 +56,9 @@ test('a child operation and an adoption are at the front of a full queue, and ne
   assert.deepEqual(list.overflow(), [requestOf(500)]);
 });
 
-test('conflicts are counted as if each pair of scopes were compared', () => {
+test('conflicts are counted as if each pair of scopes were compared', async () => {
   const services = fc.array(fc.constantFrom('web', 'api', 'db', 'mail'), { minLength: 1, maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.option(services)), (lists) => {
       const scopes = lists.map((list): LockScope => (list === null ? {} : { services: list }));
       const counter = new ConflictCounter();
@@ -96,7 +96,7 @@ test('a decision on 50 requests for the whole zone checks three operations', () 
   assert.equal(checkedOf(initialLockState('zone03'), requests, all).size, 3);
 });
 
-test('the lock is decided as if every queued operation were checked', () => {
+test('the lock is decided as if every queued operation were checked', async () => {
   const kind = fc.constantFrom<Partial<LockRequest>>(
     {},
     { services: ['web'] },
@@ -107,7 +107,7 @@ test('the lock is decided as if every queued operation were checked', () => {
   );
   // Each operation ends in a round of its own.
   const operations = fc.array(fc.record({ kind, atMs: fc.nat(20), endsIn: fc.nat(8) }), { size: 'medium' });
-  fc.assert(
+  await fc.assert(
     fc.property(operations, (list) => {
       const requests = list.map((one, at) => ({ ...requestOf(at, one.atMs), ...one.kind }));
       let holding = initialLockState('zone03');

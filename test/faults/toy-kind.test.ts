@@ -37,11 +37,12 @@ suite('a newly added resource kind', () => {
     const workflowsPath = join(import.meta.dirname, 'toy-kind/workflow.ts');
     connection = await NativeConnection.connect({ address: temporal.address });
     const common = { connection, namespace: temporal.namespace };
+    const bundle = await bundleWorkflowCode({ workflowsPath, logger });
     workers = await Promise.all([
       Worker.create({
         ...common,
         taskQueue: QUEUE,
-        workflowBundle: await bundleWorkflowCode({ workflowsPath, logger }),
+        workflowBundle: bundle,
         ...workflowWorkerActivities(),
       }),
       Worker.create({

@@ -1,6 +1,6 @@
 /** `npm run mutate [-- FILTER…]`: see docs/develop/mutation-testing.md. */
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { mutate } from './mutate.ts';
 import { TARGETS } from './targets.ts';
 

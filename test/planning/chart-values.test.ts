@@ -9,7 +9,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parse } from 'yaml';
 import { Chart } from '../../planning/charts/chart.ts';
 import { isChart, type ChartOptions } from '../../planning/charts/options.ts';
@@ -58,7 +58,7 @@ test('--set and --set-string give the values that Helm gives', async () => {
     { maxLength: 2 },
   );
   await fc.assert(
-    fc.asyncProperty(flags, flags, async (set, setString) => {
+    fc.property(flags, flags, async (set, setString) => {
       const args = [...set.map((one) => `--set=${one}`), ...setString.map((one) => `--set-string=${one}`)];
       const real = spawnSync(helm, ['template', 'r', chart, `--values=${valuesFile}`, ...args], {
         encoding: 'utf8',

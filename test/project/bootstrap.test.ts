@@ -204,7 +204,7 @@ test('a ZONEWRIGHT_NODE that is too old or missing is refused', () => {
     const { status, stderr } = zonewright('0');
     assert.equal(status, 2);
     assert.ok(
-      stderr.startsWith(`error: Cannot use ZONEWRIGHT_NODE "${node}": ${reason}; expected Node 22`),
+      stderr.startsWith(`error: Cannot use ZONEWRIGHT_NODE "${node}": ${reason}; expected Node 26`),
       stderr,
     );
   }
@@ -232,7 +232,7 @@ test('if no Node can be obtained, the command prints the cause and a fix, withou
   assert.equal(status, 2);
   assert.match(
     stderr,
-    /^.*obtaining Node 24 …\nerror: Cannot obtain Node 24\n {2}expected: .*ZONEWRIGHT_NODE\n {2}because: the download was refused\n$/,
+    /^.*obtaining Node 26 …\nerror: Cannot obtain Node 26\n {2}expected: .*ZONEWRIGHT_NODE\n {2}because: the download was refused\n$/,
   );
 });
 

@@ -52,7 +52,7 @@ async function brokenPackageImports(bundle: string): Promise<string[]> {
   )) {
     file = path ?? file;
     // The programs of earlier releases import this package, which a checkout has not built.
-    if (name === undefined || name === 'zonewright' || !file.startsWith('test/')) continue;
+    if (name === undefined || name.split('/')[0] === 'zonewright' || !file.startsWith('test/')) continue;
     const exported = await import(name).catch(() => undefined);
     if (exported === undefined) problems.push(`${file}: Cannot load "${name}"`);
     for (const [, wanted] of clause.matchAll(/(?<=\{[^}]*)(?<=[{,]\s*)(\w+)/g))

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { revisionAfter, unfinishedNodes, withUndo } from '../../domain/kubeadm/restore-record.ts';
 import { restoreOnNode, UndoBegun, undoOnNode } from '../../workers/cluster-restore/steps.ts';
 import { seed } from '../sampling.ts';
@@ -122,7 +122,7 @@ test(
     const outcomes = new Set();
     const draws = fc.array(fc.noBias(fc.nat(99)), { maxLength: 300, size: 'max' });
     await fc.assert(
-      fc.asyncProperty(fc.constantFrom(1, 2, 3, 5), draws, async (count, drawn) => {
+      fc.property(fc.constantFrom(1, 2, 3, 5), draws, async (count, drawn) => {
         const story = new Story(count, drawn);
         await Promise.all(story.nodes.map((node) => story.runOn(node)));
         const [data, ...others] = new Set(story.nodes.map(({ runs }) => runs.api && runs.etcd));

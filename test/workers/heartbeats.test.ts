@@ -1,5 +1,5 @@
 /** The heartbeats of a real worker process while an AWS request hangs. */
-import { requiredTsToMs } from '@temporalio/common/lib/time.js';
+import { requiredTsToMs } from '@temporalio/common/time';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -59,11 +59,12 @@ before(async () => {
     ...noted('image.find', () => ({ id: 'ami-1', name: 'zone' })),
     'record.write': async () => undefined,
   };
+  const bundle = await workflowBundle();
   workers = await Promise.all([
     Worker.create({
       connection,
       taskQueue: TASK_QUEUES.workflows,
-      workflowBundle: await workflowBundle(),
+      workflowBundle: bundle,
       ...workflowWorkerActivities(),
       activities: { ...workflowWorkerActivities().activities, 'policy.read': async () => policy ?? null },
     }),

@@ -114,17 +114,19 @@ before(async () => {
   const common = { connection: server.nativeConnection, dataConverter, maxHeartbeatThrottleInterval: 50 };
   const describeParent = workflowWorkerActivities().activities['parent.describe'];
   const { workflows, ...activityQueues } = TASK_QUEUES;
+  const bundle = await toyBundle('test/workflows/toys-team.ts', []);
+  const otherBundle = await toyBundle('test/workflows/toys-children.ts');
   workers = await Promise.all([
     Worker.create({
       ...common,
       taskQueue: 'team',
-      workflowBundle: await toyBundle('test/workflows/toys-team.ts', []),
+      workflowBundle: bundle,
     }),
     Worker.create({
       ...common,
       ...workflowWorkerActivities(),
       taskQueue: workflows,
-      workflowBundle: await toyBundle('test/workflows/toys-children.ts'),
+      workflowBundle: otherBundle,
       activities: {
         'policy.read': async () => policy,
         'parent.describe': (input) => beforeLookup(input).then(describeParent),

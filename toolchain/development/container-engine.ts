@@ -34,4 +34,4 @@ export const dockerCompose: Tool = {
 };
 
 /** The base of the test's stand-in images. Like Debian's slim image it has few programs, so a missing one is noticed. */
-export const slimRootFilesystem = debianRootFilesystem('slim-root', ['netcat-openbsd']);
+export const slimRootFilesystem = debianRootFilesystem('slim-root', ['libatomic1', 'netcat-openbsd']);

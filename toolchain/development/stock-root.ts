@@ -18,6 +18,7 @@ const ADDED_BY_RECIPES = [
   'haproxy',
   'jq',
   'lego',
+  'libatomic1',
   'nftables',
   'runc',
 ];

@@ -10,7 +10,7 @@ import {
   walkRespondActivityTaskCanceledRequest,
   walkRespondActivityTaskCompletedRequest,
   walkRespondActivityTaskFailedRequest,
-} from '@temporalio/common/lib/internal-non-workflow/payload-visitor.js';
+} from '@temporalio/common/internal/internal-non-workflow';
 import protos from '@temporalio/proto';
 import { isEncrypted, type EncryptionCodec } from '../../connections/payloads/codec.ts';
 import { withEncodedText } from '../../domain/failures/encoded-text.ts';

@@ -15,7 +15,7 @@ import {
   type WorkflowInternalsInterceptor,
 } from '@temporalio/workflow';
 // oxlint-disable-next-line no-restricted-imports -- the SDK has no public way to see a reset
-import { getActivator } from '@temporalio/workflow/lib/global-attributes.js';
+import { getActivator } from '@temporalio/workflow/internal';
 import { changeKeyOf } from '../../domain/operations/resets.ts';
 import { isPatched } from '../patches.ts';
 import { childTerminatedSignal } from './messages.ts';

@@ -4,7 +4,7 @@ architecture: x86_64
 instanceType: t3.medium
 options: { encrypted: true, imdsV2Only: true }
 
-packages: [ca-certificates, e2fsprogs]
+packages: [ca-certificates, e2fsprogs, libatomic1]
 
 files:
   - { to: /usr/local/bin/node, tool: node, mode: '0755' }

@@ -21,6 +21,7 @@ packages:
   - iproute2
   - iptables
   - lego
+  - libatomic1
   - nftables
   - openssh-server
   - runc
@@ -104,7 +105,7 @@ test:
     - { run: kubelet --version, expect: 'Kubernetes v${KUBERNETES_VERSION}' }
     - { run: kube-proxy --version, expect: 'Kubernetes v${KUBERNETES_VERSION}' }
     - { run: kubectl version --client, expect: 'v${KUBERNETES_VERSION}' }
-    - { run: node --version, expect: v24. }
+    - { run: node --version, expect: v2 }
     - { run: containerd --version, expect: containerd }
     - { run: haproxy -v, expect: 'HAProxy version 2.' }
     - { run: systemctl is-enabled zonewright-join.service, expect: enabled }

@@ -3,7 +3,7 @@
  * not cache an issuer's keys.
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRoleWithWebIdentity.html
  */
-import { createPublicKey, verify } from 'node:crypto';
+import { createPublicKey, verify, type webcrypto } from 'node:crypto';
 import { z } from 'zod';
 import { AwsError } from '../proxy/call.ts';
 import type { SimulatedAccount } from '../proxy/world.ts';
@@ -84,7 +84,10 @@ async function verifySignature(read: ReadPublicUrl, token: string, issuer: strin
     (key) => key.kid === kid,
   );
   if (found === undefined || discovery.issuer !== issuer) throw invalid(NO_KEY);
-  const key = { key: createPublicKey({ key: found, format: 'jwk' }), dsaEncoding: 'ieee-p1363' } as const;
+  const key = {
+    key: createPublicKey({ key: found as webcrypto.JsonWebKey, format: 'jwk' }),
+    dsaEncoding: 'ieee-p1363',
+  } as const;
   const cut = token.lastIndexOf('.');
   if (
     !verify(

@@ -57,11 +57,12 @@ before(async () => {
   }
   const unused = () => Promise.reject(new Error('not part of this test'));
   const common = { connection: temporal.nativeConnection };
+  const bundle = await workflowBundle();
   workers = await Promise.all([
     Worker.create({
       ...common,
       taskQueue: TASK_QUEUES.workflows,
-      workflowBundle: await workflowBundle(),
+      workflowBundle: bundle,
       ...workflowWorkerActivities(),
     }),
     Worker.create({

@@ -173,11 +173,12 @@ export class RunningZone {
   /** Starts the workflow worker and the zone's Temporal worker. */
   async startWorkers(address: string): Promise<void> {
     const connection = await NativeConnection.connect({ address });
+    const bundle = await workflowBundle();
     const workers = await Promise.all([
       Worker.create({
         connection,
         taskQueue: TASK_QUEUES.workflows,
-        workflowBundle: await workflowBundle(),
+        workflowBundle: bundle,
         ...workflowWorkerActivities(),
       }),
       Worker.create({

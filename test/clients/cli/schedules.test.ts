@@ -53,11 +53,12 @@ before(async () => {
     'cluster.watch': async () => ({ layers: [{ layer: 'etcd', state: 'healthy', problems: [] }] }),
     'cluster.made': async () => ({ volumes: 0, loadBalancers: 0 }),
   };
+  const bundle = await workflowBundle();
   workers = await Promise.all([
     Worker.create({
       connection,
       taskQueue: TASK_QUEUES.workflows,
-      workflowBundle: await workflowBundle(),
+      workflowBundle: bundle,
       ...workflowWorkerActivities(),
     }),
     Worker.create({

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { after, before, test, type TestContext } from 'node:test';
 import { Metadata, status } from '@grpc/grpc-js';
 import { Client, Connection } from '@temporalio/client';
-import { msToTs } from '@temporalio/common/lib/time.js';
+import { msToTs } from '@temporalio/common/time';
 import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { setUpTemporalNamespace, temporalNamespaceIssues } from '../../../clients/setup/temporal.ts';
 import { SEARCH_ATTRIBUTES } from '../../../domain/operations/search-attributes.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   renderExplanation,
   renderOperationList,
@@ -104,7 +104,7 @@ const longText = (maxLength: number) =>
     )
     .map(([piece, length]) => piece.repeat(Math.floor(length / piece.length)));
 
-test("an operation with extreme texts and counts stays within Slack's limits, and keeps its question and buttons", () => {
+test("an operation with extreme texts and counts stays within Slack's limits, and keeps its question and buttons", async () => {
   const extremes = fc.record({
     name: longText(1_000),
     reason: longText(10_000),
@@ -147,7 +147,7 @@ test("an operation with extreme texts and counts stays within Slack's limits, an
     // No user text becomes a mention, and no date or link is cut in half.
     assert.doesNotMatch(JSON.stringify([message, replies.map(({ text }) => text)]), /<!here|<[^>]*…/);
   });
-  fc.assert(check, { numRuns: 15 });
+  await fc.assert(check, { numRuns: 15 });
 });
 
 test('a long list shows blocked operations first, and says how many it leaves out', () => {

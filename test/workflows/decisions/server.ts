@@ -60,11 +60,12 @@ export class Server {
       maxHeartbeatThrottleInterval: '50 milliseconds',
       shutdownForceTime: SHUTDOWN_MS,
     } as const;
+    const bundle = await workflowBundle([DEADLINE_INTERCEPTOR]);
     this.#workers = await Promise.all([
       Worker.create({
         ...common,
         taskQueue: TASK_QUEUES.workflows,
-        workflowBundle: await workflowBundle([DEADLINE_INTERCEPTOR]),
+        workflowBundle: bundle,
         ...workflowWorkerActivities(),
       }),
       ...queues.map((taskQueue) => Worker.create({ ...common, taskQueue, activities })),

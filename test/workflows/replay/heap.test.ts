@@ -1,5 +1,5 @@
 import { DefaultLogger, Runtime, Worker } from '@temporalio/worker';
-import { ReusableVMWorkflow } from '@temporalio/worker/lib/workflow/reusable-vm.js';
+import { ReusableVMWorkflow } from '@temporalio/worker/lib/workflow/reusable-vm';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';

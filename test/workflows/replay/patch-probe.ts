@@ -1,6 +1,6 @@
 /** A workflow interceptor that reports which branch of each patch a replay takes. The SDK has no public hook for that. */
 import { proxySinks, type Sinks, type WorkflowInterceptors } from '@temporalio/workflow';
-import { getActivator } from '@temporalio/workflow/lib/global-attributes.js';
+import { getActivator } from '@temporalio/workflow/internal';
 
 interface ProbeSinks extends Sinks {
   readonly patches: { took(id: string, isPatched: boolean): void };

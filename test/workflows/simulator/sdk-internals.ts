@@ -1,13 +1,13 @@
 /** The only file that uses what the Temporal SDK does not export. Look here first if an upgrade of the SDK breaks the simulator. */
 import { TypedSearchAttributes } from '@temporalio/common';
-import { msToTs } from '@temporalio/common/lib/time.js';
+import { msToTs } from '@temporalio/common/time';
 import protos from '@temporalio/proto';
-import { parseWorkflowCode } from '@temporalio/worker/lib/worker.js';
-import { ReusableVMWorkflowCreator } from '@temporalio/worker/lib/workflow/reusable-vm.js';
-import { globalHandlers } from '@temporalio/worker/lib/workflow/vm-shared.js';
+import { parseWorkflowCode } from '@temporalio/worker/lib/worker';
+import { ReusableVMWorkflowCreator } from '@temporalio/worker/lib/workflow/reusable-vm';
+import { globalHandlers } from '@temporalio/worker/lib/workflow/vm-shared';
 import { readFileSync } from 'node:fs';
 
-export { optionalTsToMs as durationMs } from '@temporalio/common/lib/time.js';
+export { optionalTsToMs as durationMs } from '@temporalio/common/time';
 
 const { WorkflowActivation } = protos.coresdk.workflow_activation;
 
