@@ -16,16 +16,19 @@ const AHEAD = 'A query advanced the cached workflow state beyond its history; th
 
 export const interceptors: WorkflowInterceptorsFactory = () => {
   let last = { time: '', length: 0 };
+  let hasGrownWithinTask = false;
   let isAhead = false;
   const activate: Activate = (input, next) => {
     const { activation } = input;
-    if (!isQuery(activation)) {
+    if (isQuery(activation)) {
+      // Growth alone is not enough: two tasks of a history can have the same start time, and its replay must never fail.
+      isAhead ||= hasGrownWithinTask;
+    } else {
       const time = timeOf(activation);
       const length = activation.historyLength ?? 0;
-      const isNewTask = activation.isReplaying === true || time !== last.time;
+      const isNewTask = time !== last.time;
       if (isAhead && isNewTask) throw new Error(AHEAD);
-      // Only a query makes the history grow within one task.
-      isAhead ||= !isNewTask && length > last.length;
+      hasGrownWithinTask = !isNewTask && (hasGrownWithinTask || length > last.length);
       last = { time, length };
     }
     next(input);
@@ -36,5 +39,5 @@ export const interceptors: WorkflowInterceptorsFactory = () => {
 /** True if the workflow activation is for a query. Such an activation has no other jobs. */
 const isQuery = ({ jobs }: Activation): boolean => jobs?.some((job) => job.queryWorkflow) === true;
 
-/** Start time of the activation's workflow task, which is unique to that task. */
+/** Start time of the activation's workflow task. */
 const timeOf = ({ timestamp }: Activation): string => `${String(timestamp?.seconds)}.${timestamp?.nanos}`;
