@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { status } from '@grpc/grpc-js';
-import { Client, Connection, type ServiceError } from '@temporalio/client';
+import { promisify } from 'node:util';
+import { Server, ServerCredentials, status } from '@grpc/grpc-js';
+import { type Client, Connection, type ServiceError } from '@temporalio/client';
 import { modulePath } from '../../bin/installation.ts';
 import { explainOperation, queryFinalProgress } from '../../clients/runs/explain.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { connectTemporal } from '../../connections/temporal.ts';
+import { connectTemporal, GRPC_INTERCEPTORS } from '../../connections/temporal.ts';
 import { control, ToyRuntime, waitForQuestion } from '../workflows/toy-runtime.ts';
 import { deadlineMs } from '../waiting.ts';
 
@@ -39,19 +40,29 @@ const codeOf = (query: Promise<unknown>): Promise<status> =>
     (error: ServiceError) => (error.cause as { code: status }).code,
   );
 
-// If this fails, the SDK has been fixed, and connections/lost-queries.ts can be removed.
-test("with the SDK's own client, one of two queries is never answered", async (t) => {
-  const plain = new Client({ connection: await Connection.connect({ address: runtime.env.address }) });
-  t.after(() => plain.connection.close());
-  // A busy computer can deliver a query outside the eviction.
-  for (let attempt = 1; attempt <= 5; attempt++) {
-    const handle = plain.workflow.getHandle(await justAborted());
-    const codes = await plain.withDeadline(Date.now() + deadlineMs(4), () =>
-      Promise.all([codeOf(handle.query('progress')), codeOf(handle.query('explain'))]),
-    );
-    if (codes.includes(status.OK) && codes.includes(status.DEADLINE_EXCEEDED)) return;
-  }
-  assert.fail('no query was lost');
+test('a query that the worker has dropped is sent again', async (t) => {
+  let received = 0;
+  const server = new Server();
+  t.after(() => server.forceShutdown());
+  const dropFirst = (_call, reply) => ++received > 1 && reply(null, Buffer.alloc(0));
+  const asIs = (bytes: Buffer) => bytes;
+  server.register(
+    '/temporal.api.workflowservice.v1.WorkflowService/QueryWorkflow',
+    dropFirst,
+    asIs,
+    asIs,
+    'unary',
+  );
+  const port = await promisify(server.bindAsync.bind(server))(
+    '127.0.0.1:0',
+    ServerCredentials.createInsecure(),
+  );
+  const connection = Connection.lazy({ address: `127.0.0.1:${port}`, interceptors: GRPC_INTERCEPTORS });
+  t.after(() => connection.close());
+  await connection.withDeadline(Date.now() + deadlineMs(4), () =>
+    connection.workflowService.queryWorkflow({}),
+  );
+  assert.equal(received, 2);
 });
 
 test('"op show" gets the steps and the status from the worker', async () => {
