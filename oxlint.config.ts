@@ -40,13 +40,13 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
   activities: {
     imports: [
       'connections/{backups,compat,state}/*',
-      'connections/{ec2-readers,free-port,pagination,x509}.ts',
+      'connections/{ec2-readers,free-port,pagination,tls-server-name,x509}.ts',
       'machine',
       'domain',
     ],
   },
   agents: { imports: [S3_CLIENT, 'domain'], types: ['machine'] },
-  toolchain: { imports: ['connections/transfers.ts', 'domain'] },
+  toolchain: { imports: ['connections/{tls-server-name,transfers}.ts', 'domain'] },
   connections: { imports: ['domain'] },
   machine: { imports: ['domain'], packages: ['node:fs', 'zod', 'yaml'] },
   domain: { imports: [], packages: ['zod', 'yaml', 'ipaddr.js', 'shlex', '@aws-crypto/sha256-js'] },

@@ -8,6 +8,7 @@ import { Agent as BaseAgent, type AgentConnectOpts } from 'agent-base';
 import type { Dispatcher } from 'undici';
 import { hasProxy, proxyFor } from '../domain/network/proxy.ts';
 import { ClientError } from './errors.ts';
+import { proxyTlsOptions } from './tls-server-name.ts';
 
 /** Loads undici on first use, because most commands run without a proxy and loading it would slow their start. */
 const undici = () => createRequire(import.meta.url)('undici') as typeof import('undici');
@@ -21,7 +22,7 @@ export function proxyDispatcher(): Dispatcher | undefined {
   return (dispatcher ??= new Agent({
     factory(origin, options) {
       const uri = proxyFor(origin, process.env);
-      return uri === undefined ? new Pool(origin, options) : new ProxyAgent(uri);
+      return uri === undefined ? new Pool(origin, options) : new ProxyAgent({ uri, ...proxyTlsOptions(uri) });
     },
   }));
 }

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { getCACertificates } from 'node:tls';
 import type { Interceptor } from '@grpc/grpc-js';
 import { Client, Connection, defaultGrpcRetryOptions } from '@temporalio/client';
-import type { ConnectionOptions } from '@temporalio/client';
+import type { ConnectionOptions, TLSConfig } from '@temporalio/client';
 import { rememberContext } from './client-context.ts';
 import { defaultPayloadConverter } from '@temporalio/common';
 import { cancelIfConnectionClosed, retryUntilCancelled } from './closed-calls.ts';
@@ -17,6 +17,7 @@ import { refusingKeyUnknownToWorkers } from './payloads/worker-keys.ts';
 import { proxyRefusalIn } from './proxy-refusal.ts';
 import { isTracingEnabled } from './traced.ts';
 import { probe } from './temporal-probe.ts';
+import { ipAddressOf, PLACEHOLDER_SERVER_NAME } from './tls-server-name.ts';
 
 /** Timeout for the first gRPC call. It is long because a Temporal server that has just started responds slowly. */
 const FIRST_CALL_TIMEOUT_MS = 20_000;
@@ -64,12 +65,18 @@ async function openConnection(context: ZonewrightContext): Promise<Connection> {
     const { connectAsUser } = await import('./user-connection.ts');
     return connectAsUser(context, serverCas(tls?.caFile), FIRST_CALL_TIMEOUT_MS);
   }
+  const host = tls?.serverName ?? context.temporal.address.replace(/:\d+$/, '');
+  const ipAddress = tls && ipAddressOf(host);
   return Connection.connect({
     ...temporalConnectionOptions(context),
+    ...(tls && ipAddress && { tls: { ...tlsCertificates(tls), verificationServerNames: [ipAddress] } }),
     connectTimeout: FIRST_CALL_TIMEOUT_MS,
     interceptors: GRPC_INTERCEPTORS,
     // Connect without a proxy, as workers do. grpc-js would otherwise send even loopback connections to `https_proxy`.
-    channelArgs: { 'grpc.enable_http_proxy': 0 },
+    channelArgs: {
+      'grpc.enable_http_proxy': 0,
+      ...(ipAddress && { 'grpc.ssl_target_name_override': PLACEHOLDER_SERVER_NAME }),
+    },
   });
 }
 
@@ -111,20 +118,20 @@ export function temporalConnectionOptions(
   const { address, tls, apiKeyFile } = context.temporal;
   if (tls === undefined) return { address };
   const key = apiKeyFile === undefined ? {} : { apiKey: readFileSync(apiKeyFile, 'utf8').trim() };
-  const { serverName, caFile, certFile, keyFile } = tls;
+  const name = tls.serverName === undefined ? {} : { serverNameOverride: tls.serverName };
+  return { address, ...key, tls: { ...name, ...tlsCertificates(tls) } };
+}
+
+function tlsCertificates({
+  caFile,
+  certFile,
+  keyFile,
+}: NonNullable<ZonewrightContext['temporal']['tls']>): TLSConfig {
   const pair =
     certFile !== undefined && keyFile !== undefined
       ? { clientCertPair: { crt: readFileSync(certFile), key: readFileSync(keyFile) } }
       : {};
-  return {
-    address,
-    ...key,
-    tls: {
-      ...(serverName === undefined ? {} : { serverNameOverride: serverName }),
-      serverRootCACertificate: serverCas(caFile),
-      ...pair,
-    },
-  };
+  return { serverRootCACertificate: serverCas(caFile), ...pair };
 }
 
 const serverCas = (caFile: string | undefined): Buffer =>

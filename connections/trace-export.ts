@@ -1,5 +1,6 @@
 /** Sets up OpenTelemetry's tracer provider and exporters from the standard `OTEL_*` variables. */
 import { readFileSync } from 'node:fs';
+import type { ChannelCredentials } from '@grpc/grpc-js';
 import { context, diag, DiagConsoleLogger, propagation, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import {
@@ -22,6 +23,7 @@ import { hasProxy, proxyFor } from '../domain/network/proxy.ts';
 import { printWarning } from './deprecation.ts';
 import { OutboundAgent } from './proxy.ts';
 import { batchSettings, sampler, spanLimits } from './trace-settings.ts';
+import { checkAgainst, ipAddressOf, PLACEHOLDER_SERVER_NAME } from './tls-server-name.ts';
 
 /** By their names in `OTEL_NODE_RESOURCE_DETECTORS`. Later ones take precedence. */
 const DETECTORS = {
@@ -80,17 +82,47 @@ const otlpSetting = (name: string): string | undefined =>
     getStringFromEnv(`OTEL_EXPORTER_OTLP_TRACES_${name}`) ?? getStringFromEnv(`OTEL_EXPORTER_OTLP_${name}`)
   )?.trim();
 
+function tlsFiles(): { readonly [Name in 'ca' | 'cert' | 'key']: Buffer | undefined } {
+  const [ca, cert, key] = ['CERTIFICATE', 'CLIENT_CERTIFICATE', 'CLIENT_KEY'].map((name) => {
+    const path = otlpSetting(name);
+    return path ? readFileSync(path) : undefined;
+  });
+  return { ca, cert, key };
+}
+
 async function grpcExporter(): Promise<SpanExporter> {
   const { env } = process;
+  const { OTLPTraceExporter } = await import('@opentelemetry/exporter-trace-otlp-grpc');
+  const endpoint = otlpSetting('ENDPOINT') ?? 'http://localhost:4317';
+  const scheme = otlpSetting('INSECURE')?.toLowerCase() === 'true' ? 'http' : 'https';
+  const url = URL.parse(endpoint.includes('://') ? endpoint : `${scheme}://${endpoint}`);
+  if (url === null) return new OTLPTraceExporter();
   if (hasProxy(env)) {
     // This exporter takes no proxy option, but grpc-js gives these two variables priority over the usual ones.
-    const endpoint = otlpSetting('ENDPOINT') ?? 'http://localhost:4317';
-    const url = new URL(endpoint.includes('://') ? endpoint : `https://${endpoint}`);
-    const proxy = proxyFor(url, env);
+    const proxy = proxyFor(endpoint.includes('://') ? url : `https://${endpoint}`, env);
     if (proxy === undefined) env['no_grpc_proxy'] ??= url.hostname;
     else env['grpc_proxy'] ??= proxy;
   }
-  return new (await import('@opentelemetry/exporter-trace-otlp-grpc')).OTLPTraceExporter();
+  const address = url.protocol === 'https:' ? ipAddressOf(url.hostname) : undefined;
+  return new OTLPTraceExporter(address === undefined ? {} : { credentials: await credentialsFor(address) });
+}
+
+/** The exporter takes no channel options, so its credentials have to set the server name for an IP address. */
+async function credentialsFor(address: string): Promise<ChannelCredentials> {
+  const { credentials } = await import('@grpc/grpc-js');
+  const { ca, cert, key } = tlsFiles();
+  const client = cert && key ? { cert, key } : undefined;
+  const ssl = credentials.createSsl(ca, client?.key, client?.cert, {
+    checkServerIdentity: checkAgainst(address),
+  });
+  const createConnector = ssl._createSecureConnector.bind(ssl);
+  ssl._createSecureConnector = (target, options, ...rest) =>
+    createConnector(
+      target,
+      { ...options, 'grpc.ssl_target_name_override': PLACEHOLDER_SERVER_NAME },
+      ...rest,
+    );
+  return ssl;
 }
 
 async function httpExporter(): Promise<SpanExporter> {
@@ -99,9 +131,6 @@ async function httpExporter(): Promise<SpanExporter> {
     : import('@opentelemetry/exporter-trace-otlp-proto'));
   if (!hasProxy(process.env)) return new OTLPTraceExporter();
   // Only a custom HTTP agent follows the proxy variables, but the exporter then ignores its TLS variables, so read them here.
-  const [ca, cert, key] = ['CERTIFICATE', 'CLIENT_CERTIFICATE', 'CLIENT_KEY'].map((name) => {
-    const path = otlpSetting(name);
-    return path ? readFileSync(path) : undefined;
-  });
-  return new OTLPTraceExporter({ httpAgentOptions: () => new OutboundAgent({ ca, cert, key }) });
+  const files = tlsFiles();
+  return new OTLPTraceExporter({ httpAgentOptions: () => new OutboundAgent(files) });
 }

@@ -10,6 +10,7 @@ import { type BuildContext, ChecksumError, type ToolPackage } from './tool.ts';
 import { text as readText } from 'node:stream/consumers';
 import { TRANSFER_IDLE_MS, progressBar } from '../domain/transfers.ts';
 import { resumingDownload, retryTransfer } from '../connections/transfers.ts';
+import { proxyTlsOptions } from '../connections/tls-server-name.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 /** Short, because a computer without the internet goes on to the tool's next source. */
@@ -117,7 +118,9 @@ function dispatcherOf({ Agent, Pool, ProxyAgent }: typeof import('undici')): imp
   return new Agent({
     factory(origin) {
       const uri = proxyFor(origin, env);
-      return uri === undefined ? new Pool(origin, timeouts) : new ProxyAgent({ uri, ...timeouts });
+      return uri === undefined
+        ? new Pool(origin, timeouts)
+        : new ProxyAgent({ uri, ...timeouts, ...proxyTlsOptions(uri) });
     },
   });
 }

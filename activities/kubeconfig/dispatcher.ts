@@ -4,6 +4,7 @@ import { Agent, Dispatcher, EnvHttpProxyAgent, ProxyAgent } from 'undici';
 import { HEADERS_TIMEOUT_MS } from '../cloud/kubernetes/client.ts';
 import { caOf, obtainCredentials, type Credentials } from './credentials.ts';
 import type { Kubeconfig } from './files.ts';
+import { proxyTlsOptions } from '../../connections/tls-server-name.ts';
 
 export class KubeconfigDispatcher extends Dispatcher {
   readonly #kubeconfig: Kubeconfig;
@@ -65,7 +66,14 @@ export class KubeconfigDispatcher extends Dispatcher {
       ...(servername && !isIP(servername) && { servername }),
       ...(cluster['insecure-skip-tls-verify'] && { rejectUnauthorized: false }),
     };
-    const options = { connect: tls, requestTls: tls, headersTimeout: HEADERS_TIMEOUT_MS };
+    const { https_proxy, HTTPS_PROXY, http_proxy, HTTP_PROXY } = process.env;
+    const proxy = uri || https_proxy || HTTPS_PROXY || http_proxy || HTTP_PROXY;
+    const options = {
+      connect: tls,
+      requestTls: tls,
+      headersTimeout: HEADERS_TIMEOUT_MS,
+      ...proxyTlsOptions(proxy),
+    };
     const isLoopback = /^(localhost|127\.[\d.]+|\[::1\])$/.test(server.hostname);
     const direct = this.#usesProxyVariables && !isLoopback ? EnvHttpProxyAgent : Agent;
     this.#pool = { cert, agent: uri ? new ProxyAgent({ ...options, uri }) : new direct(options) };

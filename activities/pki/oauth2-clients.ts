@@ -32,6 +32,7 @@ import {
 import { encryptWithKmsDataKey, decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
 import { readStoredSecret } from './stored-secrets.ts';
+import { proxyTlsOptions } from '../../connections/tls-server-name.ts';
 
 type Store = Pick<WorkerAwsClients, 's3' | 'kms'>;
 
@@ -259,7 +260,9 @@ async function callProvider(
   const tls = authority === undefined ? {} : { ca: authority };
   const uri = proxyFor(url, process.env);
   const dispatcher =
-    uri === undefined ? new Agent({ connect: tls }) : new ProxyAgent({ uri, requestTls: tls });
+    uri === undefined
+      ? new Agent({ connect: tls })
+      : new ProxyAgent({ uri, requestTls: tls, ...proxyTlsOptions(uri) });
   try {
     const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
     // Do not follow redirects, which could leak the token.

@@ -17,6 +17,7 @@ import {
 } from '../../domain/services/health/route-guard.ts';
 import type { IngressState } from '../ingress/state.ts';
 import type { ServicesAccess } from '../service/access.ts';
+import { ipAddressOf } from '../../connections/tls-server-name.ts';
 
 /** The least and the most requests of a round. It ends early at a failure. */
 export const ROUND_SIZES = { baseline: [3, 10], first: [1, 10], single: [1, 1] } as const;
@@ -171,7 +172,7 @@ export class SyntheticRequests {
         'user-agent': SYNTHETIC_USER_AGENT,
         'x-forwarded-proto': isHttps ? 'https' : 'http',
       },
-      servername: url.host,
+      servername: ipAddressOf(url.hostname) === undefined ? url.host : '',
       // The request carries nothing to protect, and a certificate is not the release's to change.
       rejectUnauthorized: false,
       maxHeaderSize: 2 ** 17,
