@@ -2,11 +2,14 @@
 import assert from 'node:assert/strict';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createReadStream, globSync, mkdtempSync, rmSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { text as textOf } from 'node:stream/consumers';
 import { after, describe, test } from 'node:test';
+import zlib from 'node:zlib';
 import { parseAllDocuments } from 'yaml';
+import { openBundle } from '../../activities/cloud/store/bundles.ts';
 import { readRecoverySet } from '../../activities/cloud/store/recovery-sets.ts';
 import { decryptWithKmsDataKey } from '../../activities/cloud/store/sealing.ts';
 import { loadCaKeyPair } from '../../activities/pki/authority-store.ts';
@@ -259,11 +262,13 @@ for (const [release, folder] of folders) {
       );
     });
 
-    test("an application's unchanged file names the stored manifests, which only their receipt admits", async () => {
+    test("an application's unchanged file names the stored manifests, which only their receipt admits", async (t) => {
       const { samples, find } = open('application-bundle');
-      const { shop } = await readApplication(parseAllDocuments(find('shop.yml')[1]).map((one) => one.toJS()));
       const { clients, objects, put } = memoryCloud();
       for (const [key, text] of [...readSamples(join(folder, '../store')), ...samples]) put(key, text);
+      const stored = await openBundle(clients, bucket, basename(find('.sealed')[0], '.sealed'), t.signal);
+      compressAsIn(t, Buffer.from(JSON.parse(stored).packed, 'base64'));
+      const { shop } = await readApplication(parseAllDocuments(find('shop.yml')[1]).map((one) => one.toJS()));
       const use = { zone, services: ['shop'], bundle: shop.from.bundle };
       const inspect = () =>
         new MockActivityEnvironment().run(bundleQueries(clients, { bucket })['manifests.inspect'], use);
@@ -288,5 +293,16 @@ for (const [release, folder] of folders) {
       await lock.release();
       assert.deepEqual(lines, ["checking whether alice's update is still running"]);
     });
+  });
+}
+
+/** Builds of Node compress the same text to different bytes. This gives the sample's text the sample's bytes. */
+function compressAsIn(t, sample) {
+  const [text, { gzipSync }] = [zlib.gunzipSync(sample).toString(), zlib];
+  const mocked = t.mock.method(zlib, 'gzipSync', (input) => (input === text ? sample : gzipSync(input)));
+  syncBuiltinESMExports();
+  t.after(() => {
+    mocked.mock.restore();
+    syncBuiltinESMExports();
   });
 }
