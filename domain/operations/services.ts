@@ -83,7 +83,9 @@ export const servicesOperations = {
       ...short.servicesDocument,
       restart: short.flag('Replace the instances with new ones of the same version.'),
       instances: z
-        .union([z.number().int().min(0), z.literal('all')], { error: 'a whole number such as 8, or "all"' })
+        .union([z.number().int('a whole number such as 8, or "all"').min(0), z.literal('all')], {
+          error: 'a whole number such as 8, or "all"',
+        })
         .optional()
         .describe('Scale to this number of instances, or `"all"` for one on each eligible worker node.'),
       rollback: short.flag('Roll back to an earlier revision.'),

@@ -13,7 +13,7 @@ export const DAY_SECONDS = 86_400;
 const EXPECTED_COUNT = 'a number of instances or a percentage of them, e.g. 5 or "25%"';
 
 const countOrPercentage = (least: 0 | 1, percentage: RegExp) =>
-  z.union([wholeNumber(least, MAX_INSTANCES), patternSchema(percentage, EXPECTED_COUNT)], {
+  z.union([wholeNumber(least, MAX_INSTANCES, EXPECTED_COUNT), patternSchema(percentage, EXPECTED_COUNT)], {
     error: EXPECTED_COUNT,
   });
 

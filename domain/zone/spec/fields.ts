@@ -7,9 +7,14 @@ import { LABEL_KEY, LABEL_VALUE, LABEL_NAME } from '../../kubernetes-names.ts';
 export const patternSchema = (pattern: RegExp, expected: string) =>
   z.string({ error: expected }).regex(pattern, expected);
 
-export const wholeNumber = (from: number, to: number) => {
+/** @param insteadOfFraction what the error for a fraction expects, if a whole number is not the only choice */
+export const wholeNumber = (from: number, to: number, insteadOfFraction?: string) => {
   const error = `a whole number from ${from} to ${to}`;
-  return z.number({ error }).int({ error }).min(from, { error }).max(to, { error });
+  return z
+    .number({ error })
+    .int({ error: insteadOfFraction ?? error })
+    .min(from, { error })
+    .max(to, { error });
 };
 
 /** The schema of a key for a feature that is not supported yet. It accepts only `false` or no value. */

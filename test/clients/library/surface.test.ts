@@ -83,6 +83,6 @@ test('connect() names the supported versions of Node on an older one', async (t)
   await assert.rejects(library.connect(), {
     type: 'usage',
     message: /Node 20\.11\.0/,
-    expectation: /22\.19/,
+    expectation: /Node 26/,
   });
 });
