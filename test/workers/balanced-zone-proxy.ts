@@ -24,6 +24,7 @@ import { obtainToolByName } from '../../toolchain/index.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
 import { realServer } from '../workflows/toy-runtime.ts';
 import { until } from '../waiting.ts';
+import { byAddress } from '../connections/by-address.ts';
 
 export const ZONES = Array.from({ length: 16 }, (_, n) => `zone${10 + n}`);
 const BORDERS_PER_ZONE = 2;
@@ -69,7 +70,7 @@ export async function startBalancedZoneProxy(): Promise<BalancedZoneProxy> {
     };
     const channelArgs = { 'grpc.enable_http_proxy': 0, 'grpc.use_local_subchannel_pool': 1 };
     for (let border = 0; border < BORDERS_PER_ZONE; border++) {
-      const connection = await Connection.connect({ address, tls, channelArgs, interceptors: [] });
+      const connection = await Connection.connect(byAddress({ address, tls, channelArgs, interceptors: [] }));
       stack.defer(() => connection.close());
       borders.push({ zone, connection });
     }

@@ -31,6 +31,7 @@ import { CHANGING_CALLS } from '../../workers/zone-proxy/users/calls.ts';
 import { signIn } from '../activities/aws-sessions.ts';
 import { deadlineMs, untilValue } from '../waiting.ts';
 import { BUCKET, openFixedAddress, startListenerFixture } from './user-listener-fixture.ts';
+import { byAddress } from '../connections/by-address.ts';
 
 const namespace = 'default';
 const approvals = {
@@ -82,12 +83,14 @@ after(() => fixture.stop());
 /** A connection whose tokens the test makes itself. */
 async function rawConnection(t, { address }) {
   const tls = { serverRootCACertificate: readFileSync(fixture.caFile) };
-  const connection = Connection.lazy({
-    address,
-    tls,
-    interceptors: [],
-    channelArgs: { 'grpc.enable_http_proxy': 0 },
-  });
+  const connection = Connection.lazy(
+    byAddress({
+      address,
+      tls,
+      interceptors: [],
+      channelArgs: { 'grpc.enable_http_proxy': 0 },
+    }),
+  );
   t.after(() => connection.close());
   const call = () => connection.workflowService.describeNamespace({ namespace });
   const anonymous = await call().catch((error) => error);

@@ -30,6 +30,7 @@ import { until, deadlineMs } from '../waiting.ts';
 import { silenceSdkLogs } from '../workflows/sdk-logs.ts';
 import { issueProxyCertificate } from './zone-proxy-certificate.ts';
 import { openZoneProxy } from '../../workers/zone-proxy/server.ts';
+import { byAddress } from '../connections/by-address.ts';
 
 const NAMESPACE = 'default';
 /** Temporal requires a deadline for long polls. */
@@ -128,7 +129,9 @@ suite('the zone proxy', { timeout: deadlineMs(120) }, () => {
     });
     t.after(() => own.close());
     own.admit(new Map([['zone03', authorities.get('zone03').certificatePem]]));
-    const connection = await Connection.connect({ ...access('zone03'), address: `127.0.0.1:${own.port}` });
+    const connection = await Connection.connect(
+      byAddress({ ...access('zone03'), address: `127.0.0.1:${own.port}` }),
+    );
     await connection.workflowService
       .describeNamespace({ namespace: NAMESPACE })
       .finally(() => connection.close());
@@ -146,7 +149,7 @@ suite('the zone proxy', { timeout: deadlineMs(120) }, () => {
     },
   });
   const connectAs = (...who: Parameters<typeof access>) =>
-    Connection.connect({ ...access(...who), connectTimeout: 5_000 });
+    Connection.connect(byAddress({ ...access(...who), connectTimeout: 5_000 }));
 
   /** Starts a workflow that waits for one activity on the zone's task queue. */
   async function scheduleActivity(zone: string, workflowId: string, heartbeatSeconds = 5): Promise<void> {
@@ -258,7 +261,7 @@ suite('the zone proxy', { timeout: deadlineMs(120) }, () => {
 
   test('refuses a certificate that does not belong to a border of a known zone', async () => {
     await assert.rejects(connectAs('zone05'));
-    const worker = await Connection.lazy(access('zone03', 'worker', 'kubelet-client'));
+    const worker = await Connection.lazy(byAddress(access('zone03', 'worker', 'kubelet-client')));
     const taskQueue = { name: zoneQueue('zone03') };
     const poll = worker.workflowService.pollActivityTaskQueue({ namespace: NAMESPACE, taskQueue });
     await assert.rejects(poll, { code: 7 });

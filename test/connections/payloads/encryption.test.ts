@@ -34,6 +34,7 @@ import { skipWithout } from '../../optional-tools.ts';
 import { startWorker } from '../../workers/worker.ts';
 import { BUCKET, EncryptionEnvironment, KMS_ALIAS } from './environment.ts';
 import { untilValue, deadlineMs } from '../../waiting.ts';
+import { byAddress } from '../by-address.ts';
 
 const { workflowservice, history } = protos.temporal.api;
 /** Every text that a user or the border supplies here contains this word. */
@@ -424,7 +425,7 @@ suite('payload encryption', { timeout: deadlineMs(600) }, () => {
   test('the zone proxy refuses a border that sends an encrypted payload', async (t) => {
     const zone = 'zone03';
     const copied = (await rawEvents(runs.rotated))[0]?.workflowExecutionStartedEventAttributes?.input;
-    const connection = await Connection.connect(environment.borderAccess);
+    const connection = await Connection.connect(byAddress(environment.borderAccess));
     t.after(() => connection.close());
     await environment.stopBorder();
     const query = queryClusterResources(client, zone);
