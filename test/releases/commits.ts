@@ -9,4 +9,4 @@ export const RELEASE_COMMITS = {
 } as const;
 
 /** The commit from which passes of the gate count for the next release. Name it once the release's features are complete. */
-export const RELEASE_CANDIDATE: string | undefined = '26f9b9af8dfe85c0f8388de07e5c9a294f3f02f1';
+export const RELEASE_CANDIDATE: string | undefined = '2143c81ab6e7860dd98e05cdd3ba8a82c230ad87';
