@@ -21,6 +21,9 @@ export interface SnapshotToServe extends Pick<SnapshotReader, 'etcd' | 'registry
 /** An API server never gets ready if it cannot read these. */
 const NEEDED_TO_START = ['namespaces', 'services', 'customresourcedefinitions', 'apiservices'];
 
+/** Discovery usually takes less than a second. Everything else works without it. */
+const DISCOVERY_TIMEOUT_MS = 15_000;
+
 export async function serveSnapshot<T>(
   snapshot: SnapshotToServe,
   { signal }: SnapshotRun,
@@ -41,7 +44,9 @@ export async function serveSnapshot<T>(
   let hasStarted = false;
   return withScratchApiServer(launch, signal, async (kubernetes) => {
     hasStarted = true;
-    const types = await createCollectionClient(kubernetes, signal).types();
+    const collections = createCollectionClient(kubernetes, signal);
+    await collections.waitUntilDiscovered(DISCOVERY_TIMEOUT_MS);
+    const types = await collections.types();
     const reader = { ...snapshot, kubernetes, types, hasKeys, signal };
     return use({
       apiServerVersion,

@@ -1,4 +1,5 @@
 /** Lists and writes whole objects of every kind that an API server serves, for restores. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiException } from '@kubernetes/client-node';
 import { fetch } from 'undici';
 import { parseExactJson, stringifyExactJson } from '../../../domain/input/exact-json.ts';
@@ -71,21 +72,27 @@ export const typesOfDefinition = (definition: ClusterObject): ResourceType[] =>
 export const oneVersionEach = (types: readonly ResourceType[]): ResourceType[] =>
   [...Map.groupBy(types, kindOf).values()].flatMap((versions) => versions.slice(0, 1));
 
-const builtInTypesOf = ({ items }: Discovery): ResourceType[] =>
-  items
-    .flatMap(({ metadata: { name: group }, versions = [] }) =>
-      versions.flatMap(({ version, resources = [] }) =>
-        resources
-          .filter(({ verbs = [] }) => verbs.includes('list') && verbs.includes('create'))
-          .map(({ resource, responseKind, scope }) => ({
-            apiVersion: group ? `${group}/${version}` : version,
-            kind: responseKind?.kind ?? '',
-            plural: resource,
-            namespaced: scope === 'Namespaced',
-          })),
-      ),
-    )
-    .filter((type) => !isCustomResource(type));
+const discoveredTypes = ({ items }: Discovery): ResourceType[] =>
+  items.flatMap(({ metadata: { name: group }, versions = [] }) =>
+    versions.flatMap(({ version, resources = [] }) =>
+      resources
+        .filter(({ verbs = [] }) => verbs.includes('list') && verbs.includes('create'))
+        .map(({ resource, responseKind, scope }) => ({
+          apiVersion: group ? `${group}/${version}` : version,
+          kind: responseKind?.kind ?? '',
+          plural: resource,
+          namespaced: scope === 'Namespaced',
+        })),
+    ),
+  );
+
+const builtInTypesOf = (discovery: Discovery): ResourceType[] =>
+  discoveredTypes(discovery).filter((type) => !isCustomResource(type));
+
+const isEstablished = (definition: ClusterObject): boolean =>
+  listAt(definition, 'status', 'conditions').some(
+    ({ type, status }) => type === 'Established' && status === 'True',
+  );
 
 export function collectionPath({ apiVersion, plural, namespaced }: ResourceType, namespace?: string): string {
   const scope = namespaced && namespace !== undefined ? `/namespaces/${encodeURIComponent(namespace)}` : '';
@@ -148,6 +155,22 @@ export function createCollectionClient(access: KubernetesAccess, signal: AbortSi
         listAll(DEFINITIONS),
       ]);
       return [...builtInTypesOf(core), ...builtInTypesOf(groups), ...definitions.flatMap(typesOfDefinition)];
+    },
+
+    /** An API server gets ready before its discovery lists the custom resources, and kubectl knows no others. */
+    async waitUntilDiscovered(timeoutMs: number): Promise<void> {
+      const deadline = Date.now() + timeoutMs;
+      // A definition that is being deleted has no "create" verb.
+      const definitions = (await listAll(DEFINITIONS)).filter(
+        (one) => isEstablished(one) && !valueAt(one, 'metadata', 'deletionTimestamp'),
+      );
+      const wanted = definitions.flatMap(typesOfDefinition).map((type) => collectionPath(type));
+      while (wanted.length > 0 && Date.now() < deadline) {
+        const groups = await send<Discovery>('GET', '/apis', undefined, DISCOVERY);
+        const listed = new Set(discoveredTypes(groups).map((type) => collectionPath(type)));
+        if (wanted.every((path) => listed.has(path))) return;
+        await sleep(100, undefined, { signal });
+      }
     },
 
     read: (type: ResourceType, metadata: ObjectIdentity['metadata']): Promise<ClusterObject | undefined> =>
