@@ -141,10 +141,12 @@ async function runStages(
   // These files share the processors, so their deadlines are longer.
   process.env['ZONEWRIGHT_TEST_SLOWNESS'] = String(2 * SLOWNESS);
   const smallSandboxFiles = inStage('sandbox').filter(({ path }) => SMALL_SANDBOX_FILES.test(path));
-  await runFiles([...smallSandboxFiles, ...inStage('unit')], {
+  const parallelFiles = [...smallSandboxFiles, ...inStage('unit')];
+  const longestMinutes = Math.max(0, ...parallelFiles.map(({ gateMinutes = 0 }) => gateMinutes));
+  await runFiles(parallelFiles, {
     ...common,
     concurrency: PARALLEL_UNIT_TESTS,
-    limitMs: (isExhaustive ? 60 : 10) * MINUTE,
+    limitMs: (isExhaustive ? 60 : Math.max(10, 3 * longestMinutes)) * MINUTE,
   });
   process.env['ZONEWRIGHT_TEST_SLOWNESS'] = String(SLOWNESS);
   await withSharedSandbox(root, print, async (takeDown) => {
