@@ -85,8 +85,11 @@ suite('discovery with 20,000 service instances', { timeout: deadlineMs(170) }, (
       httpPort: await findFreeLocalPort(),
     };
     // Nothing listens at the instances' addresses, and each health check would need a file descriptor.
+    // HAProxy reserves one for each server all the same, which can be more than this computer allows.
     const render = (routes: ServiceRoutes) =>
-      renderHaproxy(routes, settings).replace(SERVER_CHECK_OPTIONS, 'no-check');
+      renderHaproxy(routes, settings)
+        .replace(SERVER_CHECK_OPTIONS, 'no-check')
+        .replace('global\n', 'global\n  no strict-limits\n');
     writeFileSync(file, render(services));
     const program = await obtainToolByName('haproxy');
     const haproxy = new HaproxyProcess(program, master);

@@ -1,7 +1,10 @@
+import type { ConnectionOptions, TLSConfig } from '@temporalio/client';
 import { ipAddressOf, PLACEHOLDER_SERVER_NAME } from '../../connections/tls-server-name.ts';
 
 /** Lets the SDK's own client connect with TLS to an IP address, which Node refuses as a server name. */
-export function byAddress(options) {
+export function byAddress(
+  options: Omit<ConnectionOptions, 'tls'> & { address: string; tls: TLSConfig },
+): ConnectionOptions {
   const address = ipAddressOf(options.address.replace(/:\d+$/, ''));
   if (address === undefined) return options;
   return {
