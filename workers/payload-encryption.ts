@@ -24,7 +24,10 @@ export function payloadEncryptionOptions(
   };
 }
 
-/** Sets the variable that `workflows/runtime/failure-converter.ts` reads. It adds no line, so the source map stays valid. */
+/**
+ * Sets the variable that `workflows/runtime/failure-converter.ts` reads. The SDK needs its version in the first line, and
+ * an added line would shift the source map, so this goes at the start of the second.
+ */
 const withEncryptedFailures = ({ codePath }: { readonly codePath: string }): { readonly code: string } => ({
-  code: `globalThis.${ENCRYPTS_FAILURES_GLOBAL} = true; ${readFileSync(codePath, 'utf8')}`,
+  code: readFileSync(codePath, 'utf8').replace('\n', `\nglobalThis.${ENCRYPTS_FAILURES_GLOBAL} = true; `),
 });
