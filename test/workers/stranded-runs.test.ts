@@ -5,6 +5,7 @@ import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { promisify } from 'node:util';
@@ -78,11 +79,11 @@ function run(worker: Worker, ended = new AbortController()): () => Promise<void>
 /** Starts a `workflows` worker as `serve` does, and returns the function that stops it. */
 async function serve(
   bundle: { readonly codePath: string },
-  { takesOver = true } = {},
+  { takesOver = true, sdk = { Worker, connection } } = {},
 ): Promise<() => Promise<void>> {
   const [version, ended] = [workflowBundleVersion(bundle), new AbortController()];
-  const worker = await Worker.create({
-    connection,
+  const worker = await sdk.Worker.create({
+    connection: sdk.connection,
     taskQueue: TASK_QUEUES.workflows,
     workflowBundle: bundle,
     workerDeploymentOptions: pinnedDeploymentOptions(version),
@@ -160,7 +161,12 @@ const stepsOf = (id: string, pattern: RegExp): string[] =>
   (clouds.get(id)?.world.things ?? []).map(({ owner }) => owner.step).filter((step) => pattern.test(step));
 
 test("waiting operations of 0.4.0 continue on today's worker, and an abort reaches them", async () => {
-  const stopOld = await serve({ codePath: oldBundle.trim() });
+  // A bundle runs only on the SDK that has built it.
+  const { Worker: OldWorker, NativeConnection } = createRequire(join(checkout, 'package.json'))(
+    '@temporalio/worker',
+  );
+  const sdk = { Worker: OldWorker, connection: await NativeConnection.connect({ address: env.address }) };
+  const stopOld = await serve({ codePath: oldBundle.trim() }, { sdk });
   const [roll, abortedRoll, abortedUpdate] = await Promise.all([
     beginRoll('roll'),
     beginRoll('aborted-roll'),
@@ -168,6 +174,7 @@ test("waiting operations of 0.4.0 continue on today's worker, and an abort reach
   ]);
   const update = await beginUpdate('update', 4_000);
   await stopOld();
+  await sdk.connection.close();
   // The window opens, and an abort is sent, while no worker runs.
   await untilValue(
     () => update.describe(),
