@@ -63,7 +63,8 @@ suite('the terminal', { concurrency: true, timeout: deadlineMs(300) }, () => {
     const app = new TestApplication(lab, 'shop');
     await app.apply([deployment('shop')], { more: published('shop') });
     const handle = await app.start([deployment('shop', { tag: 'errors' })], {
-      more: published('shop', { strategy }),
+      // The route guard's own requests would be counted too, and would stop the release.
+      more: published('shop', { strategy: { ...strategy, synthetic_requests: false } }),
     });
     await compareWithClient(t, new HollowService(lab, 'shop'), handle);
   });
