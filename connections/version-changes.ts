@@ -56,11 +56,11 @@ async function restartKeepersAndWatches(client: Client): Promise<void> {
   }
 }
 
-/** How Temporal's SDK fails every workflow task once an abandoned activity has timed out. Watches before 0.7.0 abandon their polls. */
+/** How Temporal's SDK 1.24 fails every workflow task once an abandoned activity has timed out. Watches before 0.7.0 abandon their polls. */
 const ABANDONED_POLL_FAILURE = 'ActivityMachine in state Canceled';
 
 /**
- * Resets each ZoneWatch whose history the SDK can no longer process, so that no workflow code could free it.
+ * Resets each ZoneWatch whose history the SDK of an earlier release could no longer process.
  *
  * @returns their workflow ids
  */

@@ -5,7 +5,9 @@ import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { copyFileSync, mkdtempDisposableSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { promisify } from 'node:util';
@@ -58,9 +60,14 @@ const extraArgs = [
 const executable = { type: 'existing-path', path: await obtainToolByName('temporal') } as const;
 const env = await TestWorkflowEnvironment.createLocal({ server: { executable, extraArgs } });
 const { client, nativeConnection: connection } = env;
+/** A bundle runs only on the SDK that has built it. */
+const requireOld = createRequire(join(checkout, 'package.json'));
+const { Worker: OldWorker, NativeConnection, bundleWorkflowCode } = requireOld('@temporalio/worker');
+const oldSdk = { Worker: OldWorker, connection: await NativeConnection.connect({ address: env.address }) };
 const stops = new Set<() => Promise<void>>();
 after(async () => {
   await Promise.all([...stops].map((stop) => stop()));
+  await oldSdk.connection.close();
   await env.teardown();
 });
 
@@ -161,12 +168,7 @@ const stepsOf = (id: string, pattern: RegExp): string[] =>
   (clouds.get(id)?.world.things ?? []).map(({ owner }) => owner.step).filter((step) => pattern.test(step));
 
 test("waiting operations of 0.4.0 continue on today's worker, and an abort reaches them", async () => {
-  // A bundle runs only on the SDK that has built it.
-  const { Worker: OldWorker, NativeConnection } = createRequire(join(checkout, 'package.json'))(
-    '@temporalio/worker',
-  );
-  const sdk = { Worker: OldWorker, connection: await NativeConnection.connect({ address: env.address }) };
-  const stopOld = await serve({ codePath: oldBundle.trim() }, { sdk });
+  const stopOld = await serve({ codePath: oldBundle.trim() }, { sdk: oldSdk });
   const [roll, abortedRoll, abortedUpdate] = await Promise.all([
     beginRoll('roll'),
     beginRoll('aborted-roll'),
@@ -174,7 +176,6 @@ test("waiting operations of 0.4.0 continue on today's worker, and an abort reach
   ]);
   const update = await beginUpdate('update', 4_000);
   await stopOld();
-  await sdk.connection.close();
   // The window opens, and an abort is sent, while no worker runs.
   await untilValue(
     () => update.describe(),
@@ -209,6 +210,17 @@ test("waiting operations of 0.4.0 continue on today's worker, and an abort reach
 
 const toyReleases = () =>
   Promise.all(['old', 'new'].map((name) => toyBundle(`test/workflows/toys-release-${name}.ts`)));
+async function oldToysOnOldSdk(t) {
+  const folder = mkdtempDisposableSync(join(tmpdir(), 'zonewright-old-toys-'));
+  t.after(() => folder.remove());
+  symlinkSync(join(checkout, 'node_modules'), join(folder.path, 'node_modules'));
+  for (const name of ['toys-release.ts', 'toys-release-old.ts'])
+    copyFileSync(join(import.meta.dirname, '../workflows', name), join(folder.path, name));
+  const { code } = await bundleWorkflowCode({ workflowsPath: join(folder.path, 'toys-release-old.ts') });
+  const codePath = join(folder.path, 'toys.js');
+  writeFileSync(codePath, code);
+  return { codePath };
+}
 const start = async (type: string, workflowId = type): Promise<WorkflowHandle> => {
   const handle = await client.workflow.start(type, { workflowId, taskQueue: TASK_QUEUES.workflows });
   const query = `WorkflowId = '${workflowId}' AND TemporalWorkflowVersioningBehavior = 'Pinned'`;
@@ -242,9 +254,10 @@ test('a version that Temporal does not list as polling gets time to return befor
   await stopSecond();
 });
 
-test('an upgrade frees a zone watch whose abandoned poll has timed out, and resets no other watch', async () => {
-  const [first, second] = await toyReleases();
-  const stopFirst = await serve(first);
+test('an upgrade frees a zone watch whose abandoned poll has timed out, and resets no other watch', async (t) => {
+  const [, second] = await toyReleases();
+  // Only the SDK of earlier releases has this fault.
+  const stopFirst = await serve(await oldToysOnOldSdk(t), { sdk: oldSdk });
   const watch = (workflowId: string, abandons: boolean) =>
     client.workflow.start('ZoneWatch', { workflowId, taskQueue: TASK_QUEUES.workflows, args: [abandons] });
   const [healthy, hung] = [await watch('watch-healthy', false), await watch('watch-hung', true)];
