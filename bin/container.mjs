@@ -16,7 +16,7 @@ export function refuseDemoOutsideLinux([command, ...flags]) {
   const line = [
     'docker run --rm -it --init',
     `-p 127.0.0.1:${UI_PORT}:${FORWARDED_PORT} -v "${ROOT}:/src:ro" -v zonewright-cache:/root/.cache`,
-    'docker.io/library/node:24-bookworm node /src/bin/container-demo.mjs',
+    'docker.io/library/node:26-bookworm node /src/bin/container-demo.mjs',
     ...flags.filter((flag) => ['--once', '--verbose'].includes(flag)),
   ].join(' ');
   throw new LaunchError(`The demo needs Linux. Run it in a container, with Docker or Podman:\n\n  ${line}\n`);

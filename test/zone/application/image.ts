@@ -1,7 +1,7 @@
 /** Builds the image of the example application from this Node, because its Dockerfile needs a registry. */
 import { cpSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { build } from 'esbuild';
 import { runHostCommand } from '../../../sandbox/network/commands.ts';
 import { obtainToolByName } from '../../../toolchain/index.ts';
@@ -10,6 +10,9 @@ import { root } from '../../system/cli.ts';
 import { importImageArchive } from '../container-images.ts';
 
 export const SHOP_IMAGE = 'registry.zonewright.test/shop:1';
+
+/** The image has no list of library folders, so a library from a folder such as /opt must move to one that is always searched. */
+const pathInImage = (library) => (library.startsWith('/lib') ? library : join('/lib', basename(library)));
 
 export async function importShopImage(zone) {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-shop-'));
@@ -23,7 +26,7 @@ export async function importShopImage(zone) {
     });
     cpSync(realpathSync(node), join(files, 'bin/node'));
     for (const [library] of (await runHostCommand('ldd', [node])).matchAll(/\/\S+/g))
-      cpSync(realpathSync(library), join(files, library));
+      cpSync(realpathSync(library), join(files, pathInImage(library)));
     await writeContainerImagesTar(
       folder,
       files,
