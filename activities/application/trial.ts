@@ -16,9 +16,6 @@ import {
 import { takeOverFields, formerInstaller } from './objects.ts';
 import type { Snapshots } from './snapshots.ts';
 import { retryOnConflict } from '../cloud/kubernetes/errors.ts';
-import { FIELD_MANAGER } from '../../domain/applications/bundle.ts';
-import { appliedLocally } from '../cloud/kubernetes/field-managers.ts';
-import { stringifyExactJson } from '../../domain/input/exact-json.ts';
 
 const DELAY_MS = 100;
 const REVISION_ANNOTATION = 'deployment.kubernetes.io/revision';
@@ -61,23 +58,10 @@ export async function applyDeployment(
   });
 }
 
-/** Server-side apply drops a map that has lost its last field, such as `securityContext: {}`, and adds it at the next apply. */
-const needsSecondApply = ({ content, live }: WantedDeployment): boolean =>
-  live !== undefined && stringifyExactJson(content.spec.template).includes('{}');
-
-export async function predictHandOver(
+export const predictHandOver = async (
   { dryRun }: ApplicationCluster,
-  wanted: WantedDeployment,
-): Promise<Deployment> {
-  const { content, namespace } = wanted;
-  const first = (await dryRun.applyAndRead(content, namespace)) as Deployment;
-  if (!needsSecondApply(wanted)) return first;
-  const unconditional = { ...first, metadata: { ...first.metadata, resourceVersion: undefined } };
-  return (await dryRun.replace(
-    appliedLocally(unconditional, content, FIELD_MANAGER),
-    namespace,
-  )) as Deployment;
-}
+  { content, namespace }: WantedDeployment,
+): Promise<Deployment> => (await dryRun.applyAndRead(content, namespace)) as Deployment;
 
 /** Does nothing if the ReplicaSet exists. */
 export async function createReplicaSet(
@@ -139,7 +123,6 @@ export async function handOver(
     ...wanted.content,
     spec: { ...wanted.content.spec, paused: mustAdopt || wanted.live?.spec.paused === true || undefined },
   };
-  if (mustAdopt && needsSecondApply(wanted)) await applyDeployment(cluster, { ...wanted, content });
   const live = await applyDeployment(cluster, { ...wanted, content });
   if (mustAdopt) await adopt(cluster, version, live, set);
   if (!live.spec.paused || wanted.content.spec.paused) return;

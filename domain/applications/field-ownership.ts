@@ -76,6 +76,19 @@ export function withFieldsApplied(live: unknown, wanted: unknown, owners: Owners
   );
 }
 
+/**
+ * True if `wanted` has an empty map or list in which the writer owns something now. Server-side apply makes that null, so a
+ * change to `selfSigned: {}` is refused or lost. In `metadata`, null and empty mean the same.
+ */
+export function emptiesOwnField(wanted: unknown, own: FieldSet = {}): boolean {
+  const keys = Object.keys(own).filter((key) => key !== '.');
+  if (keys.length === 0 || !(Array.isArray(wanted) || isRecord(wanted))) return false;
+  const parts = partsOf(wanted, keys).filter(([, part]) => part !== undefined);
+  return (
+    parts.length === 0 || parts.some(([key, part]) => key !== 'f:metadata' && emptiesOwnField(part, own[key]))
+  );
+}
+
 /** `before`, with what other writers have added, changed and removed since. */
 export function withFieldsUndone(
   live: unknown,

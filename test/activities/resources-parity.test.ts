@@ -606,3 +606,40 @@ test('an object that kubectl or Helm installed loses the fields that leave its m
       assert.deepEqual(await outcome(ours), await outcome(theirs));
     });
 });
+
+test('a map or list that loses its last entry stays empty, as with kubectl', async (t) => {
+  const map = { type: 'object', properties: { one: { type: 'string' } } };
+  const set = { type: 'array', items: { type: 'string' }, 'x-kubernetes-list-type': 'set' };
+  const properties = { plain: map, nullable: { ...map, nullable: true }, set };
+  const spec = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true, properties };
+  write({ 'issuer.json': definition('Issuer', { spec }) });
+  await apply({ path: 'issuer.json' });
+  const fields = { plain: { one: 'x' }, nullable: { one: 'x' }, unknown: { one: 'x' }, set: ['x'] };
+  for (const [name, full] of Object.entries(fields))
+    await t.test(name, async () => {
+      const empty = Array.isArray(full) ? [] : {};
+      const [theirs, ours] = [`${name}-theirs`, `${name}-ours`];
+      const specOf = (namespace) =>
+        run('kubectl', 'get', 'issuer/one', '-n', namespace, '-o=jsonpath={.spec}');
+      const ofOperator = ['--type=merge', '-p', '{"spec":{"serial":9007199254740993}}'];
+      await run('kubectl', 'create', 'namespace', theirs);
+      // The last version shows that the field which came with the empty one can leave the manifest again.
+      for (const version of [{ [name]: full }, { [name]: empty, added: 1 }, { [name]: empty }]) {
+        const metadata = { name: 'one' };
+        write({
+          'one.json': JSON.stringify({
+            apiVersion: 'example.com/v1',
+            kind: 'Issuer',
+            metadata,
+            spec: version,
+          }),
+        });
+        await run('kubectl', 'apply', '-n', theirs, '-f', 'one.json');
+        await apply({ path: 'one.json', namespace: ours });
+        assert.equal(await specOf(ours), await specOf(theirs));
+        if (version[name] === full)
+          for (const namespace of [theirs, ours])
+            await run('kubectl', 'patch', 'issuer/one', '-n', namespace, ...ofOperator);
+      }
+    });
+});

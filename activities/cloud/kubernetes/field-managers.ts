@@ -29,10 +29,11 @@ export const isInstaller = ({ manager, operation }: ManagedFields): boolean =>
 export function withFieldsTakenOver(
   entries: readonly ManagedFields[],
   manager: string,
+  isFormer = isInstaller,
 ): ManagedFields[] | undefined {
   const ofObject = entries.filter(({ subresource }) => !subresource);
   const own = ofObject.find((one) => one.manager === manager && one.operation === 'Apply');
-  const installers = ofObject.filter((one) => isInstaller(one) || (one.manager === manager && one !== own));
+  const installers = ofObject.filter((one) => isFormer(one) || (one.manager === manager && one !== own));
   const first = own ?? installers[0];
   // Fields can have other names in another version of the API.
   const taken = installers.filter(({ apiVersion }) => apiVersion === first?.apiVersion);
@@ -61,16 +62,14 @@ export function ownershipOf(object: KubernetesObject, isOwn: (entry: ManagedFiel
   return { own: fieldsOf(true), others: fieldsOf(false) };
 }
 
-/** The object that an apply would leave, after `manager` has taken over the fields of kubectl and Helm. */
+/** The object that an apply would leave, after `manager` has taken over the fields of the former managers. */
 export function appliedLocally(
   live: KubernetesObject,
   wanted: KubernetesObject,
   manager: string,
+  isFormer = isInstaller,
 ): KubernetesObject {
-  const owners = ownershipOf(
-    live,
-    (one) => !one.subresource && (isInstaller(one) || one.manager === manager),
-  );
+  const owners = ownershipOf(live, (one) => !one.subresource && (isFormer(one) || one.manager === manager));
   const object = withFieldsApplied(structuredClone(live), wanted, owners) as KubernetesObject;
   // No manager owns the defaults of a rolling update, but the API server refuses them beside another type of strategy.
   for (const path of ['spec.strategy', 'spec.updateStrategy']) {

@@ -1,8 +1,9 @@
 /** Reads, applies and deletes objects of any kind, including custom resources, like `kubectl apply --server-side`. */
 import { ApiException } from '@kubernetes/client-node';
 import { z } from 'zod';
+import { emptiesOwnField } from '../../../domain/applications/field-ownership.ts';
 import { NotYet } from '../../../domain/errors.ts';
-import { stringifyExactJson } from '../../../domain/input/exact-json.ts';
+import { parseExactJson, stringifyExactJson } from '../../../domain/input/exact-json.ts';
 import { reasonOf } from '../../../domain/failures/failure.ts';
 import {
   objectRefOf,
@@ -12,10 +13,11 @@ import {
 import { httpStatusOfKubernetesError, retryOnConflict, undefinedIf404 } from './errors.ts';
 import { apiServerConnectionPool, type KubernetesAccess } from './client.ts';
 import { assertMayMutate } from '../mutation-guard.ts';
-import { appliedLocally } from './field-managers.ts';
+import { appliedLocally, managersOf, ownershipOf, withFieldsTakenOver } from './field-managers.ts';
 
 const DELAY_MS = 2_000;
 const APPLY_PATCH = 'application/apply-patch+yaml';
+const MERGE_PATCH = 'application/merge-patch+json';
 
 /** True for the status 500 with which server-side apply rejects an object that does not match its schema exactly. */
 const isUntyped = (error: unknown): boolean =>
@@ -56,12 +58,12 @@ export function createKubernetesObjectClient(
 ) {
   const strict = `fieldManager=${manager}&fieldValidation=Strict`;
   const groups = new Map<string, Promise<ApiResourceList>>();
-  const send = async (
+  const request = async (
     method: 'GET' | 'PATCH' | 'POST' | 'PUT' | 'DELETE',
     path: string,
     body?: object,
     contentType = 'application/json',
-  ): Promise<unknown> => {
+  ): Promise<string> => {
     const url = new URL(path, access.server);
     if (method !== 'GET' && dryRun) url.searchParams.set('dryRun', 'All');
     else if (method !== 'GET') await assertMayMutate(`${method} ${path.split('?')[0]}`);
@@ -76,9 +78,14 @@ export function createKubernetesObjectClient(
       }),
     });
     const text = await response.body.text();
-    if (response.statusCode < 300) return JSON.parse(text);
+    if (response.statusCode < 300) return text;
     throw new ApiException(response.statusCode, text, text, response.headers as Record<string, string>);
   };
+  const send = async (...parts: Parameters<typeof request>): Promise<unknown> =>
+    JSON.parse(await request(...parts));
+  /** Reads an object that will be written back, and so must keep every digit of its numbers. */
+  const readExactly = async (path: string): Promise<KubernetesObject | undefined> =>
+    (await undefinedIf404(request('GET', path).then(parseExactJson))) as KubernetesObject | undefined;
   const groupOf = async (apiVersion: string): Promise<ApiResourceList> => {
     const path = apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
     const stable = stableGroups.get(apiVersion);
@@ -114,8 +121,33 @@ export function createKubernetesObjectClient(
       throw error;
     }
   };
+  /** Replaces the object if server-side apply would lose a map or list that it empties. @returns the resulting object, if so */
+  const replaceIfEmptied = async (path: string, object: KubernetesObject): Promise<unknown> => {
+    if (!/\{\}|\[\]/.test(stringifyExactJson(object))) return undefined;
+    const result = (await retryOnConflict(async () => {
+      const live = await readExactly(path);
+      if (!live || !emptiesOwnField(object, ownershipOf(live, (one) => one.manager === manager).own))
+        return undefined;
+      return send(
+        'PUT',
+        `${path}?${strict}`,
+        appliedLocally(live, object, manager, () => false),
+      );
+    })) as KubernetesObject | undefined;
+    return result === undefined || dryRun ? result : markAsApplied(path);
+  };
+  /** Without this, a later apply would not remove the fields that a replacement has written. */
+  const markAsApplied = (path: string): Promise<unknown> =>
+    retryOnConflict(async () => {
+      const live = (await send('GET', path)) as KubernetesObject;
+      const managedFields = withFieldsTakenOver(managersOf(live), manager, () => false);
+      const metadata = { resourceVersion: live.metadata['resourceVersion'], managedFields };
+      return managedFields ? send('PATCH', `${path}?${strict}`, { metadata }, MERGE_PATCH) : live;
+    });
   /** @returns the resulting object */
   const apply = async (path: string, object: KubernetesObject): Promise<unknown> => {
+    const replaced = await replaceIfEmptied(path, object);
+    if (replaced !== undefined) return replaced;
     try {
       return await send('PATCH', `${path}?fieldManager=${manager}&force=true`, object, APPLY_PATCH);
     } catch (error) {
@@ -123,7 +155,7 @@ export function createKubernetesObjectClient(
       // Fall back to create or replace. Like plain `kubectl apply`, they accept some objects that server-side apply
       // rejects (such as one that sets a variable twice), and return a non-retryable error for the really invalid ones.
       return retryOnConflict(async () => {
-        const live = (await undefinedIf404(send('GET', path))) as KubernetesObject | undefined;
+        const live = await readExactly(path);
         return live
           ? send('PUT', `${path}?${strict}`, appliedLocally(live, object, manager))
           : post(path, object);
@@ -173,7 +205,7 @@ export function createKubernetesObjectClient(
     create: writing(create),
 
     patch: async (ref: ObjectRef, body: object): Promise<unknown> =>
-      send('PATCH', `${await pathOf(ref)}?${strict}`, body, 'application/merge-patch+json'),
+      send('PATCH', `${await pathOf(ref)}?${strict}`, body, MERGE_PATCH),
 
     /** Deletes an object and its dependents. @returns whether the object is gone yet */
     remove: async (ref: ObjectRef): Promise<boolean> => {
