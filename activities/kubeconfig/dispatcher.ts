@@ -1,9 +1,10 @@
 /** Sends requests to the API server of a kubeconfig, with credentials that are renewed when they expire. */
 import { isIP } from 'node:net';
-import { Agent, Dispatcher, EnvHttpProxyAgent, ProxyAgent } from 'undici';
+import { Agent, Dispatcher, ProxyAgent } from 'undici';
 import { HEADERS_TIMEOUT_MS } from '../cloud/kubernetes/client.ts';
 import { caOf, obtainCredentials, type Credentials } from './credentials.ts';
 import type { Kubeconfig } from './files.ts';
+import { proxyFor } from '../../domain/network/proxy.ts';
 import { proxyTlsOptions } from '../../connections/tls-server-name.ts';
 
 export class KubeconfigDispatcher extends Dispatcher {
@@ -59,24 +60,20 @@ export class KubeconfigDispatcher extends Dispatcher {
     if (this.#pool !== undefined && this.#pool.cert === cert) return this.#pool.agent;
     void this.#pool?.agent.close();
     const { cluster, server } = this.#kubeconfig;
-    const [ca, servername, uri] = [caOf(cluster), cluster['tls-server-name'], cluster['proxy-url']];
+    const [ca, servername] = [caOf(cluster), cluster['tls-server-name']];
     const tls = {
       ...(ca && { ca }),
       ...(cert && key && { cert, key }),
       ...(servername && !isIP(servername) && { servername }),
       ...(cluster['insecure-skip-tls-verify'] && { rejectUnauthorized: false }),
     };
-    const { https_proxy, HTTPS_PROXY, http_proxy, HTTP_PROXY } = process.env;
-    const proxy = uri || https_proxy || HTTPS_PROXY || http_proxy || HTTP_PROXY;
-    const options = {
-      connect: tls,
-      requestTls: tls,
-      headersTimeout: HEADERS_TIMEOUT_MS,
-      ...proxyTlsOptions(proxy),
-    };
-    const isLoopback = /^(localhost|127\.[\d.]+|\[::1\])$/.test(server.hostname);
-    const direct = this.#usesProxyVariables && !isLoopback ? EnvHttpProxyAgent : Agent;
-    this.#pool = { cert, agent: uri ? new ProxyAgent({ ...options, uri }) : new direct(options) };
+    const uri =
+      cluster['proxy-url'] || (this.#usesProxyVariables ? proxyFor(server, process.env) : undefined);
+    const options = { connect: tls, headersTimeout: HEADERS_TIMEOUT_MS };
+    const agent = uri
+      ? new ProxyAgent({ ...options, uri, requestTls: tls, ...proxyTlsOptions(uri) })
+      : new Agent(options);
+    this.#pool = { cert, agent };
     return this.#pool.agent;
   }
 
