@@ -1,6 +1,4 @@
 /** Connects to the zone proxy's listener for users, with the AWS identity of a context. */
-import { isIP } from 'node:net';
-import { checkServerIdentity } from 'node:tls';
 import { STSClient } from '@aws-sdk/client-sts';
 import { credentials, Metadata, status, type CallCredentials, type StatusObject } from '@grpc/grpc-js';
 import { Connection, defaultGrpcRetryOptions, type GrpcRetryOptions } from '@temporalio/client';
@@ -17,6 +15,7 @@ import { repeatUnansweredQueries } from './lost-queries.ts';
 import type { ZonewrightContext } from './contexts.ts';
 import { signStsRequest } from './proofs.ts';
 import { awsConnectionOf, withReloadedCredentials } from './roles.ts';
+import { checkAgainst, ipAddressOf, PLACEHOLDER_SERVER_NAME } from './tls-server-name.ts';
 
 const CHANNEL_ARGS = {
   'grpc.enable_http_proxy': 0,
@@ -108,19 +107,16 @@ export async function connectAsUser(
   let isLoggedIn = false;
   const connection = Connection.lazy({
     address,
-    credentials: credentials.createSsl(ca, null, null, {
-      checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
-    }),
+    credentials: credentials.createSsl(ca, null, null, { checkServerIdentity: checkAgainst(host) }),
     callCredentials: [tokens.callCredentials],
     interceptors: [
       repeatUnansweredQueries,
       retryUntilCancelled(retryOptions(tokens, () => isLoggedIn)),
       cancelIfConnectionClosed,
     ],
-    // gRPC always sends a server name, which must not be an IP address. The certificate is still checked against the host.
     channelArgs: {
       ...CHANNEL_ARGS,
-      'grpc.ssl_target_name_override': isIP(host) ? 'zone-proxy.invalid' : host,
+      'grpc.ssl_target_name_override': ipAddressOf(host) ? PLACEHOLDER_SERVER_NAME : host,
     },
   });
   try {
