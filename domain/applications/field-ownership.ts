@@ -37,12 +37,29 @@ function isItem(key: string, item: unknown): boolean {
   return key.startsWith('k:') && isEqualJson(fields, { ...fields, ...(JSON.parse(key.slice(2)) as object) });
 }
 
-/** The fields or items of a value, each with its key in a field set. */
-function partsOf(value: unknown, keys: readonly string[]): (readonly [string, unknown])[] {
+/** A field or item, with its key in a field set. */
+type Part = readonly [key: string, value: unknown];
+
+function partsOf(value: unknown, keys: readonly string[]): Part[] {
   return Array.isArray(value)
     ? value.map((item: unknown) => [keys.find((key) => isItem(key, item)) ?? JSON.stringify(item), item])
     : Object.entries(isRecord(value) ? value : {}).map(([name, field]) => [`f:${name}`, field]);
 }
+
+/** Adds the keys that only the live value has. Each stays before the wanted key that follows it, as an init container must. */
+function inMergedOrder(liveKeys: readonly string[], wantedParts: readonly Part[]): Part[] {
+  const parts = [...wantedParts];
+  let next = parts.length;
+  for (const key of liveKeys.toReversed()) {
+    const at = parts.findIndex(([other]) => other === key);
+    if (at === -1) parts.splice(next, 0, [key, undefined]);
+    else next = at;
+  }
+  return parts;
+}
+
+const hasSameShape = (one: unknown, other: unknown): boolean =>
+  Array.isArray(one) === Array.isArray(other) && isRecord(one) === isRecord(other);
 
 /** Combines two maps or two lists part by part. `wanted` gives the order, and may have a key twice. */
 function combine(
@@ -52,8 +69,7 @@ function combine(
   each: (live: unknown, wanted: unknown, key: string) => unknown,
 ): unknown {
   const [liveParts, wantedParts] = [new Map(partsOf(live, keys)), partsOf(wanted, keys)];
-  const rest = [...liveParts.keys()].filter((key) => !wantedParts.some(([other]) => other === key));
-  const parts = [...wantedParts, ...rest.map((key) => [key, undefined] as const)]
+  const parts = inMergedOrder([...liveParts.keys()], wantedParts)
     .map(([key, part]) => [key.slice(2), each(liveParts.get(key), part, key)] as const)
     .filter(([, part]) => part !== undefined);
   return Array.isArray(live) ? parts.map(([, part]) => part) : Object.fromEntries(parts);
@@ -69,6 +85,7 @@ export function withFieldsApplied(live: unknown, wanted: unknown, owners: Owners
   if (wanted === undefined && owners.own === undefined) return live;
   if (wanted === undefined && isRemovable(owners, key)) return undefined;
   if (live === undefined || wanted === null) return wanted;
+  if (wanted !== undefined && !hasSameShape(live, wanted)) return wanted;
   const hasParts = keys.length > 0 || (isRecord(live) && !owners.own && !owners.others);
   if (!hasParts) return wanted ?? live;
   return combine(live, wanted, keys, (one, other, at) =>

@@ -623,8 +623,12 @@ test('a map or list that loses its last entry stays empty, as with kubectl', asy
         run('kubectl', 'get', 'issuer/one', '-n', namespace, '-o=jsonpath={.spec}');
       const ofOperator = ['--type=merge', '-p', '{"spec":{"serial":9007199254740993}}'];
       await run('kubectl', 'create', 'namespace', theirs);
-      // The last version shows that the field which came with the empty one can leave the manifest again.
-      for (const version of [{ [name]: full }, { [name]: empty, added: 1 }, { [name]: empty }]) {
+      const shapes = { text: { a: 1 }, list: { a: 1 }, map: [1] };
+      const emptied = { [name]: empty, added: 1, text: 'a', list: [{ a: 1 }], map: { a: 1 } };
+      // Server-side apply records no owner for an empty list, and so never removes one.
+      const last = Array.isArray(full) ? { [name]: empty } : { last: 1 };
+      // The last version shows that the empty field, and those that came with it, can leave the manifest again.
+      for (const version of [{ [name]: full, ...shapes }, emptied, last]) {
         const metadata = { name: 'one' };
         write({
           'one.json': JSON.stringify({
@@ -642,4 +646,30 @@ test('a map or list that loses its last entry stays empty, as with kubectl', asy
             await run('kubectl', 'patch', 'issuer/one', '-n', namespace, ...ofOperator);
       }
     });
+});
+
+test("an apply that empties a map keeps the place of another writer's list item, as server-side apply does", async () => {
+  const api = createKubernetesObjectClient(plane.access.kubernetes, signal);
+  const env = [{ name: 'URL', value: '$(HOST)' }];
+  const [path, value] = ['/spec/template/spec/containers/0/env/0', { name: 'HOST', value: 'db' }];
+  const orders = [];
+  for (const [name, resources] of Object.entries({ changed: { limits: { cpu: '2' } }, emptied: {} })) {
+    await api.apply(deployment(name, { container: { env, resources: { limits: { cpu: '1' } } } }), 'default');
+    await run(
+      'kubectl',
+      'patch',
+      'deployment',
+      name,
+      '--type=json',
+      '-p',
+      JSON.stringify([{ op: 'add', path, value }]),
+    );
+    const { spec } = await api.applyAndRead(deployment(name, { container: { env, resources } }), 'default');
+    assert.deepEqual(spec.template.spec.containers[0].resources, resources);
+    orders.push(spec.template.spec.containers[0].env);
+  }
+  assert.deepEqual(orders, [
+    [value, ...env],
+    [value, ...env],
+  ]);
 });

@@ -1,6 +1,7 @@
 /** Reads, applies and deletes objects of any kind, including custom resources, like `kubectl apply --server-side`. */
 import { ApiException } from '@kubernetes/client-node';
 import { z } from 'zod';
+import { isFilledAtRunTime } from '../../../domain/applications/bundle.ts';
 import { emptiesOwnField } from '../../../domain/applications/field-ownership.ts';
 import { NotYet } from '../../../domain/errors.ts';
 import { parseExactJson, stringifyExactJson } from '../../../domain/input/exact-json.ts';
@@ -121,33 +122,46 @@ export function createKubernetesObjectClient(
       throw error;
     }
   };
-  /** Replaces the object if server-side apply would lose a map or list that it empties. @returns the resulting object, if so */
-  const replaceIfEmptied = async (path: string, object: KubernetesObject): Promise<unknown> => {
-    if (!/\{\}|\[\]/.test(stringifyExactJson(object))) return undefined;
-    const result = (await retryOnConflict(async () => {
-      const live = await readExactly(path);
-      if (!live || !emptiesOwnField(object, ownershipOf(live, (one) => one.manager === manager).own))
-        return undefined;
-      return send(
-        'PUT',
-        `${path}?${strict}`,
-        appliedLocally(live, object, manager, () => false),
-      );
-    })) as KubernetesObject | undefined;
-    return result === undefined || dryRun ? result : markAsApplied(path);
-  };
+  const wouldEmpty = (live: KubernetesObject, object: KubernetesObject): boolean =>
+    emptiesOwnField(object, ownershipOf(live, (one) => one.manager === manager).own);
   /** Without this, a later apply would not remove the fields that a replacement has written. */
-  const markAsApplied = (path: string): Promise<unknown> =>
-    retryOnConflict(async () => {
-      const live = (await send('GET', path)) as KubernetesObject;
-      const managedFields = withFieldsTakenOver(managersOf(live), manager, () => false);
-      const metadata = { resourceVersion: live.metadata['resourceVersion'], managedFields };
-      return managedFields ? send('PATCH', `${path}?${strict}`, { metadata }, MERGE_PATCH) : live;
-    });
+  const markAsApplied = async (path: string, live: KubernetesObject): Promise<KubernetesObject> => {
+    const managedFields = withFieldsTakenOver(managersOf(live), manager, () => false);
+    if (managedFields === undefined) return live;
+    const metadata = { resourceVersion: live.metadata['resourceVersion'], managedFields };
+    return (await send('PATCH', `${path}?${strict}`, { metadata }, MERGE_PATCH)) as KubernetesObject;
+  };
+  /**
+   * Replaces an object if server-side apply would lose a map or list that it empties. The apply that follows changes no
+   * value, but makes this manager the owner of the empty field. Each write can be repeated.
+   */
+  const applyWithEmptyFields = async (path: string, object: KubernetesObject): Promise<unknown> => {
+    const live = await readExactly(path);
+    const { resourceVersion } = object.metadata;
+    const isOutdated = resourceVersion !== undefined && resourceVersion !== live?.metadata['resourceVersion'];
+    if (live === undefined || isOutdated) return applyOnServer(path, object);
+    const mustReplace = wouldEmpty(live, object);
+    if (!mustReplace && (dryRun || isFilledAtRunTime(object))) return applyOnServer(path, object);
+    const replaced = mustReplace
+      ? ((await send(
+          'PUT',
+          `${path}?${strict}`,
+          appliedLocally(live, object, manager, () => false),
+        )) as KubernetesObject)
+      : live;
+    if (dryRun) return replaced;
+    const marked = await markAsApplied(path, replaced);
+    // The replacement also owns the defaults that the API server has put into the empty field.
+    if (wouldEmpty(marked, object)) return marked;
+    const latest = resourceVersion === undefined ? undefined : marked.metadata['resourceVersion'];
+    return applyOnServer(path, { ...object, metadata: { ...object.metadata, resourceVersion: latest } });
+  };
   /** @returns the resulting object */
-  const apply = async (path: string, object: KubernetesObject): Promise<unknown> => {
-    const replaced = await replaceIfEmptied(path, object);
-    if (replaced !== undefined) return replaced;
+  const apply = (path: string, object: KubernetesObject): Promise<unknown> =>
+    /\{\}|\[\]/.test(stringifyExactJson(object))
+      ? retryOnConflict(() => applyWithEmptyFields(path, object))
+      : applyOnServer(path, object);
+  const applyOnServer = async (path: string, object: KubernetesObject): Promise<unknown> => {
     try {
       return await send('PATCH', `${path}?fieldManager=${manager}&force=true`, object, APPLY_PATCH);
     } catch (error) {
