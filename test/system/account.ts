@@ -143,7 +143,7 @@ function createComputer({ home, state, PATH }, user, credentials, shell) {
         600,
         async () => has(pattern) || child.exitCode !== null,
       );
-      assert.ok(has(pattern), `${command}\n${printed.stderr}`);
+      assert.ok(has(pattern), `${command}\n${printed.stderr}\n${printed.stdout}`);
       return pattern.exec(printed.stderr + printed.stdout);
     }
     return { ended, kill, prints, stdin: child.stdin };

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { CloudFormation } from '@aws-sdk/client-cloudformation';
 import { S3 } from '@aws-sdk/client-s3';
-import { parse } from 'yaml';
+import { parse, parseDocument } from 'yaml';
 import { until } from '../waiting.ts';
 import { readGuide } from './guide.ts';
 import { createColleague, createPipeline, pipelineApprovals, workflowCommands } from './team.ts';
@@ -170,7 +170,9 @@ async function inTerminal(command, answers) {
 
 test('at a terminal, the offered address and the Slack tokens can be typed', async () => {
   const file = join(alice.folder, 'copy.yaml');
-  writeFileSync(file, readFileSync(join(alice.folder, 'zone.yaml'), 'utf8').replace(/^ +sshFrom:.*/m, ''));
+  const closed = parseDocument(readFileSync(join(alice.folder, 'zone.yaml'), 'utf8'));
+  assert.ok(closed.deleteIn(['border', 'sshFrom']));
+  writeFileSync(file, closed.toString());
   await inTerminal('zonewright zone create copy.yaml', [[/Admit your address/, 'y']]);
   assert.deepEqual(parse(readFileSync(file, 'utf8')).border.sshFrom, [`${OFFICE_ADDRESS}/32`]);
   const { code, stdout } = await inTerminal(
