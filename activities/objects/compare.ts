@@ -21,6 +21,7 @@ import {
   isRetained,
   volumeOfClaim,
 } from '../../domain/objects/volumes.ts';
+import { deletionWarning, overwriteWarning } from '../../domain/objects/warnings.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import {
   typesOfDefinition,
@@ -29,11 +30,14 @@ import {
 } from '../cloud/kubernetes/collections.ts';
 import type { BackupObjects, Candidate } from './backup-objects.ts';
 import { refusalOf } from './refusals.ts';
+import { keepingReplicas } from './replicas.ts';
 
 /** An action, or the reason for none. With neither a write nor a reason, the object is unchanged. */
 interface Decision {
   readonly action: Action;
   readonly reason?: string;
+  /** Completes a sentence that begins with the object's name. */
+  readonly warning?: string | undefined;
 }
 const UNCHANGED: Decision = { action: 'none' };
 const skip = (reason: string): Decision => ({ action: 'none', reason });
@@ -80,6 +84,7 @@ export async function planObjectRestore(
     [...decided, ...backup.skipped].filter(({ reason }) => reason !== undefined),
     ({ reason = '' }) => reason,
   );
+  const warnings = decided.flatMap(({ name, warning }) => (warning ? `${name} ${warning}` : []));
   const { listing } = backup;
   return {
     hash: sha256Hex(canonicalJson({ objects: { ...identity, ...scope, listing, actions } })),
@@ -97,6 +102,7 @@ export async function planObjectRestore(
       ),
     })),
     unreadable: objectListOf(backup.unreadable, 500),
+    ...(warnings.length > 0 && { warnings: objectListOf(warnings, 2_000) }),
   };
 }
 
@@ -175,12 +181,18 @@ async function decide(candidate: Candidate, comparison: Comparison): Promise<Dec
     return skip("they come from the zone file's resources");
   if (!comparison.served.has(typeKey(type))) return skip('the zone does not serve their API');
   if (live === undefined) return decideForMissing(candidate, comparison);
-  if (live.metadata.deletionTimestamp !== undefined) return skip('the zone is deleting them');
+  if (live.metadata.deletionTimestamp !== undefined)
+    return { ...skip('the zone is deleting them'), warning: deletionWarning(live) };
   if (kindOf(type) === 'PersistentVolume' && needsRebinding(live, original, comparison))
     return { action: 'rebind' };
   if (matchesCandidate(live, candidate)) return UNCHANGED;
   const reason = whyNotOverwritten(live, comparison);
-  return reason === undefined ? tryOverwrite(comparison.api, candidate, live) : skip(reason);
+  if (reason !== undefined) return skip(reason);
+  const kept = await keepingReplicas(comparison.api, live, candidate.wanted);
+  const decision = await tryOverwrite(comparison.api, { ...candidate, wanted: kept.object }, live);
+  return decision.reason
+    ? decision
+    : { ...decision, warning: overwriteWarning(live, candidate.wanted, kept.reason) };
 }
 
 function needsRebinding(live: ClusterObject, original: ClusterObject, comparison: Comparison): boolean {

@@ -30,6 +30,7 @@ import type { CollectionClient, ResourceType } from '../cloud/kubernetes/collect
 import type { BackupObjects, Candidate } from './backup-objects.ts';
 import { matchesCandidate } from './compare.ts';
 import { refusalOf, type Refusal } from './refusals.ts';
+import { keepingReplicas } from './replicas.ts';
 import { mapWrites } from '../runtime/map-writes.ts';
 
 export interface WriteOutcome {
@@ -212,7 +213,19 @@ async function writeOne(writer: Writer, write: Write): Promise<Refusal | undefin
   if (live.metadata.deletionTimestamp !== undefined)
     return { status: 409, text: 'it is still being deleted' };
   if (action === 'rebind') return rebind(writer, write, live);
-  if (matchesCandidate(live, write)) return undefined;
+  const kept = (await keepingReplicas(api, live, write.wanted)).object;
+  return matchesCandidate(live, { wanted: kept })
+    ? undefined
+    : overwrite(writer, write, live, withAnnotations(kept, { [RESTORED_BY_ANNOTATION]: operation }));
+}
+
+async function overwrite(
+  writer: Writer,
+  write: Write,
+  live: ClusterObject,
+  wanted: ClusterObject,
+): Promise<Refusal | undefined> {
+  const [{ api }, { type, action }] = [writer, write];
   // The controller manager adds an empty "default" ServiceAccount to a namespace as soon as that is created.
   if (isCreation(action) && !isEmptyServiceAccount(live))
     return unforeseen('it was created after the plan was made, and is not overwritten');

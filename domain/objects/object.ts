@@ -110,6 +110,9 @@ export const managersOf = ({ metadata }: ClusterObject): string[] =>
     subresource === 'status' ? [] : [manager],
   );
 
+/** `NaN` for an object without a count, so that it is neither more nor less than another. */
+export const replicasOf = (object: ClusterObject): number => Number(valueAt(object, 'spec', 'replicas'));
+
 const POD_SPEC_PATHS: Readonly<Record<string, readonly string[]>> = {
   Pod: ['spec'],
   CronJob: ['spec', 'jobTemplate', 'spec', 'template', 'spec'],

@@ -11,6 +11,7 @@ import { parse } from '../../domain/input/parse.ts';
 import {
   objectPlanLines,
   skippedCount,
+  warningLines,
   type ObjectRestorePlan,
 } from '../../domain/plans/etcd/restore-objects.ts';
 import {
@@ -81,7 +82,7 @@ export async function prepare(
       created.count + overwritten.count + unreadable.count === 0
         ? { ...names, ...counts, failed: { count: 0, first: [] } }
         : undefined,
-    done: restoredText,
+    done: (result) => [restoredText(result), ...warningLines(plan)].join('\n'),
   };
 }
 

@@ -11,7 +11,11 @@ import { planObjectRestore } from '../../activities/objects/compare.ts';
 import { userObjectQueries } from '../../activities/objects/user-object-queries.ts';
 import { writeObjects } from '../../activities/objects/write.ts';
 import { fieldsAt, listAt, managersOf, valueAt } from '../../domain/objects/object.ts';
-import type { ObjectRestorePlan, RestoreScope } from '../../domain/plans/etcd/restore-objects.ts';
+import {
+  objectPlanLines,
+  type ObjectRestorePlan,
+  type RestoreScope,
+} from '../../domain/plans/etcd/restore-objects.ts';
 import { kubeDnsService } from '../../domain/zone/layout/cluster-dns.ts';
 import {
   definition,
@@ -217,6 +221,79 @@ test('a namespace is restored in its own zone, and what exists only there stays'
     metadata: { uid: service.metadata.uid },
     spec: { clusterIP: valueAt(service, 'spec', 'clusterIP'), ports: [{ port: 80 }] },
   });
+});
+
+test('a restore neither deletes claims nor overrules an autoscaler by scaling down, also if that has changed since its plan', async () => {
+  const claim =
+    '{ metadata: { name: data }, spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } } }';
+  const set = (name, whenScaled) =>
+    yamlOf(
+      'StatefulSet apps/v1',
+      name,
+      `spec: { selector: { matchLabels: { app: ${name} } }, ${podTemplate(name)}, volumeClaimTemplates: [${claim}],
+        persistentVolumeClaimRetentionPolicy: { whenScaled: ${whenScaled} } }`,
+    );
+  const sets = [
+    set('deletes', 'Delete'),
+    set('moved', 'Delete'),
+    set('late', 'Delete'),
+    set('retains', 'Retain'),
+  ];
+  await fill('scaled', ...sets, workload('Deployment', 'auto'), workload('Deployment', 'plain'));
+  const backup = await backUp({ namespace: 'scaled' });
+  const target = 'scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: auto }';
+  await source.create(
+    yamlOf('HorizontalPodAutoscaler autoscaling/v2', 'auto', `spec: { ${target}, maxReplicas: 9 }`),
+    'scaled',
+  );
+  const grown = [
+    'StatefulSet scaled/deletes',
+    'StatefulSet scaled/retains',
+    'Deployment scaled/auto',
+    'Deployment scaled/plain',
+  ];
+  for (const name of grown) await source.patch(name, { spec: { replicas: 3 } });
+  await source.patch('StatefulSet scaled/moved', { spec: { ordinals: { start: 1 } } });
+  await source.patch('StatefulSet scaled/late', { spec: { minReadySeconds: 5 } });
+
+  const plan = await planOf(backup);
+  await source.patch('StatefulSet scaled/late', { spec: { replicas: 2 } });
+  assert.equal((await write(backup, plan)).failed.count, 0);
+
+  const specs = await Promise.all(grown.map(async (name) => (await source.get(name)).spec));
+  assert.deepEqual(
+    specs.map(({ replicas }) => replicas),
+    [3, 1, 3, 1],
+  );
+  assert.deepEqual((await source.get('StatefulSet scaled/moved')).spec.ordinals, { start: 1 });
+  const { replicas, minReadySeconds } = (await source.get('StatefulSet scaled/late')).spec;
+  assert.deepEqual([replicas, minReadySeconds], [2, undefined]);
+  const text = objectPlanLines(plan).join('\n');
+  assert.match(text, /scaled\/deletes keeps its 3 replicas .* volume claims/);
+  assert.match(text, /scaled\/auto keeps its 3 replicas .* autoscaler/);
+  assert.match(text, /scaled\/plain is scaled down from 3 replicas to 1/);
+});
+
+test("a plan warns of a claim that is being deleted, and of Helm's later revisions", async () => {
+  const labels = 'labels: { owner: helm, name: web, version: "1", status: deployed }';
+  await fill(
+    'warned',
+    yamlOf(
+      'PersistentVolumeClaim',
+      'data',
+      'spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }',
+    ),
+    yamlOf('Secret', 'sh.helm.release.v1.web.v1', 'type: helm.sh/release.v1', labels),
+  );
+  const backup = await backUp({ namespace: 'warned' });
+  assert.equal((await planOf(backup)).warnings, undefined);
+  await source.remove(['PersistentVolumeClaim warned/data'], { finish: false });
+  await source.patch('Secret warned/sh.helm.release.v1.web.v1', {
+    metadata: { labels: { status: 'superseded' } },
+  });
+  const text = objectPlanLines(await planOf(backup)).join('\n');
+  assert.match(text, /PersistentVolumeClaim warned\/data is being deleted.*Retain/);
+  assert.match(text, /"helm rollback web 1"/);
 });
 
 test('an object whose immutable field differs is replaced, unless that could destroy data', async () => {

@@ -47,6 +47,8 @@ export interface ObjectRestorePlan {
   readonly skipped: readonly (ObjectList & { readonly reason: string })[];
   /** The custom kinds that cannot be read from the backup. */
   readonly unreadable: ObjectList;
+  /** Sentences about objects that do not end up as the backup has them, or that lose pods. */
+  readonly warnings?: ObjectList;
 }
 
 export const skippedCount = ({ skipped }: ObjectRestorePlan): number =>
@@ -59,6 +61,9 @@ function section(label: string, heading: string, { count, first }: ObjectList): 
   const more = count > first.length ? [`and ${count - first.length} more`] : [];
   return [`${label.padEnd(10)}${heading}`, ...[...first, ...more].map((name) => `${INDENT}${name}`)];
 }
+
+export const warningLines = ({ warnings }: ObjectRestorePlan): string[] =>
+  warnings === undefined ? [] : section('warning', String(warnings.count), warnings);
 
 /** The lines of a plan that list the objects. */
 export function objectPlanLines(plan: ObjectRestorePlan): string[] {
@@ -73,5 +78,6 @@ export function objectPlanLines(plan: ObjectRestorePlan): string[] {
     ...inline('unchanged', '', unchanged),
     ...skipped.flatMap((list) => inline('skip', `, because ${list.reason}`, list)),
     ...inline('warning', ' of the custom kinds cannot be read from the backup', unreadable),
+    ...warningLines(plan),
   ];
 }
