@@ -5,7 +5,7 @@ import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { copyFileSync, mkdtempDisposableSync, symlinkSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdtempDisposableSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -221,6 +221,14 @@ async function oldToysOnOldSdk(t) {
   writeFileSync(codePath, code);
   return { codePath };
 }
+/** The same code as a version that Temporal has not seen. Returning to a known version would be a rollback, which resets every watch. */
+function asNewVersion(t, bundle) {
+  const folder = mkdtempDisposableSync(join(tmpdir(), 'zonewright-new-toys-'));
+  t.after(() => folder.remove());
+  const codePath = join(folder.path, 'toys.js');
+  writeFileSync(codePath, readFileSync(bundle.codePath, 'utf8').replace('\n', ' \n'));
+  return { codePath };
+}
 const start = async (type: string, workflowId = type): Promise<WorkflowHandle> => {
   const handle = await client.workflow.start(type, { workflowId, taskQueue: TASK_QUEUES.workflows });
   const query = `WorkflowId = '${workflowId}' AND TemporalWorkflowVersioningBehavior = 'Pinned'`;
@@ -255,7 +263,7 @@ test('a version that Temporal does not list as polling gets time to return befor
 });
 
 test('an upgrade frees a zone watch whose abandoned poll has timed out, and resets no other watch', async (t) => {
-  const [, second] = await toyReleases();
+  const second = asNewVersion(t, (await toyReleases())[1]);
   // Only the SDK of earlier releases has this fault.
   const stopFirst = await serve(await oldToysOnOldSdk(t), { sdk: oldSdk });
   const watch = (workflowId: string, abandons: boolean) =>
