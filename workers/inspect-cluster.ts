@@ -3,7 +3,7 @@ import { readEtcdFacts } from '../activities/attached/etcd-facts.ts';
 import { connectWithKubeconfig } from '../activities/kubeconfig/connect.ts';
 import { kubeconfigRefusal } from '../activities/kubeconfig/files.ts';
 import { withScratchFolder } from '../activities/etcd/scratch.ts';
-import { readEncryptionConfiguration } from '../activities/snapshot/encryption-configuration.ts';
+import { readEncryptionConfiguration, readKeys } from '../activities/snapshot/encryption-configuration.ts';
 import { assertEtcdUsable } from '../connections/backups/etcd-check.ts';
 import { readSnapshotKeys } from '../connections/backups/snapshot-keys.ts';
 import { ClientError } from '../connections/errors.ts';
@@ -13,6 +13,7 @@ import { createProgressEstimator, obtainAllTools } from '../toolchain/index.ts';
 import { executablesOnPath } from '../toolchain/on-path.ts';
 import { withEtcdVoters, type EtcdAccess } from '../activities/cloud/etcd/client.ts';
 import { KUBE_SYSTEM_KEY } from '../domain/etcd/identity.ts';
+import { mayDecrypt, readUsedKeys } from './cluster-restore/encryption-keys.ts';
 
 export const inspectCluster: InspectCluster = async (
   { etcd, kubeconfig, encryptionConfig, snapshotKeyFile, scratchFolder },
@@ -44,6 +45,7 @@ export const inspectCluster: InspectCluster = async (
     warnings.push(`the certificate "${etcd.certFile}" expires at ${expiresAt.toISOString()}`);
   if (secrets.encrypted > 0 && encryptionConfig === undefined)
     warnings.push('the API server encrypts Secrets, so restoring a namespace needs --encryption-config');
+  if (encryptionConfig !== undefined) warnings.push(...(await wrongKeyWarnings(etcd, encryptionConfig)));
   const secretsEncrypted = secrets.encrypted > 0 && secrets.readable === 0;
   return {
     members,
@@ -52,6 +54,21 @@ export const inspectCluster: InspectCluster = async (
     warnings,
   };
 };
+
+/** A backup's proof decrypts nothing, so a wrong key would otherwise show only in a restore. */
+async function wrongKeyWarnings(etcd: EtcdAccess, file: string): Promise<string[]> {
+  const [present, { signal }] = [await readKeys(file), new AbortController()];
+  const used = await withEtcdVoters(etcd, (client) =>
+    Promise.all(['secrets', 'configmaps'].map((one) => readUsedKeys(client, signal, `/registry/${one}`))),
+  );
+  return used
+    .flat()
+    .filter((one) => !mayDecrypt(present, one))
+    .map(
+      ({ resource, provider, key }) =>
+        `"${file}" does not decrypt the ${resource} that have the ${provider} key "${key}", so restoring a namespace would fail; expected the API server's own encryption configuration`,
+    );
+}
 
 /** Reads the namespace that identifies the cluster, for `doctor`. */
 export const readKubeSystem = (etcd: EtcdAccess): Promise<string | undefined> =>

@@ -72,14 +72,18 @@ test('attaching needs no Temporal, and the plan warns until the snapshots are en
   await refused(/it has no kubeconfig/, ...RESTORE);
 
   writeFileSync(join(folder, 'backup.key'), snapshotKey);
-  await good(
-    'etcd',
-    'attach',
-    'prod',
-    '--key-file=backup.key',
-    `--kubeconfig=${cluster.kubeconfig}`,
-    `--encryption-config=${cluster.encryptionConfigFile}`,
-  );
+  const attachWith = async (file) => {
+    const options = [
+      '--key-file=backup.key',
+      `--kubeconfig=${cluster.kubeconfig}`,
+      `--encryption-config=${file}`,
+    ];
+    return good('etcd', 'attach', 'prod', ...options);
+  };
+  const wrong = readFileSync(cluster.encryptionConfigFile, 'utf8').replace(apiServerKey, snapshotKey);
+  writeFileSync(join(folder, 'wrong.yaml'), wrong);
+  assert.match(await attachWith('wrong.yaml'), /wrong\.yaml" does not decrypt the configmaps .* key "one"/);
+  assert.doesNotMatch(await attachWith(cluster.encryptionConfigFile), /does not decrypt/);
   assert.doesNotMatch(await good('etcd', 'backup', 'prod', '--plan'), /readable/);
 });
 

@@ -24,10 +24,14 @@ const PAGE_SIZE = 32;
 const VITAL_RESOURCES: ReadonlySet<string> = new Set(['secrets', 'configmaps']);
 
 /** Reads every object, because a rotation leaves objects of one kind with different keys. */
-export async function readUsedKeys(etcd: Etcd3, signal: AbortSignal): Promise<UsedKey[]> {
+export async function readUsedKeys(
+  etcd: Etcd3,
+  signal: AbortSignal,
+  folder = '/registry',
+): Promise<UsedKey[]> {
   const used = new Map<string, UsedKey>();
-  const range = { range_end: Buffer.from('/registry0'), limit: PAGE_SIZE };
-  for (let key = Buffer.from('/registry/'); ;) {
+  const range = { range_end: Buffer.from(`${folder}0`), limit: PAGE_SIZE };
+  for (let key = Buffer.from(`${folder}/`); ;) {
     signal.throwIfAborted();
     const { kvs, more } = await etcd.kv.range({ ...range, key }, { deadline: Date.now() + 2 * MINUTE });
     for (const one of kvs) {
@@ -52,6 +56,12 @@ const keysNamedBy = ({ provider, key }: UsedKey, present: readonly ConfiguredKey
 /** The value without `k8s:enc:<provider>:v1:<name>:`. */
 const dataOf = ({ sample }: UsedKey, { provider, key }: ConfiguredKey): Buffer =>
   sample.subarray(Buffer.byteLength(`k8s:enc:${provider}:v1:${key}:`));
+
+/** A KMS provider of the right name is not tried. */
+export const mayDecrypt = (present: readonly ConfiguredKey[], used: UsedKey): boolean =>
+  keysNamedBy(used, present).some(
+    (key) => key.provider === 'kms' || keyDecrypts(key.provider, key.secret, dataOf(used, key)),
+  );
 
 const textOf = ({ provider, key, resource }: UsedKey, fault: string): string =>
   `the backup has ${resource} that are encrypted with the ${provider} key "${key}", ${fault}`;
@@ -80,12 +90,8 @@ export async function checkEncryptionKeys(
   }
   const lack = file ? `which ${file} lacks` : 'but the API server has no --encryption-provider-config';
   const faults = used.flatMap((one) => {
-    const named = keysNamedBy(one, present);
-    if (named.length === 0) return { text: textOf(one, lack), refuses: isVital(one) };
-    if (
-      named.some((key) => key.provider === 'kms' || keyDecrypts(key.provider, key.secret, dataOf(one, key)))
-    )
-      return [];
+    if (keysNamedBy(one, present).length === 0) return { text: textOf(one, lack), refuses: isVital(one) };
+    if (mayDecrypt(present, one)) return [];
     const text = textOf(one, `but ${file} has a different key of that name`);
     return { text, refuses: isVital(one) && !acceptsWrongKey };
   });
