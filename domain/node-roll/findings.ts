@@ -94,7 +94,7 @@ export function findingsOf(survey: ClusterSurvey, names: ReadonlySet<string | un
       survey,
       moving.filter((pod) => !restarted.has(pod)),
     ),
-    down: namesOf(down.flat()),
+    down: namesOf([...down.flat(), ...soleDaemonPods(pods, names)]),
     withoutRoom: namesOf([...homeless]),
     withoutPreStop: namesOf(moving.filter(({ stopsAtOnce }) => stopsAtOnce)),
     restarted: namesOf([...restarted]),
@@ -110,6 +110,14 @@ export function findingsOf(survey: ClusterSurvey, names: ReadonlySet<string | un
     ].toSorted(),
     unhealthy: namesOf(pods.filter(({ workload, view }) => workload && !view.ready && !view.endsBy)),
   };
+}
+
+/** A drain leaves a DaemonSet's pod alone, but it stops with its node. */
+function soleDaemonPods(pods: readonly SurveyedPod[], names: ReadonlySet<string | undefined>): SurveyedPod[] {
+  const serving = pods.filter(({ view }) => view.controller === 'DaemonSet' && isPodServing(view));
+  return [...Map.groupBy(serving, ({ workload }) => workload).values()]
+    .filter((own) => own.length === 1 && names.has(own[0]!.node))
+    .flat();
 }
 
 function refusals({ budgets }: ClusterSurvey, pods: readonly SurveyedPod[]): string[] {

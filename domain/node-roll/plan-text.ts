@@ -51,6 +51,10 @@ export function rollPlanText(plan: RollPlan, settings: RollSettings, { soakMs, w
           `This continues the roll that ${continues.startedBy} began at ${formatUtcTime(continues.startedAt)}. It has finished ${nodeCount(continues.rolled)}.`,
         ]
       : []),
+    ...section(
+      'Their action has already run, and is not repeated for a changed script',
+      continues?.acted ?? [],
+    ),
     ...section(batchSize === 1 ? 'One at a time' : `One first, then ${batchSize} at a time`, order),
     ...section(`For each node${window ? `, starting only within "${window}"` : ''}`, steps),
     ...findingsText(plan, settings),

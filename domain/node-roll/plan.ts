@@ -41,6 +41,8 @@ export interface RollPlan {
   /** Set if an unfinished roll is continued. `begun` are its nodes that were being rolled. */
   readonly continues?: Pick<RollRecord, 'startedAt' | 'startedBy' | 'rolled' | 'question'> & {
     readonly begun: readonly string[];
+    /** Those of them whose action has succeeded. */
+    readonly acted?: readonly string[];
     /** True if the action has started for each of them, so that no node is about to be taken down. */
     readonly isAfterActions: boolean;
   };
@@ -123,6 +125,7 @@ export const progressOf = ({
   startedBy,
   rolled,
   begun: active.map(({ name }) => name),
+  acted: active.filter(({ stage }) => hasReached(stage, 'ended')).map(({ name }) => name),
   isAfterActions: active.length > 0 && active.every(({ stage }) => hasReached(stage, 'started')),
   ...(question && { question }),
 });

@@ -2,7 +2,12 @@
 import type { NodeFacts } from './evidence.ts';
 
 const ETCD_ROLE = 'node-role.kubernetes.io/etcd';
-const ROLES = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master', ETCD_ROLE];
+const ROLES = [
+  'node-role.kubernetes.io/control-plane',
+  'node-role.kubernetes.io/controlplane',
+  'node-role.kubernetes.io/master',
+  ETCD_ROLE,
+];
 
 export const hasControlPlaneRole = (labels: Readonly<Record<string, string>>): boolean =>
   ROLES.some((role) => role in labels);

@@ -69,6 +69,7 @@ test('the plan names what will block, be down or be lost, and changes nothing', 
     'plan',
     workload('StatefulSet', 'db', {}, { ...onW1, ...data }),
     budget('db', { maxUnavailable: 0 }),
+    workload('DaemonSet', 'gateway', {}, onW1),
     workload('Deployment', 'tolerant', {}, { tolerations: [{ operator: 'Exists' }] }),
     workload(
       'DaemonSet',
@@ -90,7 +91,7 @@ test('the plan names what will block, be down or be lost, and changes nothing', 
     },
   );
   t.after(() => cluster.kubectl('delete -n plan statefulset,deployment,daemonset,pdb,service,pod --all'));
-  await untilAllReady(10);
+  await untilAllReady(11);
   await until(
     'the budget',
     30,
@@ -105,7 +106,7 @@ test('the plan names what will block, be down or be lost, and changes nothing', 
   assert.deepEqual([nodes.map(({ name }) => name), missingPermissions], [['w1', 'w2', 'w3'], []]);
   assert.deepEqual(findings, {
     blocked: ['StatefulSet plan/db: The disruption budget db needs 1 healthy pods and has 1 currently'],
-    down: ['Deployment plan/tolerant', 'StatefulSet plan/db'],
+    down: ['DaemonSet plan/gateway', 'Deployment plan/tolerant', 'StatefulSet plan/db'],
     returning: ['Deployment plan/tolerant'],
     interrupted: [],
     daemonPaths: ['DaemonSet plan/minio: /var/lib/minio'],
@@ -260,6 +261,7 @@ test('a failing check holds the next node', async () => {
     'node roll w1 w2 --run ./breaks --expect reboot --check ./check --soak 1s --timeout 12s --yes';
   assert.match((await user.run(command, 1)).output, /healthy after w1.*check exited with code 1/);
   assert.deepEqual(user.actions, ['w1']);
+  assert.match((await user.run(command.replace('--yes', '--plan'))).output, /already run.*:\n {2}w1\n\n/);
   // The check has recovered, so its question does not come again. The answer is not used for the same question about w2.
   rmSync(join(user.home, 'broken'));
   assert.match((await user.run(`${command} --answer continue`, 1)).output, /healthy after w2.*no terminal/s);
@@ -271,7 +273,8 @@ test('control-plane nodes go only when selected, and while etcd keeps its quorum
   for (const name of ['cp1', 'cp2']) await cluster.addNode(name, CONTROL_PLANE);
   assert.match((await user.run(`${PLAN} --plan`)).output, /Left alone:\n {2}cp1 \(control plane\)/);
   assert.match((await user.run(`${ROLL} cp1`, 3)).output, /etcd would lose its quorum without cp1/);
-  await cluster.addNode('cp3', CONTROL_PLANE);
+  // As RKE1 spells the role.
+  await cluster.addNode('cp3', { 'node-role.kubernetes.io/controlplane': 'true' });
   await untilAllReady(7);
   cluster.nodes.get('cp3').isOn = false;
   assert.match((await user.run(`${ROLL} cp1 --timeout 20s`, 1)).output, /node cp3 does not report/);
