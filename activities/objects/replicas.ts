@@ -10,8 +10,9 @@ import {
 } from '../../domain/objects/object.ts';
 import type { CollectionClient } from '../cloud/kubernetes/collections.ts';
 
+/** Every Kubernetes serves this version. */
 const AUTOSCALERS = {
-  apiVersion: 'autoscaling/v2',
+  apiVersion: 'autoscaling/v1',
   kind: 'HorizontalPodAutoscaler',
   plural: 'horizontalpodautoscalers',
   namespaced: true,
