@@ -10,6 +10,7 @@ import { serializeServicesSpec, servicesSchema } from '../../domain/services/spe
 import { inApplication } from '../../planning/services/applications-in-zone.ts';
 import { compareWithZone } from '../../planning/applications/live-plan.ts';
 import { startHttpLoadGenerator } from '../../sandbox/load/load.ts';
+import { deadlineMs } from '../waiting.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { control } from '../workflows/toy-runtime.ts';
 import { asYaml, read } from './read-manifests.ts';
@@ -46,7 +47,7 @@ export async function runTool(
   const running = promisify(execFile)(
     await obtainToolByName(tool),
     [`--kubeconfig=${zone.kubeconfig}`, ...args],
-    { maxBuffer: 2 ** 28 },
+    { maxBuffer: 2 ** 28, timeout: deadlineMs(300) },
   );
   running.child.stdin?.on('error', () => undefined).end(input);
   return (await running).stdout.trim();

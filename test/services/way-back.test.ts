@@ -375,7 +375,8 @@ suite("a failed release's pods", { concurrency: 4 }, () => {
     await app.apply(version('1'));
     const { spec } = lab.recorded['manual'];
     await app.apply(version('2'));
-    await app.kubectl('delete', 'pod/manual-1');
+    // kubectl can wait for ever if a new pod takes the name at once.
+    await app.kubectl('delete', 'pod/manual-1', '--wait=false');
     await eventually(async () => assert.deepEqual(await app.serving(), ['1', '2']));
     await assert.rejects(rollBack(app, 'manual', spec), (error) =>
       /leaves 1 of its pods/.test(messageOf(error)),
