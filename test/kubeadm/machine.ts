@@ -4,7 +4,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CODE_ROOT } from '../../bin/installation.ts';
 import { createCgroups, removeCgroups } from '../../sandbox/machines/cgroups.ts';
@@ -28,14 +28,16 @@ export async function createBridge() {
   await ip(`link set ${BRIDGE.name} up`);
 }
 
+/** This computer's Node. At its own path, such as /usr/local/bin, it could hide the machine's programs. */
+export const NODE = '/opt/node/bin/node';
+
 const COMMAND = `#!/bin/sh
 export ZONEWRIGHT_CACHE=${cacheRoot()} ZONEWRIGHT_RELEASE_DOWNLOADS=off NODE_COMPILE_CACHE=/var/tmp/compile-cache
-exec ${process.execPath} ${CODE_ROOT}/clients/cli/main.ts "$@"
+exec ${NODE} ${CODE_ROOT}/clients/cli/main.ts "$@"
 `;
 const SHARED = [
-  ...[CODE_ROOT, realpathSync(join(CODE_ROOT, 'node_modules')), dirname(dirname(process.execPath))].map(
-    (folder) => `--bind-ro=${folder}`,
-  ),
+  ...[CODE_ROOT, realpathSync(join(CODE_ROOT, 'node_modules'))].map((folder) => `--bind-ro=${folder}`),
+  `--bind-ro=${process.execPath}:${NODE}`,
   `--bind=${cacheRoot()}`,
 ];
 

@@ -8,7 +8,7 @@ import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { TOOLS } from '../../toolchain/index.ts';
 import { installPackage } from '../project/installed-package.ts';
 import { KubeadmCluster } from './cluster.ts';
-import type { Machine, StartedScript } from './machine.ts';
+import { NODE, type Machine, type StartedScript } from './machine.ts';
 
 /** Long enough for a loop that trusts `Ready` to have two nodes down. */
 const OFF_MS = 10_000;
@@ -126,10 +126,10 @@ export class RolledCluster {
     const { laptop } = this;
     await cp.good(TAG_BUSYBOX);
     await laptop.good(`systemctl stop kubelet containerd; useradd -m alice; chmod -R a+rX /opt/zonewright
-      for folder in ${process.execPath} ${cacheRoot()} $(realpath /opt/zonewright/node_modules/zod); do
+      for folder in ${NODE} ${cacheRoot()} $(realpath /opt/zonewright/node_modules/zod); do
         while [ $folder != / ]; do chmod a+x $folder 2>/dev/null || true; folder=$(dirname $folder); done
       done
-      ln -sf ${process.execPath} /opt/zonewright/clients/cli/zonewright /usr/local/bin`);
+      ln -sf ${NODE} /opt/zonewright/clients/cli/zonewright /usr/local/bin`);
     await this.asUser('cat > prod.yaml', await cp.good('cat /etc/kubernetes/admin.conf')).ended;
     const { stdout } = await this
       .asUser(`mkdir -p .cache/zonewright/tools; cp -r ${cacheRoot()}/tools/temporal .cache/zonewright/tools
