@@ -15,7 +15,8 @@ export const goOnSignal = defineSignal('go-on');
 function abandonPoll(): void {
   const { poll } = proxyActivities<{ poll(): Promise<void> }>({
     taskQueue: 'no-border',
-    scheduleToCloseTimeout: '1 second',
+    // Longer than Temporal's shortest timer, so that the poll is abandoned before it times out.
+    scheduleToCloseTimeout: '4 seconds',
     cancellationType: 'ABANDON',
   });
   CancellationScope.withTimeout(1, poll).catch(() => undefined);
