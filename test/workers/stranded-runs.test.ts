@@ -226,7 +226,7 @@ function asNewVersion(t, bundle) {
   const folder = mkdtempDisposableSync(join(tmpdir(), 'zonewright-new-toys-'));
   t.after(() => folder.remove());
   const codePath = join(folder.path, 'toys.js');
-  writeFileSync(codePath, readFileSync(bundle.codePath, 'utf8').replace('\n', ' \n'));
+  writeFileSync(codePath, readFileSync(bundle.codePath, 'utf8').replace('\n', '\n\n'));
   return { codePath };
 }
 const start = async (type: string, workflowId = type): Promise<WorkflowHandle> => {
