@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { Agent, fetch } from 'undici';
+import { raiseKernelLimits, restoreKernelLimits } from '../../sandbox/kernel-limits.ts';
 import { CREDENTIALS, openTestStore, type TestStore } from '../machine/stand-ins.ts';
 import { until } from '../waiting.ts';
 import { BRIDGE, createBridge, Machine } from './machine.ts';
@@ -48,6 +49,7 @@ spec:
 export class KubeadmCluster {
   #home = mkdtempSync(join(tmpdir(), 'zonewright-kubeadm-'));
   #image = join(this.#home, 'image');
+  #kernelSettings = join(this.#home, 'kernel.json');
   #machines: Machine[] = [];
   #nodePorts = new Map<string, number>();
   /** The control-plane node that runs kubectl. */
@@ -56,6 +58,7 @@ export class KubeadmCluster {
 
   /** Root on each machine has the AWS CLI's files for the bucket `acme-etcd`. */
   async open() {
+    raiseKernelLimits('/proc/sys', this.#kernelSettings);
     await createBridge();
     this.store = await openTestStore(BRIDGE.address);
     await this.store.client.send(new CreateBucketCommand({ Bucket: 'acme-etcd' }));
@@ -128,6 +131,7 @@ export class KubeadmCluster {
 
   async close() {
     for (const machine of this.#machines) await machine.destroy();
+    restoreKernelLimits('/proc/sys', this.#kernelSettings);
     await this.store?.[Symbol.asyncDispose]();
     rmSync(this.#home, { recursive: true, force: true });
   }
