@@ -7,10 +7,12 @@ import { MachineError } from '../errors.ts';
 
 /**
  * Runs inside the namespace: listens, passes the socket to the parent and exits. The socket stays in that namespace. The
- * script closes its own copy immediately, or it would accept connections and never respond.
+ * script closes its own copy immediately, or it would accept connections and never respond. It stays until the parent
+ * disconnects, because the parent could otherwise learn of its exit before it receives the socket.
  */
 const LISTEN = `
 const [address, port] = process.argv.slice(1);
+process.once('disconnect', () => process.exit());
 const server = require('node:net').createServer();
 server.listen(Number(port), address, () => process.send('listening', server, () => server.close()));
 `;
