@@ -44,7 +44,7 @@ async function sweepAll({ context, front }: Laboratory): Promise<void> {
   try {
     for (const operation of operations)
       await new MockActivityEnvironment().run(() =>
-        activities['sweep.remove']({ scope: { operation }, kept, lease: { none: operation } }),
+        activities['sweep.remove']({ scope: { operation }, kept, lease: { none: 'reset-account' } }),
       );
   } finally {
     for (const client of Object.values(clients)) client.destroy();
