@@ -39,7 +39,9 @@ const notRun = Array.from({ length: 7 }, () => 'not run');
 
 let original: string[] = [];
 before(async () => {
-  if (readSandboxState() === undefined) await good('sandbox', 'up');
+  // The tests in test/faults leave a sandbox without Temporal workers.
+  if (readSandboxState() !== undefined) await good('sandbox', 'down');
+  await good('sandbox', 'up');
   original = await resources();
 });
 afterEach(() => awsProxy().clearFaults());
