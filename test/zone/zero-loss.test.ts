@@ -65,10 +65,11 @@ suite('no request is lost', { timeout: 2_400_000 }, () => {
 
   /** Makes every instance fail its health check. Routers keep the last known instances when all are unhealthy. */
   const makeUnhealthy = async (): Promise<void> => {
-    const addresses = ['-o', 'jsonpath={.items[*].status.podIP}'];
-    const pods = ['get', 'pods', '-l', 'zonewright.dev/service=web', ...addresses];
-    const found = await kubectl(named('border-0'), ...pods);
-    const urls = found.split(' ').map((address) => `http://${address}:8080/fall-ill`);
+    const pods = ['get', 'pods', '-l', 'zonewright.dev/service=web', '-o', 'json'];
+    // A roll ends once its old instances are deregistered, and their pods go a moment later.
+    const urls = JSON.parse(await kubectl(named('border-0'), ...pods))
+      .items.filter(({ metadata }) => !metadata.deletionTimestamp)
+      .map(({ status }) => `http://${status.podIP}:8080/fall-ill`);
     const script = `Promise.all(${JSON.stringify(urls)}.map((url) => fetch(url)))`;
     await inside(named('border-0'), '/usr/local/bin/node', '-e', script);
     await until('all instances to be unhealthy', 30, async () =>
