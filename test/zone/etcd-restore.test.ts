@@ -59,9 +59,15 @@ suite('an etcd restore', () => {
       const now = (await machinesOf(ZONE)).get('director-1');
       assert.equal((await kubectl(border, ...slice)).trim(), now?.privateIp);
       assert.ok(result.safety);
+      const seen = JSON.parse(await kubectl(border, 'get', '--raw=/api/v1/namespaces')).metadata
+        .resourceVersion;
       const back = await json<Restored>('etcd', 'restore', ZONE, result.safety, '--yes');
       assert.equal(back.result.director.machine, 'director-0');
-      assert.ok(Number(back.result.revision) > Number(result.revision) + 999_000_000);
+      // The revision follows the clock in microseconds, so it is ahead of anything that a client has seen.
+      assert.ok(
+        Number(back.result.revision) > Number(seen) + 1_000_000,
+        `${back.result.revision} after ${seen}`,
+      );
       assert.ok((await names()).includes('configmap/canary-after'));
       const report = await load.stop();
       t.diagnostic(JSON.stringify(report));
