@@ -1,7 +1,8 @@
 /** Generates `cli.md` from the commander program. Run it with `node docs/reference/generate-cli.ts`. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Help, type Argument, type Option } from 'commander';
+import { isDeepStrictEqual } from 'node:util';
+import { Help, type Argument, type Command, type Option } from 'commander';
 import { formatGenerated } from '../../schema/format-generated.ts';
 import { buildProgram } from '../../clients/cli/program.ts';
 import { formatCommandExamples, type CliCommand } from '../../clients/cli/shared/command.ts';
@@ -18,14 +19,33 @@ const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT, string>> = {
   waiting: 'The operation is still running after `--wait` or Ctrl-C, or a request is queued for a worker.',
 };
 
+/** These commands describe the options that related commands share with them. The related commands link to the first that matches. */
+const LINK_TARGETS: readonly string[] = [
+  'service apply',
+  'service roll',
+  'zone create',
+  'zone logs',
+  'node remove',
+  'etcd attach',
+  'etcd backup',
+  'op list',
+  'op decide',
+];
+
+/** A single option is easier to read in place than through a link. */
+const MIN_LINKED_OPTIONS = 2;
+
+type Row = readonly [name: string, description: string];
+
 const help = new Help();
 
 export async function renderCliReference(): Promise<string> {
   const program = buildProgram();
   const topLevel = program.visibleCommands();
   const groups = Map.groupBy(topLevel, (command) => command.helpGroup().replace(/:$/, ''));
-  const operationOptions = topLevel
-    .flatMap((command) => [command, ...command.visibleCommands()])
+  const commands = topLevel.flatMap((command) => [command, ...command.visibleCommands()]);
+  const linkTargets = LINK_TARGETS.flatMap((path) => commands.filter((command) => pathOf(command) === path));
+  const operationOptions = commands
     .map((command) => command.options.filter(isOperationOption))
     .find((options) => options.length > 0);
   const text = [
@@ -34,7 +54,7 @@ export async function renderCliReference(): Promise<string> {
     program.description(),
     table(
       ['Task', 'Commands'],
-      [...groups].map(([heading, commands]) => [heading, commands.map(link).join(', ')]),
+      [...groups].map(([heading, group]) => [heading, group.map(link).join(', ')]),
     ),
     '## Common options',
     'Every command accepts `--help` and `--json`. With `--json`, it prints [one JSON document](json.md) on stdout and its progress on stderr. `zonewright --version` prints the version.',
@@ -42,47 +62,75 @@ export async function renderCliReference(): Promise<string> {
     'Durations are written like `30s`, `10m`, `1h30m` or `7d`.',
     '## Operation options',
     'Every command that starts an operation accepts these options. Ctrl-C stops following the operation and leaves it running.',
-    optionsTable(operationOptions ?? []),
+    table(['Option', 'Description'], (operationOptions ?? []).map(optionRow)),
     '## Exit codes',
     table(
       ['Code', 'Meaning'],
       Object.entries(EXIT).map(([name, code]) => [String(code), EXIT_MEANINGS[name as keyof typeof EXIT]]),
     ),
     '`zone ssh` and `zone tunnel` with a command exit with the code of that command.',
-    ...topLevel.flatMap((command) => commandSection(command, [command.name()])),
+    ...topLevel.flatMap((command) => commandSection(command, linkTargets)),
   ].join('\n\n');
   return formatGenerated(text, CLI_REFERENCE);
 }
 
-function commandSection(command: CliCommand, path: readonly string[]): string[] {
+function commandSection(command: CliCommand, linkTargets: readonly CliCommand[]): string[] {
+  const path = pathOf(command);
   const description = command.description();
   const intro = [
-    `${'#'.repeat(path.length + 1)} ${path.join(' ')}`,
+    `${'#'.repeat(path.split(' ').length + 1)} ${path}`,
     escapeMarkdown(`${description.charAt(0).toUpperCase()}${description.slice(1)}.`),
   ];
   const subcommands = command.visibleCommands();
   if (subcommands.length > 0)
-    return [...intro, ...subcommands.flatMap((sub) => commandSection(sub, [...path, sub.name()]))];
+    return [...intro, ...subcommands.flatMap((sub) => commandSection(sub, linkTargets))];
 
   const args = command.registeredArguments;
-  const options = command.options.filter(
-    (option) => !option.hidden && option.long !== '--json' && !isOperationOption(option),
-  );
-  const argumentRows = args.map((arg) => [
-    code(placeholder(arg)),
-    escapeMarkdown(help.argumentDescription(arg)),
-  ]);
+  const usage = code(['zonewright', path, ...args.map(placeholder)].join(' '));
+  const argumentRows = args.filter((arg) => !isSelfExplanatory(arg)).map(argumentRow);
+  const rows = [...argumentRows, ...optionRows(command, linkTargets)];
+  const examples = command.examples();
+  const examplesRepeatUsage =
+    argumentRows.length === 0 &&
+    examples.every((example) => example.comment === undefined && !example.args.includes(' -'));
   return [
     ...intro,
-    `Usage: ${code(['zonewright', ...path, ...args.map(placeholder)].join(' '))}`,
-    ...(args.length === 0 ? [] : [table(['Argument', 'Description'], argumentRows)]),
-    ...(options.length === 0 ? [] : [optionsTable(options)]),
-    ...(command.options.some(isOperationOption)
-      ? ['Accepts the [operation options](#operation-options).']
-      : []),
-    ['```sh', ...formatCommandExamples(command.examples()), '```'].join('\n'),
+    command.options.some(isOperationOption) ? `${usage} [[operation options]](#operation-options)` : usage,
+    ...(rows.length === 0
+      ? []
+      : [table([argumentRows.length === 0 ? 'Option' : 'Parameter', 'Description'], rows)]),
+    ...(examplesRepeatUsage ? [] : [['```sh', ...formatCommandExamples(examples), '```'].join('\n')]),
   ];
 }
+
+/** The command's own options, and then one row for each link target that describes several of the others. */
+function optionRows(command: CliCommand, linkTargets: readonly CliCommand[]): Row[] {
+  let remaining = command.options.filter(
+    (option) => !option.hidden && option.long !== '--json' && !isOperationOption(option),
+  );
+  const links: Row[] = [];
+  for (const target of linkTargets) {
+    if (target === command) break;
+    const shared = remaining.filter((option) => describesOption(target, option));
+    if (shared.length < MIN_LINKED_OPTIONS) continue;
+    remaining = remaining.filter((option) => !shared.includes(option));
+    links.push([shared.map(({ long, flags }) => code(long ?? flags)).join(', '), `as in ${link(target)}`]);
+  }
+  return [...remaining.map(optionRow), ...links];
+}
+
+const describesOption = (command: CliCommand, option: Option): boolean =>
+  command.options.some(
+    (own) => !own.hidden && !isOperationOption(own) && isDeepStrictEqual(optionRow(own), optionRow(option)),
+  );
+
+/** True if the description only repeats the placeholder, as "zone name" does for `<zone>`. */
+const isSelfExplanatory = (argument: Argument): boolean =>
+  [`${argument.name()} name`, `${argument.name()} id`].includes(help.argumentDescription(argument));
+
+/** The words that select the command, without `zonewright`. */
+const pathOf = (command: Command): string =>
+  command.parent?.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name();
 
 const isOperationOption = (option: Option): boolean => option.helpGroupHeading === OPERATION_OPTIONS_HEADING;
 
@@ -91,18 +139,23 @@ function placeholder(argument: Argument): string {
   return argument.required ? `<${name}>` : `[${name}]`;
 }
 
-const optionsTable = (options: readonly Option[]): string =>
-  table(
-    ['Option', 'Description'],
-    options.map((option) => [code(option.flags), escapeMarkdown(help.optionDescription(option))]),
-  );
+const argumentRow = (argument: Argument): Row => [
+  code(placeholder(argument)),
+  escapeMarkdown(help.argumentDescription(argument)),
+];
+
+const optionRow = (option: Option): Row => [
+  code(option.flags),
+  escapeMarkdown(help.optionDescription(option)),
+];
 
 const table = (head: readonly string[], rows: readonly (readonly string[])[]): string =>
   [head, head.map(() => '---'), ...rows]
     .map((cells) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`)
     .join('\n');
 
-const link = (command: CliCommand): string => `[${code(command.name())}](#${command.name()})`;
+const link = (command: CliCommand): string =>
+  `[${code(pathOf(command))}](#${pathOf(command).replaceAll(' ', '-')})`;
 const code = (text: string): string => `\`${text}\``;
 const escapeMarkdown = (text: string): string => text.replaceAll(/[<*$]/g, '\\$&');
 
