@@ -140,37 +140,42 @@ const joinPath = (parent: string, name: string): string => (parent === '' ? name
 
 export async function renderFileReference(reference: FileReference): Promise<string> {
   const { schema, path, title, intro, example } = reference;
+  const sections = sectionsOf(FILE_SCHEMAS[schema]);
   const text = [
     `# ${title}`,
     '<!-- Generated from the schema by `npm run docs`. Do not edit. -->',
     intro,
     ['```yaml', example, '```'].join('\n'),
     `Unknown keys are errors. A required key in an optional section is required only if the section is present. See also [File syntax and limits](files.md) and the [JSON Schema](../../schema/${schema}.schema.json) for editors.`,
-    ...sectionsOf(FILE_SCHEMAS[schema]).flatMap((section) => renderSection(section, schema)),
+    ...sections.flatMap((section) => renderSection(section, sections, schema)),
   ].join('\n\n');
   return formatGenerated(text, path);
 }
 
 function renderSection(
   { path, description, keys, otherPaths }: Section,
+  sections: readonly Section[],
   file: FileReference['schema'],
 ): string[] {
   const topLevelTitle = file === 'services' ? 'Keys of a service' : 'Top-level keys';
   const rows = [
     ['Key', 'Type', 'Default', 'Description'],
     ['---', '---', '---', '---'],
-    ...keys.map(renderKey),
+    ...keys.map((key) => renderKey(key, sections)),
   ];
+  const { text } = splitDefault(description);
+  const isInParentRow = path !== '' && text === firstSentence(text);
+  const intro = isInParentRow ? '' : toMarkdown(text);
   return [
     `## ${path === '' ? topLevelTitle : code(path)}`,
-    otherPaths.length === 0
-      ? toMarkdown(splitDefault(description).text)
-      : `These keys also apply to ${otherPaths.map(code).join(', ')}.`,
+    otherPaths.length === 0 ? intro : `These keys also apply to ${otherPaths.map(code).join(', ')}.`,
     rows.map((cells) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`).join('\n'),
   ];
 }
 
-function renderKey({ name, schema, isRequired, nested }: Key): string[] {
+/** The row of a key that has a section to itself shows one sentence, and leaves a longer description to that section. */
+function renderKey({ name, schema, isRequired, nested }: Key, sections: readonly Section[]): string[] {
+  const hasOwnSection = sections.some(({ path, otherPaths }) => path === nested && otherPaths.length === 0);
   const { text, statedDefault } = splitDefault(schema.description ?? '');
   const type = typeName(schema);
   const anchor = nested?.toLowerCase().replaceAll(/[^\w-]/g, '');
@@ -178,9 +183,11 @@ function renderKey({ name, schema, isRequired, nested }: Key): string[] {
     code(name),
     anchor === undefined ? type : `[${type}](#${anchor})`,
     isRequired ? '**required**' : defaultText(schema, statedDefault),
-    toMarkdown(text),
+    toMarkdown(hasOwnSection ? firstSentence(text) : text),
   ];
 }
+
+const firstSentence = (text: string): string => text.replace(/(?<!e\.g)\. .*/s, '.');
 
 /** By convention, a description ends with the sentence "Default: …". The tables have a column for it. */
 function splitDefault(description: string): { text: string; statedDefault?: string } {
