@@ -1,6 +1,6 @@
 /** The steps of a roll that concern a whole batch. */
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
-import { nextBatch, withoutNode, type RollRecord } from '../../domain/node-roll/record.ts';
+import { hasProgress, nextBatch, withoutNode, type RollRecord } from '../../domain/node-roll/record.ts';
 import { readNode } from '../cloud/kubernetes/nodes.ts';
 import { baselineOf, requireHealthyWorkloads } from '../node/workload-queries.ts';
 import { readWorkloads } from '../node/workload-readings.ts';
@@ -75,14 +75,13 @@ export const rollMutations = (session: RollSession) => {
       'uncordon the untouched nodes',
       async ({ question }: { readonly question: string | undefined }) => {
         await store.update((now) => ({ ...now, question }));
-        const { active, pending, skipped, leftCordoned } = await releaseUntouchedNodes(
-          session,
-          activitySignal(),
-        );
+        const record = await releaseUntouchedNodes(session, activitySignal());
+        const { active, pending, skipped, leftCordoned } = record;
         const cordoned = await listCordonedByRoll(access, activitySignal(), leftCordoned);
         return {
           cordoned: cordoned.slice(0, 50),
           endsWithSkips: active.length + pending.length === 0 && skipped.length > 0,
+          isUnfinished: hasProgress(record),
         };
       },
     ),

@@ -277,7 +277,10 @@ test('control-plane nodes go only when selected, and while etcd keeps its quorum
   await cluster.addNode('cp3', { 'node-role.kubernetes.io/controlplane': 'true' });
   await untilAllReady(7);
   cluster.nodes.get('cp3').isOn = false;
-  assert.match((await user.run(`${ROLL} cp1 --timeout 20s`, 1)).output, /node cp3 does not report/);
+  assert.match(
+    (await user.run(`${ROLL} cp1 --timeout 20s`, 1)).output,
+    /node cp3 does not report.*"zonewright node roll --abort" ends it/s,
+  );
   cluster.nodes.get('cp3').isOn = true;
   await user.run('node roll --abort --yes');
   await user.run(`${ROLL} w1 cp2 cp1 --max-unavailable 3`);

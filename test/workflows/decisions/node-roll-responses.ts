@@ -48,7 +48,11 @@ export const nodeRollResponses = {
     };
   },
   'roll.finishBatch': nothing,
-  'roll.release': () => ({ cordoned: [], endsWithSkips: false }),
+  'roll.release': ({ question }) => ({
+    cordoned: [],
+    endsWithSkips: false,
+    isUnfinished: question !== undefined,
+  }),
   'roll.result': (_input, { roll: { rolled, skipped } }) => ({
     rolled,
     skipped,

@@ -94,6 +94,14 @@ decisionTable({ type: 'NodeRoll', world: new World(), input }, [
     check: counts(0, 0),
   },
   {
+    when: 'it is stopped at a question before any change',
+    answers: { 'roll.probe': fails('NotYet') },
+    asks: { 'failure-1': 'abort' },
+    then: 'GaveUp',
+    message: /has recorded where it stopped.*"zonewright node roll --abort" ends it/s,
+    check: counts(0, 0),
+  },
+  {
     when: 'the workloads do not recover',
     answers: { 'roll.healthy': inSequence(DEFAULT_REPLY, fails('NotYet')) },
     asks: { 'failure-1': NO_ANSWER },
