@@ -210,7 +210,7 @@ export interface OperationInputs {
     readonly rollback?: boolean | undefined;
     /** With `rollback`: the revision number (default: the previous revision). */
     readonly to?: number | undefined;
-    /** With `rollback`: run the canary, the soak, the metric gate and the error guard, as for a release. */
+    /** With `rollback`: run the canary, the soak, the metric gate and the error and route guards, as for a release. */
     readonly withChecks?: boolean | undefined;
     /** The service instances to start at a time, e.g. `5` or `"25%"`. */
     readonly batch?: number | string | undefined;

@@ -27,7 +27,7 @@ export const hasReached = (stage: Stage, other: Stage): boolean =>
 
 const plannedNodeSchema = z.looseObject({
   name: z.string(),
-  /** See `NodeFacts`. */
+  /** A short hash of the node's machine id and system UUID. */
   machine: z.string(),
   isControlPlane: z.literal(true).optional(),
 });

@@ -95,7 +95,7 @@ export const servicesOperations = {
         'With `rollback`: the revision number (default: the previous revision).',
       ),
       withChecks: short.flag(
-        'With `rollback`: run the canary, the soak, the metric gate and the error guard, as for a release.',
+        'With `rollback`: run the canary, the soak, the metric gate and the error and route guards, as for a release.',
       ),
       ...short.rolloutSettings,
       queue: short.flag('If the service is already rolling, start after that roll ends.'),

@@ -155,7 +155,7 @@ export function addServiceCommands(program: CliCommand): void {
       )
       .option(
         '--with-checks',
-        'run the canary, the soak, the metric gate and the error guard, as for a release',
+        'run the canary, the soak, the metric gate and the error and route guards, as for a release',
       )
       .description('roll a service back to an earlier revision')
       .example('service rollback zone03 web')

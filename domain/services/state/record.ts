@@ -49,7 +49,7 @@ const serviceVersionSchema = z.object({ spec: serviceSchema, version: z.string()
 export type ServiceVersion = z.output<typeof serviceVersionSchema>;
 
 const recordedSchema = z.object({
-  /** The specification that was applied last, even by a roll that failed. `committedVersionOf` returns the desired specification. */
+  /** The specification that was applied last, even by a roll that failed. */
   spec: serviceSchema,
   version: z.string(),
   /** Present from the start of a roll until its commit or undo: the version before it, or null for a new service. */
