@@ -1,6 +1,6 @@
 /**
  * The sandbox of an earlier release, whose control plane can be switched to today's code. The servers and the machines
- * stay the release's own.
+ * stay the release's own. The sandbox is kept in `/var/lib/zonewright/release-<version>`, which you can delete.
  *
  * All state is in the sandbox's home, so a script can leave a zone up and a later process can go on with it:
  *

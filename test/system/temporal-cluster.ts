@@ -1,6 +1,7 @@
 /**
  * A Temporal cluster as it runs in production: server nodes on PostgreSQL, behind HAProxy, with mutual TLS and the default
  * dynamic configuration. Each node runs all four Temporal services. Everything listens on 127.0.0.1.
+ * It uses PostgreSQL 13 or later if `initdb` and the server are on PATH, and otherwise installs it from conda-forge.
  */
 import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { generateKeyPairSync, randomBytes, randomInt } from 'node:crypto';

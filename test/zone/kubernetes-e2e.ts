@@ -1,4 +1,12 @@
-/** Runs Kubernetes' end-to-end suite against a zone with the version that `init` writes. It runs on the border, so its traffic stays in the sandbox. */
+/**
+ * Runs Kubernetes' end-to-end suite against a zone with the version that `init` writes. It runs on the border, with a `.test`
+ * name for every registry, so its traffic stays in the sandbox.
+ *
+ * A file fails if a test fails or skips itself, or if the number of selected tests changes. The logs are streamed to
+ * `test-results/conformance*.log`. To repeat some tests, match their names with a regular expression:
+ *
+ *     ZONEWRIGHT_SPECS='should provide DNS' npm run gate -- conformance.test
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,10 @@
-/** Builds Kubernetes' end-to-end test suite, and stand-ins for its container images because tests have no registry. */
+/**
+ * Builds Kubernetes' end-to-end test suite, and stand-ins for its container images because tests have no registry:
+ *
+ * - `agnhost`, `nautilus` and `nonewprivs` are the upstream programs, with Debian's `curl`, `nc`, `ip` and `dig`.
+ * - `busybox` and `glibc-dns-testing` are Debian's BusyBox, bash, `dig` and `getent`.
+ * - `nginx` is BusyBox's web server, and `pause` is a shell script that sleeps.
+ */
 import {
   chmodSync,
   cpSync,

@@ -1,4 +1,19 @@
-/** Makes every image that the Compose test runs, without a registry. docs/develop/testing.md lists what is substituted. */
+/**
+ * Makes every image that the Compose tests run, without a registry. Each is a minimal Debian 12 with:
+ *
+ * - `node`: the same Node, the host's npm, and shorter waits for AWS;
+ * - `postgres`: PostgreSQL 18 from conda-forge;
+ * - `temporalio/server` and `admin-tools`: the server and the SQL tool of Temporal 1.31.0, built from source;
+ * - `temporalio/ui`: that version's server and start script, built from source.
+ *
+ * The tests differ from production in more ways:
+ *
+ * - The engine is Debian's Podman with Docker's API. The test runs `podman build`, and triggers the health checks.
+ * - An override file mounts the host's npm cache and tools, in place of the demo's downloads.
+ * - The database that Temporal 1.29.1 has used is an empty one with that version's schema.
+ * - The image of release 0.2.0 has its code with the current `node_modules`.
+ * - The sandbox's AWS enforces the policies of `aws setup`, and a session of each role takes the place of an IAM user.
+ */
 import { readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { cacheFolderOfPackage, ensureCacheFolder } from '../../../toolchain/cache.ts';

@@ -1,6 +1,10 @@
 /**
  * Runs the real workflow bundle in the SDK's own VM, without a Temporal server. A simulator holds one workflow and its
- * children, and has its own clock. docs/develop/testing.md lists what it leaves out.
+ * children, and has its own clock. It runs timers, retries, cancellations and messages. A failed workflow task, an unknown command
+ * and a workflow that can never go on fail the test at once.
+ *
+ * It never replays a history, its histories have only roughly the true length, and an attempt of an activity takes time only if
+ * a test says so. The tests of replay, of history sizes and of the lock therefore do not use it.
  */
 import type { DescribeParentInput, ParentRecord } from '../../../domain/approvals/parents.ts';
 import { Clock } from './clock.ts';

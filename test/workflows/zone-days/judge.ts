@@ -1,4 +1,12 @@
-/** Judges a zone's days by four rules, from the model of EC2 and from what a receiver of notifications gets by default. */
+/**
+ * Judges a zone's days, from the model of EC2 and from what a receiver of notifications gets by default:
+ *
+ * 1. The only copy of data is not deleted, nor its workload evicted.
+ * 2. Ten minutes after the last fault, plus five for each boot, the zone serves and has its API, unless a question about data or
+ *    the daily limit has been sent.
+ * 3. A machine that works is not stopped, and the number of machines stays bounded.
+ * 4. Every outage of more than five minutes and every deletion is notified.
+ */
 import { Context } from '@temporalio/activity';
 import { operationEvents, zoneWatchEvents } from '../../../clients/notify/events.ts';
 import { DAY, HOUR, MINUTE } from '../../../domain/durations.ts';
