@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { operationInput } from '../../domain/operations/definition.ts';
 import { drainNode } from '../../workflows/node/drain.ts';
+import { drainedInstance } from '../../workflows/node/drained-instance.ts';
 import { runOperation } from '../../workflows/runtime/run-operation.ts';
 import { toyDefinitionOf } from './toys-row.ts';
 
@@ -11,5 +12,5 @@ const input = operationInput.extend({ zone: z.string(), plan: z.any(), deadlineM
 
 export const ToyDrain = (raw: unknown): Promise<string> =>
   runOperation(toyDefinitionOf(input), raw, (operation, { plan, deadlineMs }) =>
-    drainNode(operation, plan, deadlineMs),
+    drainNode(operation, plan, drainedInstance(operation, plan), deadlineMs),
   );
