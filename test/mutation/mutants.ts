@@ -1,4 +1,16 @@
-/** Lists the small faults that can be put into a module. docs/develop/mutation-testing.md describes the kinds. */
+/**
+ * Lists the small faults that can be put into a module:
+ *
+ * - A condition, a predicate and each operand of `&&` and `||` become always true, and always false.
+ * - `<`, `<=`, `>` and `>=` get the other boundary.
+ * - `some` and `every` are swapped, and so are `min` and `max`.
+ * - `a ?? b` loses `a`, and loses `b` if that is a call.
+ * - A statement such as `assertSafe()`, `check…`, `require…` or `refuse…` is left out.
+ * - A list of strings or words, a constant array or a table loses each entry, and a regular expression each alternative.
+ *
+ * Stryker (9.6) mutates neither a single word of a list such as the privileged pod fields, nor an operand such as `isSameCluster`
+ * in `isProven && isSameCluster`. The safety rules consist largely of those, so the project does not use it.
+ */
 import { stripTypeScriptTypes } from 'node:module';
 import { parse } from 'acorn';
 import { fullAncestor } from 'acorn-walk';

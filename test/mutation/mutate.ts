@@ -1,4 +1,7 @@
-/** Runs the tests against each mutant in this process, and reports the mutants that survive. */
+/**
+ * Runs the tests against each mutant in this process, and reports the mutants that survive. It never writes to the checkout.
+ * A mutant also counts as killed if its module throws while it loads, or if a test takes two seconds plus 20 times its usual time.
+ */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type CollectedTest, failureOf, testsOf } from './collected-tests.ts';

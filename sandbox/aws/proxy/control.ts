@@ -80,6 +80,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   'GET /_sandbox/calls': ({ log }, _, url) => log.since(Number(url.searchParams.get('since') ?? '0')),
   'GET /_sandbox/inventory': ({ inventory }) => inventory(),
   'GET /_sandbox/faults': ({ faults }) => faults.list(),
+  // Adds a fault to the calls that match its filter.
   'POST /_sandbox/faults': async ({ faults }, request) => {
     const body: unknown = JSON.parse((await readMessageBody(request)).toString());
     const given = z.array(faultSchema).parse(Array.isArray(body) ? body : [body]);
@@ -95,13 +96,16 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
   'POST /_sandbox/plan': async ({ plan }, request) =>
     Object.assign(plan, planSchema.parse(JSON.parse((await readMessageBody(request)).toString()))),
+  // Fails launches by instance type, market or availability zone.
   'POST /_sandbox/capacity': async ({ capacity }, request) =>
     Object.assign(capacity, capacitySchema.parse(JSON.parse((await readMessageBody(request)).toString()))),
+  // A disconnected machine keeps running, and fails EC2's status check until it is stopped and started.
   'POST /_sandbox/links': async ({ setLink }, request) => {
     const { instances, up } = linksSchema.parse(JSON.parse((await readMessageBody(request)).toString()));
     for (const id of instances) await setLink(id, up);
     return { ok: true };
   },
+  // Gives spot instances notice, and terminates them after `seconds`.
   'POST /_sandbox/interruptions': async ({ interrupt }, request) => {
     interrupt(interruptionSchema.parse(JSON.parse((await readMessageBody(request)).toString())));
     return { ok: true };
@@ -112,17 +116,21 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return { ok: true };
   },
   'GET /_sandbox/email': ({ email }) => email.sent,
+  // Confirms the SNS subscriptions of an address.
   'POST /_sandbox/email/confirm': async ({ email }, request) => {
     await email.confirm(z.email().parse(await json(request)));
     return { ok: true };
   },
+  // Evaluates the alarms as after so many minutes of silence.
   'POST /_sandbox/alarms/skip-minutes': async ({ alarms }, request) => {
     await alarms.evaluate(z.number().parse(await json(request)) * 60_000);
     return { ok: true };
   },
+  // Boots a plain Debian host that is not an EC2 instance.
   'POST /_sandbox/hosts': async ({ bootHost }, request) =>
     bootHost(nonEc2HostSchema.parse(JSON.parse((await readMessageBody(request)).toString()))),
   'DELETE /_sandbox/hosts': ({ removeHosts }) => removeHosts().then(() => ({ ok: true })),
+  // From now on, instances of this type are launched without booting.
   'POST /_sandbox/hollow': async ({ hollow }, request) => {
     hollow.choose(hollowSchema.parse(JSON.parse((await readMessageBody(request)).toString())).instanceType);
     return { ok: true };

@@ -1,4 +1,11 @@
-/** Disturbs each successful scenario of an operation at each of its calls in turn, and checks the invariants after every run. */
+/**
+ * Disturbs every successful case of the decision tables, at each call that no earlier case in the file has made, and at the call
+ * after that one. It fails the call before and after its effect, aborts at it, pauses at it if it is a mutation, and fails its undo.
+ * The fault must have struck, a retry and a pause must end in success, and a zone that served before must still serve.
+ *
+ * A case with more than 60 calls repeats its steps for many machines or resources, so the seed draws one call of each activity and
+ * role. `ZONEWRIGHT_DISTURBANCES` selects runs by a regular expression for their titles.
+ */
 import assert from 'node:assert/strict';
 import { basename } from 'node:path';
 import { test } from 'node:test';
