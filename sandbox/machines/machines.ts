@@ -11,7 +11,7 @@ import type { MachineDisk } from './disk.ts';
 import { MachineError } from './errors.ts';
 import { NSPAWN_REBOOT_EXIT_CODE, launchMachine } from './launch.ts';
 import { HALT_SECONDS, type ExitReason, type MachineSpec, type Machines } from './model.ts';
-import { pollUntilTrue, containerInitPid, processStartTimeInTicks } from './processes.ts';
+import { pollUntilTrue, containerInitPid, hasStartedSystemd, processStartTimeInTicks } from './processes.ts';
 import { RunningMachine } from './running-machine.ts';
 import { Volumes } from './volumes.ts';
 
@@ -140,8 +140,7 @@ class SystemdMachines implements Machines {
       startTicks: processStartTimeInTicks(machine.pid),
     };
     await writeFile(disk.record, JSON.stringify(record));
-    // Look for PID 1 only until it is first seen: it can briefly disappear while systemd-nspawn reparents it.
-    const isSettled = () => child.exitCode !== null || containerInitPid(machine.pid) !== undefined;
+    const isSettled = () => child.exitCode !== null || hasStartedSystemd(machine.pid);
     if ((await pollUntilTrue(BOOT_MILLISECONDS, isSettled)) && child.exitCode === null) return;
     await machine.kill();
     const consoleOutput = (await this.console(spec.instanceId)).trim();

@@ -34,6 +34,12 @@ export function containerInitPid(pid: number): number | undefined {
   return undefined;
 }
 
+/** Whether a container's PID 1 has become systemd. Before that, it can disappear for a moment while systemd-nspawn reparents it. */
+export function hasStartedSystemd(pid: number): boolean {
+  const init = containerInitPid(pid);
+  return init !== undefined && readProc(init, 'comm')?.trim() === 'systemd';
+}
+
 /** Processes whose root is an overlay with its upper layer in `folder`. Finds machines even without their records. */
 export function findProcessesByOverlayFolder(folder: string): number[] {
   const upper = `upperdir=${folder}/`;
