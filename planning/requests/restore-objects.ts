@@ -23,6 +23,7 @@ import {
 } from '../../domain/objects/summary.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import { namespaceNameSchema, type objectRestoreRequest } from '../../domain/operations/objects.ts';
+import { olderBorderWarnings } from '../compat/older-border-restores.ts';
 import { chooseBackupToRead } from '../etcd/backups.ts';
 import { findBackupTarget, type BackupTarget } from '../etcd/backup-target.ts';
 import { deleteQueryWorkflow, queryClusterResources, startQueryWorkflow } from '../zones/inspect.ts';
@@ -65,6 +66,7 @@ export async function prepare(
       throw new ClientError('refused', `${error.message}; ${whereNamespaceIs(namespace, found, all)}`);
     },
   );
+  const risks = target.cluster ? [] : await olderBorderWarnings(context, target, plan);
   const { writes: _writes, ...shown } = plan;
   const { created, overwritten, unchanged, unreadable } = plan;
   const names = { zone, sourceZone, backup, ...scope };
@@ -73,7 +75,7 @@ export async function prepare(
     type: 'RestoreObjects',
     id: `restore-objects-${zone}`,
     question: `Create ${created.count} and overwrite ${overwritten.count} objects in ${target.domain}?`,
-    plan: planText(target, found, request, plan, warnings),
+    plan: planText(target, found, request, plan, [...warnings, ...risks]),
     destroys: overwritten.count === 0 ? [] : [`overwrites ${objectListText(overwritten, ', ')}`],
     document: { ...names, ...shown },
     hash: plan.hash,

@@ -238,6 +238,27 @@ test('a namespace is restored, and the safety backup brings back what was overwr
   assert.deepEqual(await valuesIn(source), ['free', PASSWORD]);
 });
 
+test('the plan warns if an older border would overwrite a StatefulSet', async (t) => {
+  const labels = { app: 'db' };
+  const template = { metadata: { labels }, spec: { containers: [{ name: 'db', image: 'db' }] } };
+  const body = {
+    metadata: { name: 'db' },
+    spec: { replicas: 1, selector: { matchLabels: labels }, template },
+  };
+  await source.apps.createNamespacedStatefulSet({ namespace, body });
+  await succeeds('etcd backup zone03');
+  await source.apps.patchNamespacedStatefulSet({ namespace, name: 'db', body: { spec: { replicas: 3 } } });
+  const plan = () => succeeds('etcd restore zone03 latest --namespace shop --plan');
+
+  assert.doesNotMatch(await plan(), /runs zonewright/);
+  await source.report('0.6.0');
+  t.after(() => source.report(ZONEWRIGHT_VERSION));
+  assert.match(
+    await plan(),
+    /warning +border-0 runs zonewright 0\.6\.0, .*claims.*"zonewright migrate zone03"/,
+  );
+});
+
 test('the backup of a destroyed zone is restored into another, and no copy of it stays', async () => {
   await source.store({ state: 'destroyed', made: [] });
   await put(`${borrowedBackupsPrefix('zone04')}other/copy.db`, 'in use by another workflow');
