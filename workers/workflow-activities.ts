@@ -6,7 +6,7 @@ import { status } from '@grpc/grpc-js';
 import type { ApprovalPolicy } from '../domain/approvals/policy.ts';
 import { withEquivalentOperations } from '../domain/approvals/permissions.ts';
 import type { AccessUsers } from '../domain/access.ts';
-import type { DescribeParentInput, ParentRecord } from '../domain/approvals/parents.ts';
+import { isOwnParent, type DescribeParentInput, type ParentRecord } from '../domain/approvals/parents.ts';
 
 const { PARENT_CLOSE_POLICY_ABANDON, PARENT_CLOSE_POLICY_REQUEST_CANCEL } =
   protos.temporal.api.enums.v1.ParentClosePolicy;
@@ -17,15 +17,23 @@ const identitiesOf = (people: AccessUsers): Record<string, string> =>
 const administratorsOf = (people: AccessUsers): string[] =>
   Object.keys(people).filter((name) => people[name]?.may === 'cluster-admin');
 
-/** Returns `null` if Temporal has deleted the parent. It decodes no payload, because a team's workflow may have its own codec. */
-async function describeParent({ child, ...execution }: DescribeParentInput): Promise<ParentRecord | null> {
-  const { workflowService, options } = Context.current().client;
+/** Stands for a parent in another namespace, or one that Temporal has deleted. */
+const UNKNOWN_PARENT: ParentRecord = { isOwn: false, terminatesChild: false };
+
+/** It decodes no payload, because a team's workflow may have its own codec. */
+async function describeParent({
+  namespace,
+  child,
+  ...execution
+}: DescribeParentInput): Promise<ParentRecord> {
+  const { client, info } = Context.current();
+  if (namespace !== client.options.namespace) return UNKNOWN_PARENT;
   try {
     const { workflowExecutionInfo, executionConfig, pendingChildren } =
-      await workflowService.describeWorkflowExecution({ namespace: options.namespace, execution });
+      await client.workflowService.describeWorkflowExecution({ namespace, execution });
+    const type = workflowExecutionInfo?.type?.name ?? '';
     return {
-      type: workflowExecutionInfo?.type?.name ?? '',
-      taskQueue: executionConfig?.taskQueue?.name ?? '',
+      isOwn: isOwnParent({ type, taskQueue: executionConfig?.taskQueue?.name ?? '' }, info),
       terminatesChild: pendingChildren.some(
         ({ workflowId, parentClosePolicy: policy }) =>
           workflowId === child &&
@@ -34,7 +42,7 @@ async function describeParent({ child, ...execution }: DescribeParentInput): Pro
       ),
     };
   } catch (error) {
-    if (isGrpcServiceError(error) && error.code === status.NOT_FOUND) return null;
+    if (isGrpcServiceError(error) && error.code === status.NOT_FOUND) return UNKNOWN_PARENT;
     throw error;
   }
 }

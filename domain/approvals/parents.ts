@@ -4,6 +4,7 @@ import { POOL_WATCH_WORKFLOW_TYPE } from '../autoscaling/watch.ts';
 import { ZONE_WATCH_WORKFLOW_TYPE } from '../zone/automation/watch.ts';
 
 export interface DescribeParentInput {
+  readonly namespace: string;
   readonly workflowId: string;
   readonly runId: string;
   /** The workflow id of the child. */
@@ -12,8 +13,8 @@ export interface DescribeParentInput {
 
 /** What Temporal has recorded about a parent. Unlike a memo, an input or a workflow id, a parent cannot claim these. */
 export interface ParentRecord {
-  readonly type: string;
-  readonly taskQueue: string;
+  /** True if the parent runs zonewright's code. */
+  readonly isOwn: boolean;
   /** True if the child's parent close policy is `TERMINATE`, which is Temporal's default. */
   readonly terminatesChild: boolean;
 }
@@ -27,6 +28,6 @@ const TYPES_THAT_START_OPERATIONS: readonly string[] = [
 
 /** True if the parent runs zonewright's code. A team can give its workflow any type, but runs it on another task queue. */
 export const isOwnParent = (
-  parent: Pick<ParentRecord, 'type' | 'taskQueue'>,
+  parent: { readonly type: string; readonly taskQueue: string },
   child: { readonly taskQueue: string },
 ): boolean => parent.taskQueue === child.taskQueue && TYPES_THAT_START_OPERATIONS.includes(parent.type);

@@ -351,3 +351,18 @@ test('a parent that Temporal no longer has covers no new child, but a child that
   const late = await start('UpdateZone', args, TASK_QUEUES.workflows);
   assert.match(await failureOf(late.child), /requires a signed request/);
 });
+
+// A Temporal worker replays the open operations of an earlier version before it takes them over.
+test("the child of zonewright's own parent replays on a worker with another task queue and namespace", async () => {
+  const { child } = await start('UpdateZone', [FULL, { parentActors: ACTORS }], TASK_QUEUES.workflows);
+  await child.result();
+  const history = await child.fetchHistory();
+  const options = {
+    workflowBundle: await toyBundle('test/workflows/toys-children.ts'),
+    dataConverter: { payloadCodecs: [await loadPayloadCodec()] },
+  };
+  for (const namespace of ['default', 'prod']) {
+    history.events[0].workflowExecutionStartedEventAttributes.parentWorkflowNamespace = namespace;
+    await Worker.runReplayHistory(options, history, child.workflowId);
+  }
+});

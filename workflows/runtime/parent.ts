@@ -10,7 +10,7 @@ import {
   type ParentWorkflowInfo,
 } from '@temporalio/workflow';
 import { APPROVAL_REQUEST_SIGNAL, type ApprovalRequest } from '../../domain/operations/approval-request.ts';
-import { isOwnParent, type DescribeParentInput, type ParentRecord } from '../../domain/approvals/parents.ts';
+import type { DescribeParentInput, ParentRecord } from '../../domain/approvals/parents.ts';
 import { isPatched } from '../patches.ts';
 
 /** Set once the parent is known to be a team's. Each workflow run has its own copy of this module. */
@@ -19,21 +19,20 @@ let foreign: Pick<ParentRecord, 'terminatesChild'> | undefined;
 /** False without a parent, and in an older run, which takes every parent for zonewright's. */
 export const checksParent = (): boolean => workflowInfo().parent !== undefined && isPatched('checks-parent');
 
-/** Asks Temporal what the parent is. It is a local activity, so that a repair waits for no other Temporal worker. */
+/**
+ * Asks Temporal what the parent is. It is a local activity, so that a repair waits for no other Temporal worker. The activity
+ * also compares the task queues and namespaces: `workflowInfo()` has those of the worker, and a replay worker has others.
+ */
 export async function identifyParent(): Promise<void> {
   const info = workflowInfo();
   const { workflowId, runId, namespace } = info.parent as ParentWorkflowInfo;
-  const input: DescribeParentInput = { workflowId, runId, child: info.workflowId };
-  const record =
-    namespace === info.namespace
-      ? await scheduleLocalActivity<ParentRecord | null>('parent.describe', [input], {
-          startToCloseTimeout: '10 seconds',
-          retry: { maximumInterval: '5 seconds' },
-          summary: 'reading the parent workflow',
-        })
-      : null;
-  if (record === null || !isOwnParent(record, info))
-    foreign = { terminatesChild: record?.terminatesChild ?? false };
+  const input: DescribeParentInput = { namespace, workflowId, runId, child: info.workflowId };
+  const { isOwn, terminatesChild } = await scheduleLocalActivity<ParentRecord>('parent.describe', [input], {
+    startToCloseTimeout: '10 seconds',
+    retry: { maximumInterval: '5 seconds' },
+    summary: 'reading the parent workflow',
+  });
+  if (!isOwn) foreign = { terminatesChild };
 }
 
 /** The parent, if it is zonewright's. This is final once `Authorization.verifyStarter` has returned. */

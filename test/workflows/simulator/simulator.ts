@@ -6,7 +6,11 @@
  * It never replays a history, its histories have only roughly the true length, and an attempt of an activity takes time only if
  * a test says so. The tests of replay, of history sizes and of the lock therefore do not use it.
  */
-import type { DescribeParentInput, ParentRecord } from '../../../domain/approvals/parents.ts';
+import {
+  isOwnParent,
+  type DescribeParentInput,
+  type ParentRecord,
+} from '../../../domain/approvals/parents.ts';
 import { Clock } from './clock.ts';
 import { Handle } from './handle.ts';
 import { toPayload } from './payloads.ts';
@@ -51,9 +55,9 @@ export class Simulator {
   }
 
   /** Stands in for the local activity that asks Temporal. `startChild` accepts only children that outlive their parent. */
-  describeParent = ({ workflowId, runId }: DescribeParentInput): ParentRecord => {
+  describeParent = ({ workflowId, runId, child }: DescribeParentInput): ParentRecord => {
     const { workflowType: type, taskQueue } = this.findRun(workflowId, runId).info;
-    return { type, taskQueue, terminatesChild: false };
+    return { isOwn: isOwnParent({ type, taskQueue }, this.findRun(child).info), terminatesChild: false };
   };
 
   get runs(): readonly WorkflowRun[] {
