@@ -20,7 +20,7 @@ const { History } = protos.temporal.api.history.v1;
 export const ROOT = join(import.meta.dirname, '../../..');
 const RECORDER = join(import.meta.dirname, 'history-recorder.ts');
 /** Raise it when the recorder saves something else, so that cached histories are recorded again. */
-const RECORDER_VERSION = '1';
+const RECORDER_VERSION = '2';
 
 /** These tests run a real watch with stubs for its operations, so only the histories of these types are the product's. */
 const WATCH_TESTS: Readonly<Record<string, readonly string[]>> = {
@@ -91,6 +91,9 @@ async function record(
     const report = stdout.replaceAll(/^ *✔.*\n/gm, '') + stderr;
     throw new Error(`Cannot record ${join(root, file)}: expected its tests to pass\n${report}`);
   }
+  // An empty folder would stay in the cache.
+  if (readdirSync(folder).length === 0)
+    throw new Error(`Cannot record ${join(root, file)}: expected its tests to start a workflow`);
 }
 
 function read(folder: string, release: string, file: string): Recorded[] {
