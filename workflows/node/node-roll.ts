@@ -126,13 +126,19 @@ async function releaseNodes({ operation, zone }: RollRun): Promise<void> {
   const options = { zone, giveUpMs: MINUTE };
   const stoppedAt = operation.status.decisions.findLast(({ choice }) => choice === 'abort');
   const question = stoppedAt && topicOfQuestion(stoppedAt.question);
+  // A record that stays in the cluster refuses other rolls, so the failure must not say that everything was undone.
+  const keepRecord = (what: string): void => {
+    if (!operation.hasCommitted) operation.commit(what);
+  };
   const { cordoned, endsWithSkips, isUnfinished } = await operation.mutateNonCancellable['roll.release'](
     { question },
     'uncordoning the untouched nodes',
     options,
-  );
-  // The record stays in the cluster and refuses other rolls, so the failure must not say that everything was undone.
-  if (isUnfinished && !operation.hasCommitted) operation.commit('the roll has recorded where it stopped');
+  ).catch((error: unknown) => {
+    keepRecord('the roll may have recorded where it stopped');
+    throw error;
+  });
+  if (isUnfinished) keepRecord('the roll has recorded where it stopped');
   const still = cordoned.length > 0 ? `Still cordoned: ${cordoned.join(', ')}. ` : '';
   operation.wayBack = endsWithSkips
     ? 'Look after the skipped nodes, which can still be cordoned. Then "zonewright node roll --abort" allows a new roll.'

@@ -102,6 +102,13 @@ decisionTable({ type: 'NodeRoll', world: new World(), input }, [
     check: counts(0, 0),
   },
   {
+    when: 'it is stopped before any change, and then cannot reach the cluster',
+    answers: { 'roll.probe': fails('NotYet'), 'roll.release': fails('NotYet') },
+    asks: { 'failure-1': 'abort' },
+    then: 'GaveUp',
+    message: /may have recorded where it stopped.*"zonewright node roll --abort"/s,
+  },
+  {
     when: 'the workloads do not recover',
     answers: { 'roll.healthy': inSequence(DEFAULT_REPLY, fails('NotYet')) },
     asks: { 'failure-1': NO_ANSWER },
