@@ -102,7 +102,7 @@ export async function planObjectRestore(
       ),
     })),
     unreadable: objectListOf(backup.unreadable, 500),
-    ...(warnings.length > 0 && { warnings: objectListOf(warnings, 2_000) }),
+    warnings: objectListOf(warnings, 2_000),
   };
 }
 

@@ -23,7 +23,7 @@ import {
 } from '../../domain/objects/summary.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import { namespaceNameSchema, type objectRestoreRequest } from '../../domain/operations/objects.ts';
-import { olderBorderWarnings } from '../compat/older-border-restores.ts';
+import { findRiskToClaims, withWarning } from '../compat/older-object-restores.ts';
 import { chooseBackupToRead } from '../etcd/backups.ts';
 import { findBackupTarget, type BackupTarget } from '../etcd/backup-target.ts';
 import { deleteQueryWorkflow, queryClusterResources, startQueryWorkflow } from '../zones/inspect.ts';
@@ -66,8 +66,9 @@ export async function prepare(
       throw new ClientError('refused', `${error.message}; ${whereNamespaceIs(namespace, found, all)}`);
     },
   );
-  const risks = target.cluster ? [] : await olderBorderWarnings(context, target, plan);
-  const { writes: _writes, ...shown } = plan;
+  const risk = await findRiskToClaims(context, target, plan);
+  const warned = risk === undefined ? plan : withWarning(plan, risk);
+  const { writes: _writes, ...shown } = warned;
   const { created, overwritten, unchanged, unreadable } = plan;
   const names = { zone, sourceZone, backup, ...scope };
   const counts = { created: 0, overwritten: 0, unchanged: unchanged.count, skipped: skippedCount(plan) };
@@ -75,7 +76,8 @@ export async function prepare(
     type: 'RestoreObjects',
     id: `restore-objects-${zone}`,
     question: `Create ${created.count} and overwrite ${overwritten.count} objects in ${target.domain}?`,
-    plan: planText(target, found, request, plan, [...warnings, ...risks]),
+    plan: planText(target, found, request, warned, warnings),
+    ...(risk !== undefined && { takesAway: risk }),
     destroys: overwritten.count === 0 ? [] : [`overwrites ${objectListText(overwritten, ', ')}`],
     document: { ...names, ...shown },
     hash: plan.hash,

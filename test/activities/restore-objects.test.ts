@@ -286,7 +286,7 @@ test("a plan warns of a claim that is being deleted, and of Helm's later revisio
     yamlOf('Secret', 'sh.helm.release.v1.web.v1', 'type: helm.sh/release.v1', labels),
   );
   const backup = await backUp({ namespace: 'warned' });
-  assert.equal((await planOf(backup)).warnings, undefined);
+  assert.deepEqual((await planOf(backup)).warnings, { count: 0, first: [] });
   await source.remove(['PersistentVolumeClaim warned/data'], { finish: false });
   await source.patch('Secret warned/sh.helm.release.v1.web.v1', {
     metadata: { labels: { status: 'superseded' } },

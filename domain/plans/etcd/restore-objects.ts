@@ -47,7 +47,7 @@ export interface ObjectRestorePlan {
   readonly skipped: readonly (ObjectList & { readonly reason: string })[];
   /** The custom kinds that cannot be read from the backup. */
   readonly unreadable: ObjectList;
-  /** Sentences about objects that do not end up as the backup has them, or that lose pods. */
+  /** Sentences about objects that do not end up as the backup has them, or that lose pods. Releases before 0.7.0 leave it out. */
   readonly warnings?: ObjectList;
 }
 

@@ -248,15 +248,13 @@ test('the plan warns if an older border would overwrite a StatefulSet', async (t
   await source.apps.createNamespacedStatefulSet({ namespace, body });
   await succeeds('etcd backup zone03');
   await source.apps.patchNamespacedStatefulSet({ namespace, name: 'db', body: { spec: { replicas: 3 } } });
-  const plan = () => succeeds('etcd restore zone03 latest --namespace shop --plan');
+  const PLAN = 'etcd restore zone03 latest --namespace shop --plan';
 
-  assert.doesNotMatch(await plan(), /runs zonewright/);
+  assert.doesNotMatch(await succeeds(PLAN), /runs zonewright/);
   await source.report('0.6.0');
   t.after(() => source.report(ZONEWRIGHT_VERSION));
-  assert.match(
-    await plan(),
-    /warning +border-0 runs zonewright 0\.6\.0, .*claims.*"zonewright migrate zone03"/,
-  );
+  const warning = /border-0 runs zonewright 0\.6\.0, .*claims.*zonewright migrate zone03/;
+  for (const command of [PLAN, `${PLAN} --json`]) assert.match(await succeeds(command), warning);
 });
 
 test('the backup of a destroyed zone is restored into another, and no copy of it stays', async () => {
