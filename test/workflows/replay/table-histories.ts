@@ -72,6 +72,7 @@ async function record(
   folder: string,
   variables: object = {},
   titles: readonly string[] = [],
+  repeatsLeft = 3,
 ): Promise<void> {
   const env = {
     ...process.env,
@@ -88,6 +89,12 @@ async function record(
     await promisify(execFile)(process.execPath, args, { cwd: root, env, maxBuffer: Infinity });
   } catch (error) {
     const { stdout, stderr } = error as { stdout: string; stderr: string };
+    const stalled = stalledTests(stdout);
+    if (stalled.length > 0 && repeatsLeft > 0) {
+      for (const path of globSync(join(folder, '*')))
+        if (stalled.includes(readSaved(path).title)) rmSync(path);
+      return record(root, file, folder, variables, stalled, repeatsLeft - 1);
+    }
     const report = stdout.replaceAll(/^ *✔.*\n/gm, '') + stderr;
     throw new Error(`Cannot record ${join(root, file)}: expected its tests to pass\n${report}`);
   }
@@ -96,11 +103,24 @@ async function record(
     throw new Error(`Cannot record ${join(root, file)}: expected its tests to start a workflow`);
 }
 
+/**
+ * The titles of the failed tests, if every one of them has stalled. The time-skipping server can lose the workflow task that
+ * cancels concurrent activities, and every later task of that workflow then times out.
+ */
+function stalledTests(report: string): string[] {
+  const failures = [...report.matchAll(/^✖ (.*) \([\d.]+ms\)\n +(\w*Error.*)/gm)];
+  const haveStalled = failures.every(([, , error]) => error!.endsWith('Workflow execution timed out'));
+  const areAllListed = report.includes(`ℹ fail ${failures.length}\n`);
+  return haveStalled && areAllListed ? failures.map(([, title]) => title!) : [];
+}
+
+const readSaved = (path: string): { title: string; workflowId: string; events: unknown[] } =>
+  JSON.parse(gunzipSync(readFileSync(path)).toString());
+
 function read(folder: string, release: string, file: string): Recorded[] {
   return readdirSync(folder)
     .map((name): Recorded => {
-      const saved = JSON.parse(gunzipSync(readFileSync(join(folder, name))).toString());
-      const { title, workflowId, events } = saved as { title: string; workflowId: string; events: unknown[] };
+      const { title, workflowId, events } = readSaved(join(folder, name));
       const history = History.fromObject({ events });
       const started = history.events[0]?.workflowExecutionStartedEventAttributes;
       const type = started?.workflowType?.name ?? '';
