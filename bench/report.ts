@@ -19,8 +19,8 @@ const INTRODUCTION = `# Benchmarks
 
 Every figure comes from one Linux computer. **Nothing has been measured on AWS**, where machines boot and API calls return at
 other speeds. A section that names a benchmark shows medians of runs on an otherwise idle computer, and baselines from the same
-runs. It gives the month, the release in development, the hardware and the number of samples. The load average
-at the start includes the end of the benchmark that ran before.
+runs. Its last line gives the month, the release in development, the computer, the load average at the start, and the number of samples. That load
+includes the end of the benchmark that ran before.
 The sections from [First start](#first-start) on come from single runs, mostly of tests, so treat their times as rough.
 
 ![Time and failed requests of a rollout with zonewright, a Deployment and Argo Rollouts](../pictures/benchmarks.svg)
@@ -28,7 +28,7 @@ The sections from [First start](#first-start) on come from single runs, mostly o
 The chart shows the [hollow-roll](#hollow-roll) benchmark. A zonewright roll waits until every router has moved the
 traffic, which the other two tools do not.
 
-\`npm run bench\` runs all benchmarks, and \`npm run bench -- NAME\` runs one. Most need root. A run prints all its measurements,
+\`npm run bench\` runs all benchmarks, and \`npm run bench -- NAME\` runs the one under that heading. Most need root. A run prints all its measurements,
 and replaces its figures on this page. \`--repeat N\` sets the number of repetitions (default: 3), and \`--json\` prints every sample.
 
 Some waits do not depend on the hardware. The sandbox imitates AWS's delays: 15 s until EC2 accepts a new instance profile (once
@@ -72,7 +72,7 @@ function renderSection(name: string, { method, tables }: Section, entry: Entry):
       ]),
     ),
     ...(entry.note === undefined ? [] : [`${entry.note}\n`]),
-    `\`npm run bench -- ${name}\`: ${renderConditions(entry)}.\n`,
+    `${renderConditions(entry)}.\n`,
   ];
 }
 
@@ -81,12 +81,15 @@ function renderConditions({ month, release, computer, load, figures }: Entry): s
   const counts = Object.values(figures).map(({ samples }) => samples);
   const [fewest, most] = [Math.min(...counts), Math.max(...counts)];
   return [
-    `${date}, before release ${release}`,
-    `${computer.cores} cores of ${computer.processor}, ${computer.memoryGiB} GiB, Node ${computer.node}`,
-    ...(load === undefined ? [] : [`load average ${Math.round(load)} at the start`]),
+    `${date}, before ${release}`,
+    `${computer.cores} cores of ${withoutMarks(computer.processor)}, ${computer.memoryGiB} GiB, Node ${computer.node}`,
+    ...(load === undefined ? [] : [`load ${Math.round(load)}`]),
     `${fewest === most ? most : `${fewest} to ${most}`} ${most === 1 ? 'sample' : 'samples'}`,
   ].join('; ');
 }
+
+/** Shortens `Intel(R) Xeon(R) Processor @ 2.00GHz` to `Intel Xeon 2.00GHz`. */
+const withoutMarks = (processor: string): string => processor.replaceAll(/\(R\)| Processor @/g, '');
 
 function renderTable(
   [head = [], ...rows]: readonly (readonly string[])[],

@@ -74,10 +74,7 @@ test('a run replaces the figures of its benchmark and keeps all others', (t) => 
   assert.deepEqual(after.manual, before.manual);
   const page = renderPage(after);
   assert.match(page, /^\| backup .* \| 8\.00 s \| not measured \|$/m);
-  assert.match(
-    page,
-    /January 2030, before release 9\.0\.0; 2 cores of Z80, .*; load average 1 at the start; 3 samples/,
-  );
+  assert.match(page, /January 2030, before 9\.0\.0; 2 cores of Z80, .*; load 1; 3 samples/);
 });
 
 test('the page, its chart and the README are current (to update them: node bench/report.ts)', () => {
