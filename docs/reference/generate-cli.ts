@@ -85,9 +85,7 @@ function commandSection(command: CliCommand, linkTargets: readonly CliCommand[])
   if (subcommands.length > 0)
     return [...intro, ...subcommands.flatMap((sub) => commandSection(sub, linkTargets))];
 
-  const args = command.registeredArguments;
-  const usage = code(['zonewright', path, ...args.map(placeholder)].join(' '));
-  const argumentRows = args.filter((arg) => !isSelfExplanatory(arg)).map(argumentRow);
+  const argumentRows = command.registeredArguments.filter((arg) => !isSelfExplanatory(arg)).map(argumentRow);
   const rows = [...argumentRows, ...optionRows(command, linkTargets)];
   const examples = command.examples();
   const examplesRepeatUsage =
@@ -95,12 +93,20 @@ function commandSection(command: CliCommand, linkTargets: readonly CliCommand[])
     examples.every((example) => example.comment === undefined && !example.args.includes(' -'));
   return [
     ...intro,
-    command.options.some(isOperationOption) ? `${usage} [[operation options]](#operation-options)` : usage,
+    ...usageLine(command),
     ...(rows.length === 0
       ? []
       : [table([argumentRows.length === 0 ? 'Option' : 'Parameter', 'Description'], rows)]),
     ...(examplesRepeatUsage ? [] : [['```sh', ...formatCommandExamples(examples), '```'].join('\n')]),
   ];
+}
+
+/** Empty if the line would only repeat the heading. */
+function usageLine(command: CliCommand): string[] {
+  const placeholders = command.registeredArguments.map(placeholder);
+  const usage = code(['zonewright', pathOf(command), ...placeholders].join(' '));
+  if (command.options.some(isOperationOption)) return [`${usage} [[operation options]](#operation-options)`];
+  return placeholders.length === 0 ? [] : [usage];
 }
 
 /** The command's own options, and then one row for each link target that describes several of the others. */

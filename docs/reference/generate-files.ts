@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatGenerated } from '../../schema/format-generated.ts';
 import { z } from 'zod';
+import { operations } from '../../domain/operations.ts';
 import { FILE_SCHEMAS } from '../../schema/schemas.ts';
 
 type JsonSchema = z.core.JSONSchema.BaseSchema;
@@ -206,13 +207,24 @@ function typeName(schema: JsonSchema): string {
   // A boolean whose only value is `true` also accepts `false`; see docs/reference/files.md.
   if (type === 'boolean') return 'boolean';
   const values = schema.const === undefined ? schema.enum : [schema.const];
-  if (values !== undefined) return values.map((value) => code(String(value))).join(', ');
+  if (values !== undefined) return choices(values.map(String));
   if (anyOf !== undefined) return [...new Set(anyOf.map(typeName))].join(' or ');
   if (isSchema(items)) return `list of ${typeName(items).replaceAll(/\b(string|integer|map)\b/g, '$1s')}`;
   if (type === 'object') return 'map';
   const name = [type ?? []].flat().join(' or ');
   const isBounded = minimum !== undefined && maximum !== undefined && maximum < Number.MAX_SAFE_INTEGER;
   return isBounded ? `${name} ${minimum}–${maximum}` : name;
+}
+
+/** Lists the allowed values, with a short form for all operation types and for all zones. */
+function choices(values: readonly string[]): string {
+  const types = Object.keys(operations);
+  if (types.every((type) => values.includes(type))) {
+    const others = values.filter((value) => !types.includes(value));
+    return ['[operation types](operations/README.md)', ...others.map(code)].join(' or ');
+  }
+  const isEveryZone = values.length === 16 && values.every((value) => /^zone\d\d$/.test(value));
+  return isEveryZone ? '`zone00` to `zone15`' : values.map(code).join(', ');
 }
 
 /** Descriptions are plain text. Words in double quotes become code, and Markdown's special characters are escaped. */

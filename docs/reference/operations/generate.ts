@@ -1,10 +1,7 @@
 /** Generates `README.md` in this folder from the operation definitions: `node docs/reference/operations/generate.ts`. */
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Command, Option } from 'commander';
 import { formatGenerated } from '../../../schema/format-generated.ts';
-import { buildProgram } from '../../../clients/cli/program.ts';
-import { OPERATION_OPTIONS_HEADING } from '../../../clients/cli/shared/operation-options.ts';
 import { operations } from '../../../domain/operations.ts';
 import type { OperationDefinition } from '../../../domain/operations/definition.ts';
 
@@ -15,7 +12,7 @@ const STARTERS = { person: 'user', schedule: 'schedule', watch: 'zone watch' } a
 
 const INTRODUCTION = `An operation is a Temporal workflow that creates, changes or checks a zone or an image. Its section shows
 its states and what a failure leaves behind, and links to its guide and to its workflow, whose header lists the steps and their undos.
-To start an operation without the CLI, see [Workflow inputs](../inputs.md).`;
+The commands share [these options](../cli.md#operation-options). To start an operation without the CLI, see [Workflow inputs](../inputs.md).`;
 
 const COLUMNS = `- **Approval**: the operation changes nothing until its plan is approved.
 - **Locks**: what the operation holds exclusively. A conflicting operation waits in a queue.
@@ -52,22 +49,10 @@ export async function referenceText(): Promise<string> {
     ),
     COLUMNS,
     FAILURES,
-    '## Options',
-    'Every command that starts an operation accepts these options:',
-    table(
-      ['Option', 'Description'],
-      operationOptions().map(({ flags, description }) => [`\`${flags}\``, description]),
-    ),
+    '## Approval',
     APPROVAL,
   ].join('\n\n');
   return formatGenerated(text, REFERENCE);
-}
-
-/** The options that all operations share, read from the first command that has them. */
-function operationOptions(command: Command = buildProgram()): readonly Option[] {
-  const own = command.options.filter((option) => option.helpGroupHeading === OPERATION_OPTIONS_HEADING);
-  if (own.length > 0) return own;
-  return command.commands.map((child) => operationOptions(child)).find((found) => found.length > 0) ?? [];
 }
 
 const table = (head: readonly string[], rows: readonly (readonly string[])[]): string =>
