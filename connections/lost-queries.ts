@@ -1,7 +1,12 @@
 /**
  * Works around a Temporal SDK problem. Of the queries that reach a worker while it evicts their workflow from its cache, it
  * answers the first and drops the others, which then time out. It evicts every workflow that has just ended.
- * See docs/develop/decisions/0021-an-unanswered-query-is-sent-again.md.
+ *
+ * The problem is in SDK 1.24, and no longer in 1.28. Workers of releases up to 0.6.0 use 1.24, and still answer for their
+ * own runs after an upgrade. When such a run ends, the Slack bot, a command that follows it and `op show` query it together.
+ *
+ * A retry after the timeout would make the user wait for up to 12 seconds first. The earlier attempts stay open, because
+ * short attempts that replace each other never let a worker finish replaying a long history.
  */
 import { InterceptingCall, status } from '@grpc/grpc-js';
 import type { InterceptingListener, Interceptor, Metadata } from '@grpc/grpc-js';

@@ -1,4 +1,14 @@
-/** The lock requests that a lock manager holds, in order of arrival. Their number is limited, and so is all work on them. */
+/**
+ * The lock requests that a lock manager holds, in order of arrival. Their number is limited, and so is all work on them.
+ *
+ * - Requests 1 to 50 are part of each decision on the lock (`keeper.settle`). It checks that they are still running, three
+ *   at a time, only until it finds a running one that needs the whole zone. A terminated operation further back counts as
+ *   queued until then. The checks of `keeper.ask` update the holder and the position that `op explain` shows.
+ * - Requests 51 to 500 are answered from the latest decision, and passed on to the next run. Their checks are only queries,
+ *   because an update would make a worker replay the operation.
+ * - Later requests keep their order of arrival, unless the zone gets through 500 requests between two checks. If the queue
+ *   empties that fast, or its lock manager is terminated, they wait for their next check.
+ */
 import { isAdoptZoneRequest } from './epoch.ts';
 import {
   compareByArrival,

@@ -1,4 +1,17 @@
-/** Records the samples of a release. */
+/**
+ * Records the samples of a release. Later releases must keep every listed name, and read every file.
+ *
+ * - `commands.txt`: commands, arguments, flags, choices and defaults
+ * - `workflows.txt`: workflow types, updates, signals and queries
+ * - `input-fields.txt`, `file-keys.txt`: every key of the operations' inputs and of users' files
+ * - `json-fields.txt`: fields of `--json` documents, plans and workflow results, read from their types
+ * - `border-activities.txt`: the activities that a border serves
+ * - `inputs/`: the input of each operation, from the recorded histories
+ * - `files/`: the YAML of the release's examples and docs
+ * - `outputs/`: real `--json` output and exit codes of commands that need no server
+ * - `stored/`: stored documents, which must be read without loss
+ * - `attached-cluster/`: since 0.4.0, the bucket of an attached cluster with a real, encrypted backup
+ */
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
