@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { backup, DatabaseSync } from 'node:sqlite';
 import { terminateProcesses } from '../../sandbox/processes.ts';
 import { sandboxHome } from '../../sandbox/state.ts';
-import { good, sandbox } from './cli.ts';
+import { good, run, sandbox, until } from './cli.ts';
 
 const database = () => join(sandboxHome(), 'temporal.db');
 /** Copies a SQLite database with its write-ahead log. */
@@ -27,8 +27,14 @@ async function whileDown(change: () => void, ...others: string[]): Promise<void>
   await good('sandbox', 'up');
 }
 
-/** Restarts Temporal with an empty database. */
-export const loseTemporal = (): Promise<void> => whileDown(remove);
+/** Restarts Temporal with an empty database, and waits for the workers, which take up to ten seconds to register again. */
+export async function loseTemporal(): Promise<void> {
+  await whileDown(remove);
+  await until('the workers to make their version the current one', 60, async () => {
+    const { stdout } = await run('workers', 'versions', '--json');
+    return stdout.includes('"state": "current"');
+  });
+}
 
 /** @returns a function that restores the copy. It also restarts the workers, whose caches would hold later state. */
 export async function copyTemporal(): Promise<() => Promise<void>> {
