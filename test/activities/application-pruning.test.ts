@@ -7,7 +7,7 @@ import {
   listedObject,
   planDeletions,
 } from '../../activities/application/pruning.ts';
-import { deployment, hook, object, service } from '../services/manifest-fixtures.ts';
+import { claim, deployment, hook, object, service, workload } from '../services/manifest-fixtures.ts';
 
 const listed = (name, more = {}) => ({
   apiVersion: 'v1',
@@ -221,4 +221,88 @@ test('a versioned copy stays for a template that references it optionally', asyn
     await deleteUnusedCopies(cluster, [{ ...refOf(key), role: 'copy' }]);
     assert.deepEqual(cluster.removed, [], kind);
   }
+});
+
+/** Plans the release of `objects` over the applied objects `own`. Returns the reason for each object that is spared. */
+async function changeOf(own, objects) {
+  const bundleOf = (all) => all.map((content) => ({ content, namespace: 'shop' }));
+  const cluster = {
+    ...clusterOf(own.map((one) => inShop(one))),
+    record: () => ({ objects: bundleOf(own).map(listedObject) }),
+  };
+  const release = { isComplete: true, removed: [], formerObjects: [], deployments: [] };
+  const { deletions, spared } = await planDeletions(cluster, release, bundleOf(objects), []);
+  return {
+    deleted: namesOf(deletions),
+    spared: Object.fromEntries(spared.map(({ label, reason }) => [label, reason])),
+  };
+}
+
+const database = workload('StatefulSet', 'db');
+const policyFor = (podSelector) =>
+  object('NetworkPolicy', 'policy', { spec: { podSelector } }, 'networking.k8s.io/v1');
+
+test("a StatefulSet that stays keeps its NetworkPolicy, unless that applies to the manifests' pods too", async () => {
+  const file = [deployment('web'), service('web')];
+  const { deleted, spared } = await changeOf([database, policyFor({ matchLabels: { app: 'db' } })], file);
+  assert.deepEqual(deleted, []);
+  assert.match(spared['NetworkPolicy shop/policy'], /StatefulSet "db"/);
+  // An empty selector selects every pod of the namespace.
+  assert.deepEqual((await changeOf([database, policyFor({})], file)).deleted, ['policy']);
+  assert.deepEqual((await changeOf([database, policyFor({})], [])).deleted, []);
+});
+
+test('a workload that is deleted takes its NetworkPolicy with it', async () => {
+  const own = [database, workload('DaemonSet', 'agent'), policyFor({ matchLabels: { app: 'agent' } })];
+  assert.deepEqual((await changeOf(own, [])).deleted, ['agent', 'policy']);
+});
+
+const secretOf = (name) => object('Secret', name, { data: { value: btoa('secret') } });
+const [chart, password] = [secretOf('zonewright-chart-shop'), secretOf('key')];
+const volume = claim('data', 'ReadWriteOnce');
+
+test("a chart's Secrets stay if its volume claim, StatefulSet or custom resource is left behind", async () => {
+  const settings = object('ConfigMap', 'settings', { data: { colour: 'blue' } });
+  for (const left of [volume, database, object('Cluster', 'db', {}, 'postgresql.cnpg.io/v1')]) {
+    const { deleted, spared } = await changeOf([chart, password, settings, left], [chart]);
+    assert.deepEqual(deleted, ['settings'], left.kind);
+    assert.match(spared['Secret shop/key'], /volume/);
+  }
+});
+
+test('a Secret is deleted if the chart leaves no volume behind, or if it is not from a chart', async () => {
+  assert.deepEqual((await changeOf([chart, password], [chart])).deleted, ['key']);
+  assert.deepEqual((await changeOf([password, volume], [])).deleted, ['key']);
+});
+
+test("the plan names the StatefulSet that needs a chart's Secret", async () => {
+  const { spared } = await changeOf([chart, password, { ...database, spec: web.spec }], [chart]);
+  assert.match(spared['Secret shop/key'], /StatefulSet "db" needs it/);
+});
+
+/** An admission policy forbids the deletion of the Service. */
+function protectingService() {
+  const cluster = clusterOf([front, key]);
+  const message = "ValidatingAdmissionPolicy 'protect' with binding 'protect' denied request";
+  const body = JSON.stringify({ kind: 'Status', code: 422, reason: 'Invalid', message });
+  const remove = async (ref) => {
+    if (ref.kind === 'Service') throw Object.assign(new Error(message), { code: 422, body, headers: {} });
+    cluster.api.remove(ref);
+  };
+  return { ...cluster, api: { remove } };
+}
+
+test('an undo leaves and names an object whose deletion is refused, and deletes the others', async () => {
+  const [cluster, refused] = [protectingService(), []];
+  assert.deepEqual(namesOf(await deleteUnlessNeeded(cluster, [front, key].map(refOf), [], refused)), ['web']);
+  assert.deepEqual(cluster.removed, ['key']);
+  assert.deepEqual(
+    refused.map(({ label }) => label),
+    ['Service shop/web'],
+  );
+  assert.match(refused[0].reason, /ValidatingAdmissionPolicy 'protect'/);
+});
+
+test('a commit does not pass over a refused deletion in silence', async () => {
+  await assert.rejects(deleteUnlessNeeded(protectingService(), [refOf(front)]), /denied request/);
 });
