@@ -63,6 +63,20 @@ test('a Job keeps its node until it has succeeded or failed', () => {
   for (const phase of ['Succeeded', 'Failed']) assert.equal(whyStays({}, { kind: 'Job', phase }), undefined);
 });
 
+test('a Job that is annotated as safe to evict does not keep its node', () => {
+  const annotations = { 'cluster-autoscaler.kubernetes.io/safe-to-evict': 'true' };
+  assert.equal(whyStays({}, { kind: 'Job', annotations }), undefined);
+});
+
+test('a pod that has ended can no longer write to its host path, and does not keep its node', () => {
+  const spec = {
+    volumes: [{ name: 'host', hostPath: { path: '/srv/reports' } }],
+    containers: [{ volumeMounts: [{ name: 'host' }] }],
+  };
+  assert.match(whyStays(spec), /host path/);
+  for (const phase of ['Succeeded', 'Failed']) assert.equal(whyStays(spec, { phase }), undefined, phase);
+});
+
 test('an instance of a service that is placed on particular nodes keeps its node', () => {
   const requiring = (key, labels) => {
     const nodeSelectorTerms = [{}, { matchExpressions: [{ key: 'kubernetes.io/os' }, { key }] }];

@@ -22,6 +22,7 @@ for (const [what, kind, path, holds] of [
   ['Fluent Bit', 'DaemonSet', '/var/log', false],
   ['Vector', 'DaemonSet', '/var/lib/vector', false],
   ['a CNI installer', 'DaemonSet', '/opt/cni/bin', false],
+  ['a static pod that ships logs', 'Node', '/var/log', false],
   ['Longhorn', 'DaemonSet', '/var/lib/longhorn/', true],
   ['MinIO', 'DaemonSet', '/mnt/minio', true],
 ])
@@ -30,7 +31,7 @@ for (const [what, kind, path, holds] of [
     assert.equal(dataHeldByNode('a', pods, []).length > 0, holds);
     const fromOlderBorder = {
       stored: dataStoredOnNode('a', pods, []),
-      stay: kind === 'DaemonSet' ? ['default/app'] : [],
+      stay: ['DaemonSet', 'Node'].includes(kind) ? ['default/app'] : [],
     };
     assert.deepEqual(dataOfNode(fromOlderBorder), dataHeldByNode('a', pods, []));
     if (holds || kind === 'DaemonSet') assert.equal(whyPodKeepsNode(pods[0]) !== undefined, holds);
@@ -38,8 +39,15 @@ for (const [what, kind, path, holds] of [
 
 test('a volume that is read only, or annotated as safe to evict, is no data', () => {
   const annotations = { 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes': 'other, host' };
-  for (const more of [{ readOnly: true }, { annotations }])
+  const ofPod = { 'cluster-autoscaler.kubernetes.io/safe-to-evict': 'true' };
+  for (const more of [{ readOnly: true }, { annotations }, { annotations: ofPod }])
     assert.deepEqual(dataHeldByNode('a', [podOf('StatefulSet', '/srv/registry', more)], []), []);
+});
+
+test("a DaemonSet's logs are no data if its pod has a second owner", () => {
+  const pod = podOf('DaemonSet', '/var/log');
+  pod.metadata.ownerReferences.push({ kind: 'ConfigMap', controller: false });
+  assert.deepEqual(dataHeldByNode('a', [pod], []), []);
 });
 
 test('a data volume keeps what is under /srv/data through a replacement, however many volumes come first', () => {
@@ -49,4 +57,13 @@ test('a data volume keeps what is under /srv/data through a replacement, however
   assert.deepEqual(dataLostWithNode(data, true), ['PersistentVolume /mnt/other']);
   assert.equal(dataLostWithNode(data, false).length, data.length);
   assert.match(whyNodeItselfStays({ metadata: { name: 'a' } }, volumes), /it holds PersistentVolume/);
+});
+
+test("what a replacement would delete is named first, and otherwise volumes keep the API server's order", () => {
+  const paths = ['/mnt/a', '/srv/data/b', '/mnt/c', '/srv/data/d'];
+  const volumes = paths.map((path) => ({ metadata: { name: path.at(-1) }, spec: { local: { path } } }));
+  assert.deepEqual(
+    dataHeldByNode('a', [], volumes).map(({ what }) => what),
+    ['a', 'c', 'b', 'd'].map((name) => `PersistentVolume ${name}`),
+  );
 });

@@ -165,7 +165,7 @@ export const TARGETS: readonly Target[] = [
   },
   {
     file: 'activities/cloud/kubernetes/persistent-volumes.ts',
-    tests: ['activities/pod-needs', 'activities/removal-checks'],
+    tests: ['activities/pod-needs', 'activities/removal-checks', 'domain/node-data'],
   },
   {
     file: 'domain/zone/kubernetes/pods.ts',
