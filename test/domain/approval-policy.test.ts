@@ -3,7 +3,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { controlRefusal, mayApproveOwnPlan, startRefusal } from '../../domain/approvals/decisions.ts';
-import { approversOf, isPermitted, needsSecondPerson } from '../../domain/approvals/permissions.ts';
+import {
+  approversOf,
+  isPermitted,
+  mayReadSecrets,
+  needsSecondPerson,
+} from '../../domain/approvals/permissions.ts';
 import type { ApprovalPolicy } from '../../domain/approvals/policy.ts';
 import { scopeOf } from '../../domain/approvals/scope.ts';
 import { contextSchema } from '../../domain/context.ts';
@@ -177,3 +182,26 @@ for (const [listed, type, expected] of [
     const { activities } = workflowWorkerActivities({ secondPerson: [{ operations: [listed] }] });
     assert.equal(needsSecondPerson(await activities['policy.read'](), { type, zones: ['zone03'] }), expected);
   });
+
+test("a chart's real Secrets are for cluster-admin users, and for users who may apply any manifests alone", async () => {
+  const people = { ...PEOPLE, alice: { ...person('alice'), may: 'cluster-admin' } };
+  const readers = async (rule, more = {}) => {
+    const rules = [everything('carol'), { who: ['alice'], approve: ['*'] }, { who: ['bob'], ...rule }];
+    const { activities } = workflowWorkerActivities(load({ rules, slack, ...more }, people), people);
+    const policy = await activities['policy.read']();
+    return ['alice', 'slack:UALICE', 'bob'].filter((actor) => mayReadSecrets(policy, actor, 'zone03'));
+  };
+  const administrators = ['alice', 'slack:UALICE'];
+  const applies = { start: ['ApplyServices'], approve: ['ApplyServices'] };
+  const secondPersonIn = (zone) => ({ secondPerson: [{ operations: ['ApplyServices'], zones: [zone] }] });
+  assert.deepEqual(await readers(applies), [...administrators, 'bob']);
+  assert.deepEqual(await readers(applies, secondPersonIn('zone04')), [...administrators, 'bob']);
+  assert.deepEqual(await readers(applies, secondPersonIn('zone03')), administrators);
+  for (const rule of [
+    { start: ['*'] },
+    { approve: ['*'] },
+    { ...applies, zones: ['zone04'] },
+    { ...applies, applications: ['shop'] },
+  ])
+    assert.deepEqual(await readers(rule), administrators, JSON.stringify(rule));
+});

@@ -13,7 +13,7 @@ import {
   rolesThatCouldImpersonate,
 } from '../../domain/approvals/same-person.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
-import { application, hook, job, object, read } from '../services/manifest-fixtures.ts';
+import { application, hook, job, object, read, service, workload } from '../services/manifest-fixtures.ts';
 
 const RBAC = 'rbac.authorization.k8s.io/v1';
 const inNamespace = (one, namespace) => ({ ...one, metadata: { ...one.metadata, namespace } });
@@ -112,6 +112,18 @@ test('the content of a bundle counts, not what the client says about it', async 
   ]) {
     const specs = [['shop', { ...spec, from: { ...spec.from, ...change } }]];
     assert.ok(inspectRelease(zoneWith({ shop: spec }), { specs, applications: ['shop'] }).beyondService);
+  }
+});
+
+test('an application without a Deployment may gain and lose a Service', async () => {
+  const alone = [workload('StatefulSet', 'shop')];
+  const served = [...alone, service('shop')];
+  for (const [before, after, beyondImages] of [
+    [alone, served, 'writes Service "shop"'],
+    [served, alone, 'removes Service "shop"'],
+  ]) {
+    const release = await releaseOf(before, after);
+    assert.deepEqual([release.beyondImages, release.beyondService], [beyondImages, undefined]);
   }
 });
 

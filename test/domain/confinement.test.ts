@@ -494,3 +494,33 @@ test('the cluster is asked about pod labels that neither the predecessor nor a m
   assert.deepEqual(modelsOf('new', { app: 'api' }), []);
   assert.deepEqual(modelsOf('new', { app: 'db' }), ['web', 'api']);
 });
+
+const chartRecord = (revision, values) => ({
+  ...named('zonewright-chart-shop', object('v1', 'Secret')),
+  type: 'zonewright.dev/chart-release',
+  data: { revision: btoa(revision), ...(values && { values: btoa(JSON.stringify(values)) }) },
+});
+
+test("a chart's next revision counts as images only, unless it keeps values for a later release", () => {
+  const changeTo = (record) => reach([chartRecord('1', { replicas: 2 })], [record]).beyondImages;
+  for (const values of [undefined, {}]) assert.equal(changeTo(chartRecord('2', values)), undefined);
+  for (const record of [
+    chartRecord('2', { replicas: 3 }),
+    // The API server merges stringData into data.
+    { ...chartRecord('2'), stringData: { values: '{"replicas":3}' } },
+  ])
+    assert.equal(changeTo(record), 'writes Secret "zonewright-chart-shop"');
+});
+
+test("a Secret counts as a chart's revision only if it has been nothing else", () => {
+  const [record, next] = [chartRecord('1'), chartRecord('2')];
+  const plainSecret = { ...record, type: 'Opaque' };
+  for (const [before, after] of [
+    [[], next],
+    [[plainSecret], next],
+    [[record], plainSecret],
+    // A hook can have the name of another object.
+    [[record, plainSecret], next],
+  ])
+    assert.equal(reach(before, [after]).beyondImages, 'writes Secret "zonewright-chart-shop"');
+});
