@@ -14,6 +14,8 @@ import { LOCK_RULES } from '../../domain/lock/precedence.ts';
 import { requestsToCheck, WaitingList } from '../../domain/lock/waiting-list.ts';
 import { shouldPreempt, urgencyOf, losesLease } from '../../domain/lock/urgency.ts';
 
+const NOW = '2026-01-01T00:00:00.000Z';
+
 let second = 0;
 const request = (operation, more = {}) => ({
   operation,
@@ -23,15 +25,15 @@ const request = (operation, more = {}) => ({
   ...more,
 });
 
-/** Decides as the lock manager does, with every operation still running. */
-function settle(state, requests) {
+/** Decides as the lock manager does. Every operation is still running, except those in `closed`. */
+function settle(state, requests, closed = {}, quiet = undefined) {
   const list = new WaitingList();
   for (const one of requests) list.add(one);
   const lives = new Map();
   const unchecked = () => requestsToCheck(state, list.front(), [], lives);
   for (let batch = [...state.holders, ...unchecked()]; batch.length > 0; batch = unchecked())
-    for (const { operation } of batch) lives.set(operation, 'at work');
-  return nextLockState(state, list.front(), { lives, at: '' });
+    for (const { operation } of batch) lives.set(operation, closed[operation] ?? 'at work');
+  return nextLockState(state, list.front(), { lives, quiet, at: NOW });
 }
 const holders = (state) => state.holders.map(({ operation }) => operation);
 const FREE = initialLockState('zone03');
@@ -109,13 +111,16 @@ const repairOf = (machine, repair, restart) => ({
   type: 'NodeReplace',
   ...urgencyOf('NodeReplace', { machine, repair, restart }),
 });
-const REQUESTS = {
+const deadMachine = (machine) => ({
+  type: 'NodeReplace',
+  ...urgencyOf('NodeReplace', { machine, urgent: true }),
+});
+
+/** A request for each row of the manual's table. Mutation testing sees only the calls that are made inside a test. */
+const tableRequests = () => ({
   'etcd restore': { type: 'EtcdRestore', ...urgencyOf('EtcdRestore', {}) },
   'urgent command': { type: 'RestoreObjects', ...urgencyOf('RestoreObjects', {}) },
-  'dead border or director': {
-    type: 'NodeReplace',
-    ...urgencyOf('NodeReplace', { machine: 'border-0', urgent: true }),
-  },
+  'dead border or director': deadMachine('border-0'),
   restart: repairOf('worker-0', {}, true),
   'needed border or director': repairOf('director-0', { isNeeded: true }),
   'needed worker node': repairOf('worker-0', { isNeeded: true }),
@@ -124,7 +129,7 @@ const REQUESTS = {
   'scale-up': { type: 'NodeJoin', part: 'joins', isScaleUp: true },
   'join of worker nodes': { type: 'NodeJoin', part: 'joins' },
   routine: repairOf('border-0', { isRetirement: true }, true),
-};
+});
 const HOLDERS = ['RollingServiceUpdate', 'UpdateZone', 'RotateKeys', 'EtcdRestore', 'DestroyZone'];
 
 /** What the lock does, in the words of the manual. */
@@ -152,9 +157,9 @@ function observed(asking, type) {
 test("the lock does what the manual's table says", () => {
   const page = readFileSync(new URL('../../docs/operate/troubleshooting.md', import.meta.url), 'utf8');
   const rows = page.slice(page.indexOf('| Request ')).split('\n\n')[0].split('\n').slice(2);
-  assert.deepEqual(Object.keys(REQUESTS), Object.keys(LOCK_RULES));
+  assert.deepEqual(Object.keys(tableRequests()), Object.keys(LOCK_RULES));
   assert.deepEqual(
-    Object.values(REQUESTS).map((asking) => HOLDERS.map((type) => observed(asking, type))),
+    Object.values(tableRequests()).map((asking) => HOLDERS.map((type) => observed(asking, type))),
     rows.map((row) =>
       row
         .split('|')
@@ -164,9 +169,17 @@ test("the lock does what the manual's table says", () => {
   );
 });
 
+test('`node replace` passes a roll for a dead border or director, and preempts it for a dead worker node', () =>
+  assert.deepEqual(
+    ['border-0', 'director-1', 'worker-2'].map((machine) =>
+      observed(deadMachine(machine), 'RollingServiceUpdate'),
+    ),
+    ['passes', 'passes', 'preempts after 10 min'],
+  ));
+
 test('a repair passes an update only once that has agreed, and both keep a valid fence', () => {
   const updating = settle(FREE, [request('UpdateZone')]);
-  const repair = request('repair', REQUESTS.restart);
+  const repair = request('repair', tableRequests().restart);
   assert.deepEqual(holders(settle(updating, [repair])), ['UpdateZone']);
   for (const before of [updating, settle(FREE, [request('ApplyServices', { services: ['web'] })])]) {
     const after = settle(before, [{ ...repair, passes: ['UpdateZone'] }]);
@@ -199,3 +212,86 @@ for (const [input, minutes, expected] of [
       );
     },
   );
+
+/** Whether a repair preempts a holder whose only wait began an hour ago. */
+const isPreemptedAfterAnHour = (type, wait) =>
+  shouldPreempt(
+    { type, state: 'waiting', waits: [{ since: new Date(0).toISOString(), ...wait }] },
+    repairOf('worker-0', {}),
+    { waitedMs: 0, nowMs: 60 * 60_000 },
+  );
+
+test('a repair does not abort a roll for a long soak, or an update for a wait without a deadline', () => {
+  assert.ok(isPreemptedAfterAnHour('UpdateZone', { until: 'later' }));
+  assert.ok(!isPreemptedAfterAnHour('UpdateZone', {}));
+  assert.ok(!isPreemptedAfterAnHour('RollingServiceUpdate', { until: 'later' }));
+});
+
+test('a blocked update gets time to let a restart pass, instead of being aborted at once', () => {
+  const restart = repairOf('worker-0', {}, true);
+  assert.ok(!shouldPreempt({ type: 'UpdateZone', state: 'blocked' }, restart, { waitedMs: 5_000, nowMs: 0 }));
+});
+
+test('a stuck rollback loses its lease to the repair of a needed machine after three minutes, and otherwise after ten', () => {
+  const losesAfter = (repair) =>
+    [2, 3, 9, 10].filter((minutes) =>
+      losesLease({ type: 'NodeJoin', state: 'undoing' }, repairOf('border-0', repair), minutes * 60_000),
+    );
+  assert.deepEqual(losesAfter({ isNeeded: true }), [3, 9, 10]);
+  assert.deepEqual(losesAfter({}), [10]);
+});
+
+/** @param passes the holders that have agreed, or whose API requests have finished since they closed */
+const restartRequest = (operation, passes) =>
+  request(operation, { ...repairOf('border-0', {}, true), passes });
+
+const updateWithChild = () =>
+  settle(settle(FREE, [request('UpdateZone')]), [request('NodeJoin', { under: 'UpdateZone' })]);
+
+test("a repair passes an update only once the update's child operation has agreed too", () => {
+  const holdersAfter = (passes) => holders(settle(updateWithChild(), [restartRequest('repair', passes)]));
+  assert.deepEqual(holdersAfter(['UpdateZone']), ['UpdateZone', 'NodeJoin']);
+  assert.deepEqual(holdersAfter(['UpdateZone', 'NodeJoin']), ['UpdateZone', 'NodeJoin', 'repair']);
+});
+
+test('a repair does not wait for a child operation that has ended normally', () => {
+  const after = settle(updateWithChild(), [restartRequest('repair', ['UpdateZone'])], { NodeJoin: 'ended' });
+  assert.deepEqual(holders(after), ['UpdateZone', 'NodeJoin', 'repair']);
+});
+
+test('a repair passes a terminated child operation only once its API requests have finished', () => {
+  const isAdmitted = (passes) =>
+    holders(settle(updateWithChild(), [restartRequest('repair', passes)], { NodeJoin: 'lost' })).includes(
+      'repair',
+    );
+  assert.ok(!isAdmitted(['UpdateZone']));
+  assert.ok(isAdmitted(['UpdateZone', 'NodeJoin']));
+});
+
+test('a repair waits for the API requests of a terminated roll, even if that roll had agreed', () => {
+  const rolls = settle(settle(FREE, [request('web', { type: 'RollingServiceUpdate', services: ['web'] })]), [
+    request('api', { type: 'RollingServiceUpdate', services: ['api'] }),
+  ]);
+  const [queue, closed] = [[restartRequest('repair', ['web', 'api'])], { api: 'lost' }];
+  const revoked = settle(rolls, queue, closed);
+  assert.deepEqual(holders(settle(revoked, queue, closed)), ['web', 'api']);
+  const quiet = settle(revoked, queue, closed, NOW);
+  assert.deepEqual(holders(settle(quiet, queue, closed)), ['web', 'repair']);
+});
+
+test('the failed attempts of a repair do not make the lock object grow', () => {
+  let state = settle(FREE, [request('UpdateZone')]);
+  const closed = {};
+  for (const attempt of ['first', 'second', 'third']) {
+    state = settle(state, [restartRequest(attempt, ['UpdateZone'])], closed);
+    assert.deepEqual(holders(state), ['UpdateZone', attempt]);
+    closed[attempt] = 'ended';
+  }
+});
+
+test('a replacement keeps the lock when a restart passes it', () => {
+  const replacement = request('replacement', { ...deadMachine('director-0'), passes: ['UpdateZone'] });
+  const replacing = settle(settle(FREE, [request('UpdateZone')]), [replacement]);
+  const after = settle(replacing, [restartRequest('restart', ['UpdateZone', 'replacement'])]);
+  assert.deepEqual(holders(after), ['UpdateZone', 'replacement', 'restart']);
+});

@@ -252,7 +252,10 @@ export const TARGETS: readonly Target[] = [
   },
 
   // Which operation may change a zone.
-  { file: 'domain/lock/fence.ts', tests: ['domain/leases', 'domain/lock-joins', 'domain/fencing'] },
+  {
+    file: 'domain/lock/fence.ts',
+    tests: ['domain/leases', 'domain/lock-joins', 'domain/lock-urgency', 'domain/fencing'],
+  },
   {
     file: 'domain/lock/epoch.ts',
     tests: ['domain/leases', 'domain/fencing'],
@@ -275,7 +278,15 @@ export const TARGETS: readonly Target[] = [
       'domain/waiting-list',
       'domain/fencing',
     ],
-    reasons: { 'withScaleUps: false → true': 'Without an earlier change, the time alone decides.' },
+    reasons: {
+      'withScaleUps: false → true': 'Without an earlier change, the time alone decides.',
+      'admitPassingRepair: one.repairs → true':
+        'Only saves work: at least one holder is running, and mayPass lets only a repair pass it.',
+      'admitPassingRepair: holdsLock(holding, one) → false':
+        'A repair that holds the lock would need its own agreement to pass, and a request never asks itself.',
+      'admitPassingRepair: holding.holders.some → every':
+        'A held lock has holders, and either all of them have a turn or none has.',
+    },
   },
   {
     file: 'domain/lock/urgency.ts',
@@ -283,6 +294,12 @@ export const TARGETS: readonly Target[] = [
     reasons: {
       "urgencyOf: 'onlyOff' in input → true": 'Narrows a type: a missing onlyOff is not true.',
       "urgencyOf: 'urgent' in input → true": 'Narrows a type: a missing urgent is not true.',
+      'urgencyOf: restart → true': 'Readers treat an undefined isRestart like a missing field.',
+      'urgencyOf: repair.isNeeded → true': 'Readers treat an undefined isNeeded like a missing field.',
+      "urgencyOf: type === 'NodeReplace' → true":
+        'Only the input of NodeReplace can have both urgent and machine.',
+      'shouldPreempt: child → false':
+        'A wait for a child operation has no deadline, so the check of until has already left it out.',
     },
   },
 
