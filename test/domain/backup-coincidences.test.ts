@@ -242,6 +242,22 @@ suite('histories', () => {
       [2.9e6, 2.7e6],
       [3e6, 3.1e6],
     ],
+    'while nearly all writes fail': [
+      [0, -6e6],
+      [100, 1e5],
+      [200, 2e5],
+    ],
+    'to the very same Raft index': [
+      [0, -6e6],
+      [1e5, 0],
+      [1e5, 1.5e5],
+    ],
+    // etcd lets a member apply at most 5,000 entries fewer than it has committed. Here, every second write fails too.
+    'on a member that applies as late as etcd allows': [
+      [-200, -1_200],
+      [-100, -1_000],
+      [0, 4_200],
+    ],
     'just after an earlier restore of that backup': [
       [5e6, 4e6],
       [0, -6e6],
@@ -368,6 +384,24 @@ suite('counts', () => {
     }
   });
 
+  test('a kind that fits into a proof is lost although other kinds do not fit', async () => {
+    const { world } = await begin();
+    world.cluster.objects.shop['example.com/databases'] = 1;
+    const one = world.take();
+    world.edit(one.keys.proof('1'), ({ contents }) => (contents.unlistedKinds = 1));
+    assert.equal(kindsOf(await world.end(one)), 'loss b0');
+  });
+
+  test('the cure of a loss does not hide a loss in a namespace that has grown meanwhile', async () => {
+    const { world, run } = await begin({ rules: {} });
+    assert.equal(await run({ secrets: 0 }), 'loss b0');
+    world.createNamespace('new', { secrets: 200 });
+    await run({}, { after: 15 * DAY });
+    await run({}, { after: 2 * DAY });
+    world.cluster.objects.new.secrets = 50;
+    assert.equal(await run({ secrets: 40 }), 'loss b3');
+  });
+
   test('a kind keeps its usual level while it does not fit into the proofs', async () => {
     const { world, run } = await begin({ rules: {} });
     const one = world.take();
@@ -409,6 +443,32 @@ suite('two releases', () => {
     const upgraded = await begin({ zone: 'zone03', isOldRelease: true });
     Object.assign(upgraded.world, { isOldRelease: false }).cluster.objects.shop = { secrets: 5 };
     assert.equal(await upgraded.run(), 'loss b0');
+  });
+
+  test('without counts by kind, the end of a burst is still a loss', async () => {
+    const { run } = await begin({ isOldRelease: true, rules: {} });
+    await run({}, { after: DAY });
+    await run({ secrets: 400 });
+    assert.equal(await run({ secrets: 40 }), 'loss b2');
+  });
+
+  test('without counts by kind, a decline in a kube- namespace keeps no backup after a cured loss', async () => {
+    const { world, run, kept } = await begin({ shop: { secrets: 100 }, isOldRelease: true });
+    assert.equal(await run({ secrets: 0 }), 'loss b0');
+    assert.equal(await run({ secrets: 100 }), '');
+    world.cluster.objects['kube-system'].serviceaccounts = 10;
+    assert.deepEqual([await run(), kept()], ['', 'b0 b3']);
+  });
+
+  test('a restored namespace stays lasting if an older release has checked the last proven backup', async () => {
+    const { world, run } = await begin();
+    world.edit(
+      'zones/prod/backups/retention.json',
+      ({ tracking }) => delete tracking.histories[0].contentCheck.lastingNamespaces,
+    );
+    world.upload(world.begin());
+    world.createNamespace('shop', world.cluster.objects.shop);
+    assert.deepEqual([await run(), await pinsOf(world)], ['', '']);
   });
 
   test('a day after an upgrade, the levels of the kinds have replaced that of the total', async () => {

@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
+import { planDeletions } from '../../domain/etcd/assessment.ts';
 import { withTemporaryPinRemoved } from '../../domain/etcd/findings.ts';
 import { whyOtherHistory } from '../../domain/etcd/histories.ts';
+import { shownRetention } from '../../domain/etcd/retention-record.ts';
 import { SHOP, World } from './backup-model/world.ts';
 import { begin, kindsOf, ONLY_NEWEST as rules } from './backup-model/scene.ts';
 
@@ -62,6 +64,24 @@ suite('a loss of content', () => {
     assert.equal(await problems(), 'loss b0');
     await world.pin('b0');
     assert.deepEqual([await run(), kept()], ['', 'b0 b3']);
+  });
+
+  test('the JSON output names the last loss, and the backup that has reported it', async () => {
+    const { world, run } = await begin();
+    await run({ secrets: 0 });
+    await run();
+    assert.partialDeepStrictEqual(shownRetention((await world.assess()).record).contentCheck.lastLoss, {
+      at: new Date(world.backups.get('b1').at).toISOString(),
+      backup: 'b0',
+      foundAfter: 'b1',
+    });
+  });
+
+  test('"unpin" releases the backup from before a sudden loss at once', async () => {
+    const { world, run, kept } = await begin();
+    await run({ secrets: 0 });
+    await world.unpin('b0');
+    assert.deepEqual([await run(), kept()], ['', 'b2']);
   });
 
   test("a drill's temporary pin does not take the backup with it", async () => {
@@ -168,6 +188,46 @@ suite('a loss beside recent namespaces', () => {
     assert.deepEqual([await next(), await next(15 * DAY)], ['loss b1', 'loss b1']);
     world.createNamespace('shop', SHOP);
     assert.equal(await next(), '');
+  });
+
+  test('a lasting namespace that was deleted before the loss cures nothing', async () => {
+    const { world, run } = await begin({ rules: {} });
+    world.createNamespace('old', { secrets: 1 });
+    await run({}, { after: 15 * DAY });
+    world.deleteNamespace('old');
+    await run();
+    assert.equal(await run({ secrets: 0 }), 'loss b2');
+    world.createNamespace('old', { secrets: 40 });
+    assert.equal(await run(), 'loss b2');
+  });
+
+  for (const isCountedByNamespace of [true, false])
+    test(`a slow loss that began with a namespace is cured with that namespace${isCountedByNamespace ? '' : ', also across an upgrade'}`, async () => {
+      const world = new World();
+      const run = async () => kindsOf(await world.backUp());
+      world.createNamespace('old', { secrets: 30 }, world.createdAt + 5 * DAY);
+      const first = world.take();
+      if (!isCountedByNamespace)
+        world.edit(first.keys.proof('1'), ({ contents }) => delete contents.byNamespace);
+      await world.end(first);
+      world.deleteNamespace('old');
+      assert.equal(await run(), '');
+      Object.assign(world.cluster.objects.shop, { secrets: 30, persistentvolumeclaims: 0 });
+      assert.equal(await run(), 'loss b1');
+      Object.assign(world.cluster.objects.shop, SHOP);
+      assert.equal(await run(), 'loss b1');
+      world.createNamespace('old', { secrets: 30 });
+      assert.equal(await run(), '');
+    });
+
+  test('previews that became too many to count during a slow loss cure nothing', async () => {
+    const { world, run } = await begin({ shop: { secrets: 100 } });
+    const previews = Array.from({ length: 400 }, (_, at) => `preview-${at}`);
+    for (const name of previews) world.createNamespace(name, { secrets: 1 });
+    await run({ secrets: 70 });
+    assert.equal(await run({ secrets: 30 }), 'loss b1');
+    for (const name of previews.slice(80)) world.deleteNamespace(name);
+    assert.equal(await run(), 'loss b1');
   });
 
   test('previews that the loss has not touched need not stay for its cure', async () => {
@@ -285,6 +345,21 @@ suite('a burst', () => {
     assert.equal(kept(), 'b5 b6 b7');
   });
 
+  test('its last backup is kept for no longer if backups stop, and the record then forgets it', async () => {
+    const { world, run } = await begin({ rules: lastThree });
+    const keptForBurst = async () =>
+      planDeletions(await world.assess(), rules).keep.filter(({ backup }) => backup === 'b2');
+    await run({}, { after: DAY });
+    await run({ secrets: 400 });
+    await run({ secrets: 40 });
+    world.wait(7 * DAY - HOUR);
+    assert.deepEqual(await keptForBurst(), [{ backup: 'b2', because: ['last of a burst'] }]);
+    world.wait(2 * HOUR);
+    assert.deepEqual(await keptForBurst(), []);
+    await run();
+    assert.deepEqual((await world.assess()).record.tracking.histories[0].contentCheck.bursts, []);
+  });
+
   for (const [what, { quietMs = DAY, riseMs = HOUR, left = 40 }, problem] of [
     ['between daily backups', { riseMs: 25 * HOUR }, ''],
     ['that may have lasted for days', { riseMs: 27 * HOUR }, 'loss b2'],
@@ -307,6 +382,67 @@ suite('a burst', () => {
       assert.equal(await run({ secrets: 40 }), '');
     }
     assert.equal(await run({ secrets: 0 }), '');
+  });
+
+  for (const [what, lose] of Object.entries({
+    'content from two days ago': async ({ run }) => {
+      await run({ secrets: 100 }, { after: 2 * DAY });
+      await run({}, { after: 2 * DAY });
+      await run();
+      return { had: 100, has: 0 };
+    },
+    'content that went slowly': async ({ run }) => {
+      await run({ secrets: 100 }, { after: 2 * DAY });
+      await run({}, { after: 2 * DAY });
+      await run({ secrets: 55 });
+      return { had: 100, has: 50 };
+    },
+    'content whose fullest backups are gone': async ({ run, deleteSnapshot }) => {
+      await run({ secrets: 100 }, { after: 2 * DAY });
+      await run({}, { after: 2 * DAY });
+      await run({ secrets: 55 });
+      ['b1', 'b2'].forEach(deleteSnapshot);
+      return { had: 55, has: 50 };
+    },
+  }))
+    test(`after the acknowledged loss of ${what} is repaired, half of it is a loss again at once`, async () => {
+      const scene = await begin({ shop: { ...SHOP, secrets: 0 }, rules: { last: 9 } });
+      const { world, run } = scene;
+      const { had, has } = await lose(scene);
+      assert.match(await run({ secrets: has }), /^loss b[23]$/);
+      await world.acknowledge((await world.assess()).problems[0].backup);
+      assert.equal(await run({ secrets: had }), '');
+      assert.equal(await run({ secrets: Math.floor(had / 2) }), 'loss b5');
+    });
+
+  test('an acknowledgement silences a recurring burst, even if lasting content was lost with it', async () => {
+    const { world, run } = await begin({ rules: { last: 9 } });
+    await run({}, { after: 2 * DAY });
+    await run({ secrets: 0 });
+    await world.acknowledge('b1');
+    await run({ secrets: 40 });
+    assert.equal(await run({ secrets: 0, deployments: 0 }), 'loss b3');
+    await world.acknowledge('b3');
+    await run({ secrets: 40, deployments: 4 });
+    assert.equal(await run({ secrets: 0 }), '');
+  });
+
+  test('one acknowledgement silences a burst that the first backup has caught', async () => {
+    const { world, run } = await begin({ shop: { ...SHOP, secrets: 400 }, rules: {} });
+    assert.equal(await run({ secrets: 40 }), 'loss b0');
+    await world.acknowledge('b0');
+    await run({ secrets: 400 }, { after: DAY });
+    assert.equal(await run({ secrets: 40 }), '');
+  });
+
+  test('a fall that raised no alarm after a restore does not make its return the usual level', async () => {
+    const { world, run, first } = await begin({ zone: 'zone03', rules: {} });
+    await world.restoreZone(first);
+    await run();
+    await run({}, { after: 2 * DAY });
+    assert.equal(await run({ 'example.com/databases': 0 }), '');
+    await run({ 'example.com/databases': 15 }, { after: 8 * DAY });
+    assert.equal(await run({ 'example.com/databases': 0 }), '');
   });
 
   test('one acknowledgement silences a burst that began on the first day', async () => {
@@ -402,6 +538,136 @@ suite('an acknowledgement', () => {
       for (const backup of order) await world.acknowledge(backup, answer);
       assert.deepEqual([await problems(), await latest()], ['', expected]);
     });
+
+  test('of a loss leaves another loss open', async () => {
+    const { world, run, problems } = await begin();
+    await run({ secrets: 0 });
+    assert.equal(await run({ deployments: 0 }), 'loss b0, loss b1');
+    await world.acknowledge('b1');
+    assert.equal(await problems(), 'loss b0');
+  });
+
+  test('of a restore leaves a loss in the restored etcd and a later restore open', async () => {
+    const { world, run, first, problems } = await begin();
+    world.cluster = world.restored(first, { isInPlace: true });
+    await run();
+    await run({ secrets: 0 });
+    world.cluster = world.restored(world.backups.get('b2'), { isInPlace: true, bump: 2e9 });
+    assert.equal(await run(), 'restore b0, loss b1, restore b2');
+    await world.acknowledge('b0', 'restored');
+    assert.equal(await problems(), 'loss b1, restore b2');
+  });
+
+  test('of two rehearsals that name the same backup ends both problems', async () => {
+    const { world, run, first, problems, latest } = await begin();
+    await run({}, { cluster: world.restored(first) });
+    assert.equal(await run({}, { cluster: world.restored(first) }), 'restore b0, restore b0');
+    await world.acknowledge('b0', 'copy');
+    assert.deepEqual([await problems(), await latest()], ['', 'b0']);
+  });
+
+  test('of a rehearsal does not undo the answer for the recovery that followed it', async () => {
+    const { world, run, first, problems, latest } = await begin();
+    for (const _ of [1, 2]) await run({}, { cluster: world.restored(first) });
+    await world.acknowledge('b1', 'restored');
+    assert.deepEqual([await problems(), await latest()], ['restore b0', 'b2']);
+    await world.acknowledge('b0', 'copy');
+    assert.deepEqual([await problems(), await latest()], ['', 'b2']);
+  });
+
+  test('of a recovery, and of the old etcd as a copy, leaves the cluster its backups from before the recovery', async () => {
+    const { world, run, first } = await begin();
+    const own = async () => (await world.assess()).own.map(({ backup }) => backup).join(' ');
+    [world.copy, world.cluster] = [world.cluster, world.restored(first)];
+    await run();
+    await world.acknowledge('b0', 'restored');
+    assert.equal(await own(), 'b1 b0');
+    await run({}, { cluster: world.copy });
+    assert.match(
+      (await world.assess()).problems[0].text,
+      /no longer backed up, run "zonewright etcd acknowledge prod b2 --copy".* --restored instead$/,
+    );
+    await world.acknowledge('b2', 'copy');
+    assert.equal(await own(), 'b1 b0');
+  });
+
+  test('of a restore on the same addresses pins no further backup, and holds although the old etcd is backed up again', async () => {
+    const { world, run, first, latest } = await begin();
+    [world.copy, world.cluster] = [world.cluster, world.restored(first, { isInPlace: true })];
+    await run();
+    await world.acknowledge('b0', 'restored');
+    assert.deepEqual(Object.keys((await world.assess()).record.pins), ['b0']);
+    assert.deepEqual([await run({}, { cluster: world.copy }), await latest()], ['two clusters b2', 'b1']);
+  });
+
+  for (const [backup, answer, expected] of [
+    ['b1', 'copy', 'b1'],
+    ['b0', 'restored', 'b2'],
+  ])
+    test(`of ${backup} as "${answer}", after an acknowledged restore and a second restore, makes ${expected} latest`, async () => {
+      const { world, run, first, latest } = await begin();
+      await run({}, { cluster: world.restored(first, { isInPlace: true }) });
+      await world.acknowledge('b0', 'restored');
+      await run({}, { cluster: world.restored(first, { isInPlace: true, bump: 2e9 }) });
+      await world.acknowledge(backup, answer);
+      assert.equal(await latest(), expected);
+    });
+
+  test('of a copy after a restore goes back to the restored etcd, whose next backup is no problem', async () => {
+    const { world, run, first, latest } = await begin();
+    world.cluster = world.restored(first, { isInPlace: true });
+    await run();
+    await world.acknowledge('b0', 'restored');
+    await run({}, { cluster: world.restored(first, { isInPlace: true, bump: 2e9 }) });
+    await world.acknowledge('b1', 'copy');
+    assert.deepEqual([await run(), await latest()], ['', 'b3']);
+  });
+
+  test('can choose the other of two clusters after a further etcd has taken over', async () => {
+    const { world, run, first, latest } = await begin({ rules: { last: 9 } });
+    const cluster = (world.copy = world.restored(first));
+    await run({}, { cluster });
+    await run();
+    assert.equal(await run({}, { cluster }), 'two clusters b1');
+    await run({}, { cluster: world.restored(first, { isInPlace: true }) });
+    assert.equal(await latest(), 'b4');
+    await world.acknowledge('b1', 'restored');
+    assert.equal(await latest(), 'b3');
+  });
+
+  test("of the second cluster keeps the original's last backup with the backup that is pinned already", async () => {
+    const { world, run, first } = await begin();
+    await run({}, { cluster: world.restored(first) });
+    assert.equal(await run(), 'two clusters b1');
+    await world.acknowledge('b1', 'restored');
+    const assessment = await world.assess();
+    assert.deepEqual(Object.keys(assessment.record.pins), ['b0', 'b1']);
+    const { because } = planDeletions(assessment, rules).keep.find(({ backup }) => backup === 'b2');
+    assert.ok(because.includes('kept with b0'));
+  });
+
+  test('as a copy changes nothing once no backup of the other etcd is left', async () => {
+    const { world, run, first, latest, problems } = await begin();
+    const cluster = world.restored(first);
+    await run({}, { cluster });
+    await run();
+    await world.acknowledge('b1', 'restored');
+    await world.unpin('b0');
+    for (const name of ['b0', 'b2']) world.deleteFolder(name);
+    await run({}, { cluster });
+    await world.acknowledge('b1', 'copy');
+    assert.deepEqual([await problems(), await latest()], ['', 'b3']);
+  });
+
+  test('can choose the other of two clusters although each run of the first was killed', async () => {
+    const { world, run, first, latest, problems } = await begin();
+    world.take(world.restored(first));
+    await world.acknowledge('b0', 'restored');
+    await world.unpin('b0');
+    assert.equal(await run(), 'two clusters b2');
+    await world.acknowledge('b2', 'restored');
+    assert.deepEqual([await problems(), await latest()], ['', 'b2']);
+  });
 
   test('knows no copy of a zone', async () => {
     const { world, run, first, problems } = await begin({ zone: 'zone03' });
@@ -608,6 +874,16 @@ suite('keys', () => {
     assert.equal(kept(), 'b0 b1 b5 b6');
   });
 
+  test('an encrypted backup ends the problem of an unencrypted backup, also on a machine with another key', async () => {
+    const { world, run, problems } = await begin({ rules: {} });
+    world.keyFile = [];
+    assert.equal(await run(), 'key');
+    world.keyFile = ['key-0'];
+    await run();
+    world.keyFile = ['other'];
+    assert.equal(await problems(), 'not restorable b2');
+  });
+
   test('turning encryption on does not keep a readable backup', async () => {
     const { world, run, kept } = await begin({ zone: 'zone03' });
     world.keyFile = ['key-0'];
@@ -634,6 +910,19 @@ suite('the bucket', () => {
       assert.match((await world.assess()).warnings[0], /^b1 cannot be restored: [^.]*$/);
       assert.deepEqual([await run(), kept()], ['', 'b2 b3']);
     });
+
+  test('a snapshot from before the bucket was versioned is missing below a delete marker', async () => {
+    const { world, first, problems } = await begin();
+    world.edit(first.keys.record, (record) => (record.versionId = 'null'));
+    world.edit(first.keys.proof('1'), ({ object }) => (object.versionId = 'null'));
+    const snapshot = Object.assign(world.bucket.objects.get(first.record.key), { versionId: 'null' });
+    assert.equal(await problems(), '');
+    snapshot.isCurrent = false;
+    assert.deepEqual(
+      [(await world.assess()).backups[0].state, await problems()],
+      ['missing', 'not restorable b0'],
+    );
+  });
 
   test("the deletion of the newest backup's whole folder is a problem", async () => {
     const { world, run, problems } = await begin({ rules: {} });

@@ -25,6 +25,7 @@ export const TARGETS: readonly Target[] = [
     reasons: {
       'assessBackups: Date.parse(startedAt) <= now + CLOCK_TOLERANCE_MS → <': BOUNDARY,
       "newestBackupProblems: (newest?.startedAt ?? '') < lastProven.startedAt → <=": BOUNDARY,
+      "unencryptedProblems: newest.startedAt < (encryption.since ?? '') → <=": BOUNDARY,
       'planDeletions: contentCheck → true': 'Narrows a type: each history has been checked.',
       'planDeletions: historyOf[one.backup] !== undefined → true':
         'It would mark all encrypted backups of an earlier cluster as doubtful, which can only keep more of them.',
@@ -43,6 +44,10 @@ export const TARGETS: readonly Target[] = [
     file: 'domain/etcd/acknowledgement.ts',
     tests: BACKUP_TESTS,
     reasons: {
+      'withRestored: restored === undefined → false':
+        'Narrows a type: the record keeps each history that a finding names.',
+      'withRestored: active === undefined → false': 'Narrows a type: the record keeps the current history.',
+      'withRealHistory: current > id → >=': 'The two histories differ here.',
       'withAcknowledgedByPin: newest > record.tracking.current → >=':
         'Makes the current history current again.',
     },
@@ -79,6 +84,16 @@ export const TARGETS: readonly Target[] = [
     reasons: {
       'isSettled: millisecondsBetween({ startedAt: levelsSince }, after) > settlingTimeMs(measure) → >=':
         BOUNDARY,
+      'withBackupChecked: awaitsContent → true': 'Readers treat false like a missing field.',
+      'nextLastingNamespaces: seen.has(name) → false': 'Only saves work: the set has that name already.',
+      'withLossesCured: count > (levels[measure]?.count ?? 0) → >=':
+        "An equal count only renews the level's date, which nextLevels renews for the same backup.",
+      'isEndOfBurst: millisecondsBetween({ startedAt: since }, after) >= DAY → >': BOUNDARY,
+      'isEndOfBurst: millisecondsBetween(one, before) <= BURST_MS → <': BOUNDARY,
+      'hadLasted: millisecondsBetween({ startedAt: since }, before) >= DAY → >': BOUNDARY,
+      'hadLasted: millisecondsBetween(one, before) <= BURST_MS → <': BOUNDARY,
+      'nextBursts: millisecondsBetween({ startedAt: at }, after) < BURST_KEPT_MS → <=': BOUNDARY,
+      'backupsBeforeDecline: now - Date.parse(at) < BURST_KEPT_MS → <=': BOUNDARY,
       'isCuredBy: backup.startedAt <= at → <': BOUNDARY,
       'nextLevels: millisecondsBetween({ startedAt: at }, after) > LEVEL_LIFETIME_MS → >=': BOUNDARY,
       'settledCount: lowest <= level → false': 'Only saves work.',
