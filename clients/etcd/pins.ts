@@ -74,7 +74,7 @@ export async function acknowledgeProblem(
   answer: HistoryAnswer | undefined,
 ): Promise<AcknowledgedProblem> {
   const change = (found: BackupAssessment): RetentionRecord =>
-    withAcknowledged(found.record, { zone: found.facts.zone, backup: choosePinned(found, wanted) }, answer);
+    withAcknowledged(found, { zone: found.facts.zone, backup: choosePinned(found, wanted) }, answer);
   const before = await changeRecord(name, change);
   const { latest } = assessBackups({ ...before.facts, record: change(before) });
   return {

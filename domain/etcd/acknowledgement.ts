@@ -1,8 +1,10 @@
 /** A user's answer to a problem of the backups. It ends the problem, and says which history is the cluster's. */
 import { isAttachedClusterName } from '../attached-cluster.ts';
 import { ZonewrightError } from '../errors.ts';
+import type { BackupAssessment } from './assessment.ts';
+import type { Backup } from './catalogue.ts';
 import { findingsOf, isAboutHistory, withFinding, withFindingsClosed } from './findings.ts';
-import { withCurrentHistory, withHistory } from './histories.ts';
+import { bestFirst, withCurrentHistory, withHistory } from './histories.ts';
 import type { EtcdHistory, Finding, TrackedRecord } from './retention-record.ts';
 
 /** What the other etcd is that a problem reports: the restored cluster, or only a copy of the cluster. */
@@ -23,7 +25,7 @@ export function withAcknowledgedByPin(record: TrackedRecord, backup: string): Tr
  * @throws {ZonewrightError} `Conflict` if the backup is not kept for a problem that takes this answer
  */
 export function withAcknowledged(
-  record: TrackedRecord,
+  { record, backups }: Pick<BackupAssessment, 'record' | 'backups'>,
   { zone, backup }: { readonly zone: string; readonly backup: string },
   answer: HistoryAnswer | undefined,
 ): TrackedRecord {
@@ -51,7 +53,7 @@ export function withAcknowledged(
   );
   return answer === 'copy'
     ? answered.reduce(withCopy, closed)
-    : answered.slice(-1).reduce(withRestored, closed);
+    : answered.slice(-1).reduce((next, one) => withRestored(next, one, backups), closed);
 }
 
 /** The history of the etcd that a finding asks about. */
@@ -73,7 +75,7 @@ function withCopy(record: TrackedRecord, finding: Finding): TrackedRecord {
   return previous === undefined ? record : withRealHistory(record, previous);
 }
 
-function withRestored(record: TrackedRecord, finding: Finding): TrackedRecord {
+function withRestored(record: TrackedRecord, finding: Finding, backups: readonly Backup[]): TrackedRecord {
   const { histories, current } = record.tracking;
   const [restored, active] = [reportedBy(finding), current].map((id) =>
     histories.find((one) => one.id === id),
@@ -83,10 +85,11 @@ function withRestored(record: TrackedRecord, finding: Finding): TrackedRecord {
   if (!restored.isReported && active.since > restored.head.startedAt) return record;
   const next = withRealHistory(record, restored);
   const isKept = restored === active || findingsOf(record).some(({ history }) => history === active.id);
-  if (isKept || active.lastProven === undefined) return next;
+  const [last] = bestFirst(record, active, backups);
+  if (isKept || last === undefined) return next;
   return withFinding(next, {
     kind: 'restore',
-    backup: active.lastProven.backup,
+    backup: last.backup,
     at: restored.head.startedAt,
     reason: 'a user has said that another etcd is the cluster',
     isOpen: false,
@@ -95,11 +98,14 @@ function withRestored(record: TrackedRecord, finding: Finding): TrackedRecord {
   });
 }
 
-/** Makes a history the current one. The backups that the other etcd has had meanwhile are then those of a copy. */
-function withRealHistory(record: TrackedRecord, { id, since }: EtcdHistory): TrackedRecord {
-  const { current } = record.tracking;
-  const confirmed = withHistory(record, id, { isConfirmed: true, isReported: false });
-  if (id === current) return confirmed;
-  const currentUntil = current > id ? '' : since;
-  return withHistory(withCurrentHistory(confirmed, id), current, { currentUntil, isReported: true });
+/** Makes a history the current one. The backups that other etcds have had as the cluster meanwhile are then those of copies. */
+function withRealHistory(record: TrackedRecord, { id, since, head }: EtcdHistory): TrackedRecord {
+  const { current, histories } = record.tracking;
+  const corrected = histories
+    .filter((one) => one.id === current || (one.currentUntil ?? '') > head.startedAt)
+    .reduce(
+      (next, one) => withHistory(next, one.id, { currentUntil: one.id > id ? '' : since, isReported: true }),
+      withCurrentHistory(record, id),
+    );
+  return withHistory(corrected, id, { isConfirmed: true, isReported: false });
 }

@@ -107,7 +107,11 @@ interface Change {
 }
 
 /** The backups of a history that can be restored, latest first, followed by its other backups. */
-function bestFirst({ tracking }: TrackedRecord, { id }: EtcdHistory, backups: readonly Backup[]): Backup[] {
+export function bestFirst(
+  { tracking }: TrackedRecord,
+  { id }: EtcdHistory,
+  backups: readonly Backup[],
+): Backup[] {
   const own = backups.filter(({ backup }) => tracking.historyOf[backup] === id);
   return own.toSorted((a, b) => Number(isProven(b)) - Number(isProven(a)));
 }

@@ -660,13 +660,50 @@ suite('an acknowledgement', () => {
   });
 
   test('can choose the other of two clusters although each run of the first was killed', async () => {
-    const { world, run, first, latest, problems } = await begin();
+    const { world, run, first, latest, problems, kept } = await begin();
     world.take(world.restored(first));
     await world.acknowledge('b0', 'restored');
     await world.unpin('b0');
     assert.equal(await run(), 'two clusters b2');
     await world.acknowledge('b2', 'restored');
     assert.deepEqual([await problems(), await latest()], ['', 'b2']);
+    for (let runs = 0; runs < 3; runs++) await run({}, { after: 10 * DAY });
+    assert.match(kept(), /\bb1\b/, 'the last backup of the displaced etcd stays');
+  });
+
+  test('can choose the other of two clusters after the backups of the first were deleted', async () => {
+    const { world, run, first, latest } = await begin();
+    await run({}, { cluster: world.restored(first) });
+    await world.acknowledge('b0', 'restored');
+    await world.unpin('b0');
+    await run();
+    world.deleteFolder('b1');
+    await world.acknowledge('b2', 'restored');
+    assert.equal(await latest(), 'b2');
+  });
+
+  test('of a recovery leaves the backups of an earlier rehearsal those of a copy', async () => {
+    const { world, run, first } = await begin({ rules: { last: 9 } });
+    await run({}, { cluster: world.restored(first) });
+    await world.acknowledge('b0', 'copy');
+    await run();
+    await run({}, { cluster: world.restored(first) });
+    await world.acknowledge('b2', 'restored');
+    const { own } = await world.assess();
+    assert.deepEqual(
+      own.map(({ backup }) => backup),
+      ['b3', 'b2', 'b0'],
+    );
+  });
+
+  test('can correct an answer after the original has been restored in place', async () => {
+    const { world, run, first, latest } = await begin({ rules: { last: 9 } });
+    await run({}, { cluster: world.restored(first) });
+    await world.acknowledge('b0', 'copy');
+    await run();
+    await run({}, { cluster: world.restored(first, { isInPlace: true }) });
+    await world.acknowledge('b0', 'restored');
+    assert.equal(await latest(), 'b1');
   });
 
   test('knows no copy of a zone', async () => {

@@ -47,7 +47,8 @@ export const TARGETS: readonly Target[] = [
       'withRestored: restored === undefined → false':
         'Narrows a type: the record keeps each history that a finding names.',
       'withRestored: active === undefined → false': 'Narrows a type: the record keeps the current history.',
-      'withRealHistory: current > id → >=': 'The two histories differ here.',
+      'withRealHistory: one.id > id → >=': "The current history's `currentUntil` is not read.",
+      "withRealHistory: (one.currentUntil ?? '') > head.startedAt → >=": BOUNDARY,
       'withAcknowledgedByPin: newest > record.tracking.current → >=':
         'Makes the current history current again.',
     },

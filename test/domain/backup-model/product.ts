@@ -25,6 +25,6 @@ export const pin = (bucket, zone, backup) =>
   );
 
 export const acknowledge = (bucket, zone, backup, answer) =>
-  recordAssessment(bucket, { zone, now: bucket.now }, ({ record }) =>
-    withAcknowledged(record, { zone, backup }, answer),
+  recordAssessment(bucket, { zone, now: bucket.now }, (assessment) =>
+    withAcknowledged(assessment, { zone, backup }, answer),
   );
