@@ -65,6 +65,8 @@ suite('a zone with machines whose Temporal database is lost', { timeout: 2_400_0
     await restartUntilAsked();
     await good('op', 'decide', ROLL, 'continue');
     await good('op', 'show', ROLL, '--follow');
+    // A roll ends when its old pods are out of service and told to stop. They can take a moment longer to exit.
+    await until('the old pods to exit', 60, async () => (await pods()).length <= 2);
     const now = await pods();
     assert.deepEqual([now.length, now.filter((pod) => both.includes(pod))], [2, []]);
     const report = await load.stop();
