@@ -64,7 +64,9 @@ test('the limits for headers and for a silent instance can be set', async () => 
   assert.deepEqual([await statusWith(63), await statusWith(70)], [200, 400]);
   await service.deploy('1', { router: { max_header_kib: 128 } });
   assert.equal(await statusWith(127), 200);
-  await service.deploy('hanging', { router: { response_timeout_seconds: 1 } });
+  // The route guard's own requests would stop this release.
+  const strategy = { synthetic_requests: false };
+  await service.deploy('hanging', { router: { response_timeout_seconds: 1 }, strategy });
   assert.equal(await statusWith(1), 504);
 });
 
