@@ -92,7 +92,11 @@ function withBackupChecked(
   const startsCounting = hasKinds(after) && earlier.length > 0 && !earlier.some(hasKinds);
   const levelsSince = startsCounting ? after.startedAt : record.contentCheck?.levelsSince;
   const ofLevels = belowLevel.flatMap((drop) => lossesOfLevel(drop, comparison));
-  const awaitsContent = [...sudden, ...ofLevels].every((loss) => hadLasted(loss, earlier, since));
+  // Once the backup that showed the end of a burst is gone, the next one is compared with the peak again.
+  const isFromBurst = ({ before }: Loss): boolean => bursts.some(({ backup }) => backup === before.backup);
+  const awaitsContent = [...sudden, ...ofLevels].every(
+    (loss) => !isFromBurst(loss) && hadLasted(loss, earlier, since),
+  );
   const findings = findingsOfLosses(
     { sudden, ofLevels },
     { ...comparison, earlier: sinceLoss },

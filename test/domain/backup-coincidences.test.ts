@@ -78,6 +78,19 @@ suite('a snapshot disappears', () => {
     assert.equal(await run(), 'restore b0');
   });
 
+  test('with its whole folder after a burst, which is then reported once but not when it recurs', async () => {
+    const { world, run } = await begin({ rules: { ...ONLY_NEWEST, last: 2 } });
+    await run({}, { after: 2 * DAY });
+    await run({ secrets: 400 });
+    assert.equal(await run({ secrets: 40 }), '');
+    world.deleteFolder('b3');
+    assert.equal(await run(), 'loss b2');
+    await world.acknowledge('b2');
+    await run({}, { after: 2 * DAY });
+    await run({ secrets: 400 });
+    assert.equal(await run({ secrets: 40 }), '');
+  });
+
   test('from the only backup of a key, which is pinned in place of a backup of another key', async () => {
     const { world, run, deleteSnapshot } = await begin();
     world.attach(['second']);
