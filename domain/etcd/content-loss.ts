@@ -109,7 +109,7 @@ function withBackupChecked(
     ...(levelsSince && { levelsSince }),
     levels: nextLevels(levels, belowLevel, comparison),
     lastingNamespaces: [...lasting],
-    bursts: nextBursts(bursts, sudden.length > 0 ? undefined : drops[0]?.before, after),
+    bursts: nextBursts(bursts, sudden.length > 0 ? undefined : drops[0]?.before, comparison),
     ...(found && {
       lastLoss: { at: found.at, reason: found.reason, backup: found.backup, foundAfter: after.backup },
     }),
@@ -198,9 +198,13 @@ const hadLasted = ({ measure, has, before }: Loss, earlier: readonly Backup[], s
       isAbout(has, countOf(one, measure, 'all') ?? Infinity),
   );
 
-/** @param peak the backup from before the end of a burst, if `after` shows that end */
-const nextBursts = (bursts: Bursts, peak: Backup | undefined, after: Backup): Bursts => [
-  ...bursts.filter(({ at }) => millisecondsBetween({ startedAt: at }, after) < BURST_KEPT_MS),
+/**
+ * A burst is remembered for as long as its last backup exists.
+ *
+ * @param peak the backup from before the end of a burst, if `after` shows that end
+ */
+const nextBursts = (bursts: Bursts, peak: Backup | undefined, { after, earlier }: Comparison): Bursts => [
+  ...bursts.filter(({ backup }) => earlier.some((one) => one.backup === backup)),
   ...(peak ? [{ backup: peak.backup, at: after.startedAt }] : []),
 ];
 

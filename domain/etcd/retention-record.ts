@@ -27,7 +27,7 @@ const contentCheckSchema = z.object({
   levels: z.record(z.string(), z.object({ count: z.number(), at: z.string() })).optional(),
   /** The namespaces that the levels cover, even if they are created again. A name stays while a backup has that namespace. */
   lastingNamespaces: z.array(z.string()).optional(),
-  /** The backups from just before the end of a burst, which are kept for a while. `at` is the start time of the next backup. */
+  /** The existing backups from just before the end of a burst, which retention keeps for a week. `at` is the start time of the next backup. */
   bursts: z.array(z.object({ backup: z.string(), at: z.string() })).optional(),
 });
 export type ContentCheck = z.output<typeof contentCheckSchema>;

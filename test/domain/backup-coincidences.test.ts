@@ -79,11 +79,12 @@ suite('a snapshot disappears', () => {
   });
 
   test('with its whole folder after a burst, which is then reported once but not when it recurs', async () => {
-    const { world, run } = await begin({ rules: { ...ONLY_NEWEST, last: 2 } });
+    const { world, run } = await begin({ rules: LAST_THREE });
     await run({}, { after: 2 * DAY });
     await run({ secrets: 400 });
     assert.equal(await run({ secrets: 40 }), '');
-    world.deleteFolder('b3');
+    await run({}, { after: 8 * DAY });
+    for (const backup of ['b3', 'b4']) world.deleteFolder(backup);
     assert.equal(await run(), 'loss b2');
     await world.acknowledge('b2');
     await run({}, { after: 2 * DAY });

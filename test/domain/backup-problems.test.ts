@@ -345,7 +345,18 @@ suite('a burst', () => {
     assert.equal(kept(), 'b5 b6 b7');
   });
 
-  test('its last backup is kept for no longer if backups stop, and the record then forgets it', async () => {
+  test('it does not hide that other content is lost, repaired and lost again', async () => {
+    const { world, run } = await begin({ rules: {} });
+    await run({}, { after: 2 * DAY });
+    await run({ secrets: 400 });
+    assert.equal(await run({ secrets: 40 }), '');
+    assert.equal(await run({ configmaps: 0 }), 'loss b3');
+    await world.acknowledge('b3');
+    await run({ configmaps: 30 });
+    assert.equal(await run({ configmaps: 0 }), 'loss b5');
+  });
+
+  test('its last backup is kept for no longer if backups stop, and the record forgets it once it is deleted', async () => {
     const { world, run } = await begin({ rules: lastThree });
     const keptForBurst = async () =>
       planDeletions(await world.assess(), rules).keep.filter(({ backup }) => backup === 'b2');
@@ -356,7 +367,8 @@ suite('a burst', () => {
     assert.deepEqual(await keptForBurst(), [{ backup: 'b2', because: ['last of a burst'] }]);
     world.wait(2 * HOUR);
     assert.deepEqual(await keptForBurst(), []);
-    await run();
+    // The rules keep b2 until b5 is taken.
+    for (const _ of [4, 5, 6]) await run();
     assert.deepEqual((await world.assess()).record.tracking.histories[0].contentCheck.bursts, []);
   });
 

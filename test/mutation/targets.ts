@@ -93,7 +93,6 @@ export const TARGETS: readonly Target[] = [
       'isEndOfBurst: millisecondsBetween(one, before) <= BURST_MS → <': BOUNDARY,
       'hadLasted: millisecondsBetween({ startedAt: since }, before) >= DAY → >': BOUNDARY,
       'hadLasted: millisecondsBetween(one, before) <= BURST_MS → <': BOUNDARY,
-      'nextBursts: millisecondsBetween({ startedAt: at }, after) < BURST_KEPT_MS → <=': BOUNDARY,
       'backupsBeforeDecline: now - Date.parse(at) < BURST_KEPT_MS → <=': BOUNDARY,
       'isCuredBy: backup.startedAt <= at → <': BOUNDARY,
       'nextLevels: millisecondsBetween({ startedAt: at }, after) > LEVEL_LIFETIME_MS → >=': BOUNDARY,
