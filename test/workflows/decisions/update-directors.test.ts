@@ -30,10 +30,11 @@ const NOT_READY = {
 };
 /** The API servers of the first machines never answer. Each machine's report is read once, after its wait has run out. */
 function failingLaunches(count, report = NOT_READY) {
-  let reports = 0;
+  // A sweep runs a case many times, so each run counts its own calls.
+  const reportsIn = ({ calls }) => calls.filter((call) => call === 'machine.report').length;
   return {
-    'apiserver.ready': () => (reports < count ? fails('NotYet') : DEFAULT_REPLY),
-    'machine.report': () => ((reports += 1), report),
+    'apiserver.ready': (_input, cloud) => (reportsIn(cloud) < count ? fails('NotYet') : DEFAULT_REPLY),
+    'machine.report': report,
   };
 }
 
