@@ -10,8 +10,13 @@ import { QUOTED_NUMBER, ZONE_NAME } from '../domain/input/written-forms.ts';
 import { jsonSchemas } from './schemas.ts';
 import { differsBetweenReleases } from './compat/changed-fields.ts';
 
+/**
+ * Only the CLI can start a node roll, so the library's types leave it out. Any new key in them would stop a program from
+ * compiling if it lists all operations, as in `Record<OperationType, string>`.
+ */
+const { NodeRoll: _nodeRoll, ...libraryOperations } = operations;
 const shortInputs = Object.fromEntries(
-  Object.entries(operations).map(([type, one]) => [type, one.shortInput]),
+  Object.entries(libraryOperations).map(([type, one]) => [type, one.shortInput]),
 );
 const root = join(import.meta.dirname, '..');
 export const LIBRARY_TYPES_FILE: string = join(root, 'clients/library/operation-types.ts');

@@ -142,7 +142,6 @@ export interface OperationInputs {
     /** The labels to set. `null` removes a label. */
     readonly labels: Readonly<Record<string, string | null>>;
   };
-  readonly NodeRoll: Readonly<Record<string, unknown>>;
   readonly ApplyServices: {
     /** The name of the zone (default: the only active zone). */
     readonly zone?: string | undefined;
@@ -1318,18 +1317,6 @@ export interface OperationResults {
     readonly zone: string;
     readonly machine: string;
     readonly labels: Readonly<Record<string, unknown>>;
-  };
-  readonly NodeRoll: {
-    /** How many nodes have had the action, and have passed their checks. */
-    readonly rolled: number;
-    /** The first of the nodes that left the cluster before their turn. */
-    readonly gone: readonly string[];
-    /** The first of the nodes that a user has chosen to skip. */
-    readonly skipped: readonly string[];
-    /** The first of the checks that a user has passed over, or that a killed command has lost. */
-    readonly unchecked: readonly string[];
-    /** The first of the workloads whose pods are now all on one node. */
-    readonly onOneNode: readonly string[];
   };
   readonly ApplyServices: {
     readonly zone: string;

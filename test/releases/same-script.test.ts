@@ -139,10 +139,7 @@ for (const release of new Set(['0.4.0', PREVIOUS])) {
       // A known issue: no type lets 0.4.0 write "spot: null" and 0.5.0 read "spot".
       type Pool = NonNullable<Old.ZoneFile['workers']>[number];
       type OldZoneFile = Omit<Old.ZoneFile, 'workers'> & { workers: readonly (Omit<Pool, 'spot'> & { spot?: NonNullable<Pool['spot']> })[] };
-      export const writeZone = (file: OldZoneFile): New.ZoneFile => file;
-      export const writeServices = (file: Old.ServicesFile): New.ServicesFile => file;
-      // A release may add operations. Pick fails if one has gone.
-      export const writeInputs = (inputs: Old.OperationInputs): Pick<New.OperationInputs, keyof Old.OperationInputs> => inputs;
+      export const write = (all: [OldZoneFile, Old.ServicesFile, Old.OperationInputs]): [New.ZoneFile, New.ServicesFile, New.OperationInputs] => all;
       export const readZone = (file: Read<New.ZoneFile>): Old.ZoneFile => file;
       export const readServices = (file: Read<New.ServicesFile>): Old.ServicesFile => file;
       export const readResults = (results: New.OperationResults): Old.OperationResults => results;`;

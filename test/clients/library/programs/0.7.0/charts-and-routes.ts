@@ -54,11 +54,6 @@ export function problemsOf({
   return [`${failed} requests have failed; the border has sent ${synthetic}`, ...ingresses, ...warnings];
 }
 
-export const summaryOfRoll = (roll: OperationResults['NodeRoll']): [number, string[]] => [
-  roll.rolled,
-  [...roll.gone, ...roll.skipped, ...roll.unchecked, ...roll.onOneNode],
-];
-
 export const namespacesOf = ({ contents }: OperationResults['ProveBackup']): string[] =>
   contents?.hasTooManyRecent === true ? [] : Object.keys(contents?.byNamespace ?? {});
 
