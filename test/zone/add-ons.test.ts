@@ -169,7 +169,7 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
     assert.match(await waitForField('pod diary-0', '.spec.nodeName'), new RegExp(worker.id));
   });
 
-  test('destroying the zone has the controllers delete the load balancer and the mounted volume', async () => {
+  test('destroying the zone has the controllers delete the load balancer and the mounted volume', async (t) => {
     assert.match(await inside(worker, 'cat', '/proc/mounts'), /^\/dev\/nvme1n1 /m);
     assert.deepEqual(await clusterOwnedKinds(), ['loadbalancer', 'targetgroup', 'volume']);
     await zone.destroy();
@@ -177,7 +177,15 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
     const calls = (await awsProxy().calls()).filter(
       ({ identity, service }) => service !== 's3' && workers.some((id) => identity?.endsWith(id)),
     );
-    const refused = calls.filter(({ status }) => status === 403).map(({ action }) => action);
+    const [deletion, ...repeats] = calls.filter(({ action }) => action === 'DeleteVolume');
+    assert.equal(deletion?.status, 200);
+    t.diagnostic(
+      `statuses of repeated deletions: ${repeats.map(({ status }) => status).join(', ') || 'none'}`,
+    );
+    // The provisioner can ask twice. EC2 denies the repeat, because a deleted volume no longer has the zone's tag.
+    const refused = calls
+      .filter((call) => call.status === 403 && !repeats.includes(call))
+      .map(({ action }) => action);
     // The driver probes volume limits with a dry run that lacks the zone's tag, and falls back to a built-in table.
     assert.deepEqual(refused, ['CreateVolume']);
   });
