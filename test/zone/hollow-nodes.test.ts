@@ -5,12 +5,13 @@
 import { ModifyInstanceAttributeCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ownCalls } from '../../bench/calls.ts';
 import { loadContext } from '../../connections/contexts.ts';
 import { connectTemporal } from '../../connections/temporal.ts';
 import { assertSmallHistories } from '../workflows/decisions/histories.ts';
 import { kubectl, powerCut, withEc2 } from '../system/machines.ts';
-import { awsProxy, good, run, until } from '../system/cli.ts';
+import { awsProxy, good, json, run, until } from '../system/cli.ts';
 import { runFleet } from './hollow/fleet.ts';
 import { OwnZone } from './own-zone.ts';
 import { sharedSandbox } from './shared-zone.ts';
@@ -116,18 +117,38 @@ suite(`a zone of ${WORKERS} hollow workers`, { timeout: 7_200_000 }, () => {
     await until('all others to be ready', 300, async () => (await ready()) === WORKERS - 1, 5_000);
   });
 
-  test('has that worker replaced by its watch, but none when half of them are partitioned', async () => {
+  test('has that worker replaced by its watch, but none when half of them are partitioned', async (t) => {
     await good('zone', 'watch', zone.name, '--after', '20s');
     await zone.waitForWatch('one replacement', ({ done, off }) => done.length === 1 && off.length === 0);
     const half = (await awsProxy().runningHollow()).filter((_, at) => at % 2 === 0);
-    await awsProxy().links(half, false);
-    const seconds = await zone.waitForWatch('a partition', ({ because = '' }) => /off at once/.test(because));
-    console.log(`a partition was noticed after ${seconds} s`);
+    // The watch restarts machines that fail EC2's checks, and a start brings the link up again.
+    const cutting = setInterval(() => void awsProxy().links(half, false), 500);
+    t.after(() => clearInterval(cutting));
     await zone.waitForWatch('that Kubernetes sees them as down', ({ off }) =>
       off.some((one) => one.witnesses?.includes('Kubernetes')),
     );
+    const asksAboutPartition = async () => {
+      for (const { id } of (await json('op', 'list')).operations) {
+        const { question } = (await json('op', 'explain', id)).explanation;
+        if (/machines are off at once/.test(question?.text ?? '')) return true;
+      }
+      return undefined;
+    };
+    await until('a question that names the partition', 600, asksAboutPartition, 5_000);
+    clearInterval(cutting);
+    await sleep(1_000);
     await awsProxy().links(half, true);
-    await zone.waitForWatch('that all are back', ({ done, off }) => done.length === 1 && off.length === 0);
+    await zone.waitForWatch('that all are back', ({ off }) => off.length === 0);
+    const isBack = async () => {
+      const running = await awsProxy().runningHollow();
+      assert.deepEqual(
+        half.filter((id) => !running.includes(id)),
+        [],
+      );
+      return true;
+    };
+    await until('the same instances to run', 60, isBack, 2_000);
+    await zone.waitForWatch('no further replacement', ({ done }) => done.length === 1);
   });
 
   test('is destroyed, and no workflow had a long history or a large payload', async (t) => {
