@@ -1,16 +1,17 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import project from '../../package.json' with { type: 'json' };
 import { CHECKOUT, copyCheckout, pack } from './checkout-copy.ts';
 
 /** Unpacks the package. Its dependencies are linked from the checkout into `modules`, so no registry is needed. */
-export function unpack(tarball: string, folder: string, modules: string): void {
+export function unpack(tarball: string, folder: string, modules: string, checkout = CHECKOUT): void {
   mkdirSync(folder, { recursive: true });
   execFileSync('tar', ['-xzf', tarball, '-C', folder, '--strip-components=1']);
-  for (const name of Object.keys(project.dependencies)) {
+  const { dependencies } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
+  for (const name of Object.keys(dependencies)) {
     mkdirSync(dirname(join(modules, name)), { recursive: true });
-    symlinkSync(join(CHECKOUT, 'node_modules', name), join(modules, name));
+    symlinkSync(join(checkout, 'node_modules', name), join(modules, name));
   }
 }
 
@@ -18,8 +19,8 @@ export function unpack(tarball: string, folder: string, modules: string): void {
 export function installPackage(home: string, checkout: string = CHECKOUT): string {
   const [copy, installed] = [join(home, 'checkout'), join(home, 'zonewright')];
   copyCheckout(copy, checkout);
-  symlinkSync(join(CHECKOUT, 'node_modules'), join(copy, 'node_modules'));
+  symlinkSync(join(checkout, 'node_modules'), join(copy, 'node_modules'));
   const env = { PATH: `${dirname(process.execPath)}:${process.env['PATH']}`, HOME: home };
-  unpack(pack(copy, env), installed, join(installed, 'node_modules'));
+  unpack(pack(copy, env), installed, join(installed, 'node_modules'), checkout);
   return join(installed, project.bin.zonewright);
 }
