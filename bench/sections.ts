@@ -115,7 +115,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   commands: {
     method:
-      "Times two short commands of the installed package, as whole processes, by turns with those of release 0.5.0, which has no bundle. Each command has run before, so its compiled code is cached. `op list` asks a local Temporal that has a worker and no open operation. `validate` reads `examples/zone.yaml` and `examples/services.yml`. The rest of the time goes mostly to the start of Node and its built-in modules, to reading the cached code, and to building the Temporal SDK's protocol types or the files' schemas.",
+      "Times two short commands of the installed package, as whole processes, by turns with those of release 0.5.0, which has no bundle. Each command has run before, so its compiled code is cached. `op list` asks a local Temporal that has a worker and no open operation. `validate` reads `examples/zone.yaml` and `examples/services.yml` of 0.5.0. The rest of the time goes mostly to the start of Node and its built-in modules, to reading the cached code, and to building the Temporal SDK's protocol types or the files' schemas.",
     tables: [
       rowPerGroup('command', same('op list', 'validate'), same('time', 'release 0.5.0', 'ratio')),
       list('', same('start of Node alone')),

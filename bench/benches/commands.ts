@@ -5,7 +5,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { CODE_ROOT } from '../../bin/installation.ts';
 import { setUpTemporalNamespace } from '../../clients/setup/temporal.ts';
 import { useTemporal } from '../../test/clients/cli/cli.ts';
 import { installPackage } from '../../test/project/installed-package.ts';
@@ -59,12 +58,14 @@ async function withWorker<T>(temporal: TestWorkflowEnvironment, body: () => Prom
 
 async function measure(home: string, address: string, runs: number): Promise<readonly Measurement[]> {
   const current = installPackage(join(home, 'current'));
-  const previous = installPackage(join(home, 'previous'), await obtainCheckout('0.5.0'));
+  const oldCheckout = await obtainCheckout('0.5.0');
+  const previous = installPackage(join(home, 'previous'), oldCheckout);
   const env = { PATH: process.env['PATH'] ?? '', HOME: home, ZONEWRIGHT_HOME: join(home, 'config') };
   useTemporal(env, address);
   const secondsOf = async (program: string, args: readonly string[]): Promise<number> => {
     const began = performance.now();
-    await promisify(execFile)(program, args, { cwd: CODE_ROOT, env });
+    // Both versions read the older examples, because 0.5.0 does not know every key of today's.
+    await promisify(execFile)(program, args, { cwd: oldCheckout, env });
     return (performance.now() - began) / 1_000;
   };
   const figures = new Measurements();
