@@ -192,7 +192,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
   },
   waves: {
     method:
-      'A zone has a pool of one worker node, and a pool of 100 with `maxSurge: 20`. `zone update` changes the root volume of one pool and then of the other, and is timed from the start of the CLI. The border and the director are machines. The worker nodes are simulated: they get certificates and register, but do not boot, and run no services. The six waves therefore never wait for a boot or a drain, and the two cores limit their speed. The Temporal workers have their default timeout of 30 s for AWS requests instead of the 8 s of the sandbox, which the busy AWS emulator can exceed. In a sample of 45 s on an AMD EPYC, the AWS emulator took 27 s of CPU time, Temporal 13 s, Kubernetes 15 s and zonewright 19 s.',
+      'A zone has a pool of one worker node, and a pool of 100 with `maxSurge: 20`. `zone update` changes the root volume of one pool and then of the other, and is timed from the start of the CLI. The border and the director are machines. The worker nodes are simulated: they get certificates and register, but do not boot, and run no services. The six waves therefore never wait for a boot or a drain. The two cores limit their speed, and the check between waves takes at least 12 s. The Temporal workers have their default timeout of 30 s for AWS requests instead of the 8 s of the sandbox, which the busy AWS emulator can exceed. In a sample of 45 s on an AMD EPYC, the AWS emulator took 27 s of CPU time, Temporal 13 s, Kubernetes 15 s and zonewright 19 s.',
     tables: [
       columnPerGroup(same('one node', '100 nodes'), same('time', 'S3 calls', 'other AWS calls')),
       list('100 nodes', same('ratio to one node')),

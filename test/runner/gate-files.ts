@@ -229,7 +229,7 @@ export const GATE_FILES = {
     'test/system/game-day.test.ts': 25,
     'test/system/aws-guide.test.ts': 33,
     'test/system/control-plane.test.ts': 15.7,
-    'test/system/unattended.test.ts': 40,
+    'test/system/unattended.test.ts': 48.8,
     'test/system/no-domain.test.ts': 7.7,
     'test/system/temporal-move.test.ts': 17.5,
     'test/system/own-machine.test.ts': 4.3,
