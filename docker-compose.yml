@@ -21,7 +21,7 @@ x-control-plane: &control-plane
 
 # Each release has its own tag, so building a new one keeps the image that "workers-previous" needs.
 x-image: &image
-  image: zonewright-workers:0.7.0
+  image: zonewright-workers:0.8.0
   pull_policy: never
 
 # Each server mounts only its own volume, which "configure" fills with a context, an AWS key and the files that it needs.

@@ -6,7 +6,8 @@ export const RELEASE_COMMITS = {
   '0.4.0': 'f2d30551b737093e711d631bddcd8e818ff81304',
   '0.5.0': '275027642b51f3c89385c76b94976607cc560fb5',
   '0.6.0': 'd8863e79a88b3a2ec6f7cf5dee0809eefabcca22',
+  '0.7.0': '70b38730f0dc4e534754aad39ef7a614e83615ce',
 } as const;
 
 /** The commit from which passes of the gate count for the next release. Name it once the release's features are complete. */
-export const RELEASE_CANDIDATE: string | undefined = '2143c81ab6e7860dd98e05cdd3ba8a82c230ad87';
+export const RELEASE_CANDIDATE: string | undefined = undefined;

@@ -18,6 +18,7 @@ const KUBERNETES = {
   '0.4.0': '1.34.3',
   '0.5.0': '1.34.3',
   '0.6.0': '1.34.3',
+  '0.7.0': '1.34.3',
 } as const;
 
 export type Release = keyof typeof KUBERNETES;
