@@ -1,7 +1,7 @@
 /** `control-plane slack`: runs the Slack bot on the control plane, or stops it. */
 import type { ServerSettings } from '../../domain/control-plane/installation.ts';
 import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
-import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
+import { isOlderRelease } from '../../domain/release.ts';
 import { ClientError } from '../../connections/errors.ts';
 import type { ControlPlaneChange, Installer } from './installer.ts';
 import { planNewSettings } from './update.ts';

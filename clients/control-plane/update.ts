@@ -23,7 +23,7 @@ import { personWithArn } from '../../domain/access.ts';
 import { rulesOf, isConfinedUser } from '../../domain/approvals/permissions.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { ClientError } from '../../connections/errors.ts';
-import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
+import { isOlderRelease } from '../../domain/release.ts';
 import { asksForMove, moveLines, withChosenTemporal, type MoveOptions } from './move.ts';
 import { sharedRoleWarnings } from './first-user.ts';
 

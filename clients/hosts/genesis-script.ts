@@ -16,7 +16,7 @@ import {
 import { assertSpecAllowsGenesis } from '../../domain/plans/zone/genesis.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
-import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
+import { isOlderRelease } from '../../domain/release.ts';
 import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { documentName, type UserDocument } from '../../planning/input/yaml-file.ts';
 import {

@@ -22,6 +22,7 @@ import {
   listedMachines,
   oldestPossibleBorderVersions,
 } from '../../domain/zone/state/releases.ts';
+import type { ZoneReleases } from '../../domain/zone/state/supported-machines.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import {
   type OperationOnMachine,
@@ -54,6 +55,19 @@ export async function findZonewrightVersionsOfMachines(
     releases.push(...(await Promise.all(found)));
   }
   return releases;
+}
+
+/** The releases of a zone's machines and of its image. */
+export async function findReleasesOfZone(
+  manifest: Pick<ZoneManifest, 'zone' | 'imageId' | 'made'>,
+  sources: MachineVersionSources,
+): Promise<ZoneReleases> {
+  const { zone, imageId } = manifest;
+  const [machines, images] = await Promise.all([
+    findZonewrightVersionsOfMachines(manifest, sources),
+    sources.imageTags([imageId]),
+  ]);
+  return { zone, machines, imageId, imageRelease: zonewrightVersionOfImage(images.get(imageId) ?? {}) };
 }
 
 async function releaseOf(

@@ -1,7 +1,7 @@
 /** Refuses an image whose release is too old for the zone or for one of its settings. */
 import { InvalidInput } from '../errors.ts';
 import { imageEncryptionProblem } from '../image/encryption-support.ts';
-import { isOlderRelease } from '../zone/state/border-activities.ts';
+import { isOlderRelease } from '../release.ts';
 import { type Tags, zonewrightVersionOfImage } from '../zone/state/releases.ts';
 import { componentsWithSettings, type ComponentSettings } from '../machines/component-settings.ts';
 import type { WorkerPool } from '../zone/spec/machine-fields.ts';

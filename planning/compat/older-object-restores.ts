@@ -2,7 +2,7 @@
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import type { ObjectRestorePlan } from '../../domain/plans/etcd/restore-objects.ts';
-import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
+import { isOlderRelease } from '../../domain/release.ts';
 import { zoneMigrationCommandLine } from '../../domain/zone/state/border-needs.ts';
 import type { BackupTarget } from '../etcd/backup-target.ts';
 import { findMachineReleaseVersions } from '../zones/releases.ts';

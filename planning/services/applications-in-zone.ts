@@ -8,7 +8,7 @@ import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts'
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { applicationOf, type ServiceDeployment } from '../../domain/services/spec/deployment.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
-import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
+import { isOlderRelease } from '../../domain/release.ts';
 import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import { type UserDocument, documentName } from '../input/yaml-file.ts';
 import { PendingBundles } from '../applications/bundles.ts';

@@ -21,7 +21,7 @@ import {
   type ObsoleteObjects,
 } from '../../domain/zone/kubernetes/resource-changes.ts';
 import { KEEPS_VALUES_SINCE } from '../../domain/zone/kubernetes/kept-values.ts';
-import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
+import { isOlderRelease } from '../../domain/release.ts';
 import { zoneMigrationCommandLine } from '../../domain/zone/state/border-needs.ts';
 import { listedMachines, zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { redactChartValues } from '../../domain/zone/kubernetes/resource-secrets.ts';

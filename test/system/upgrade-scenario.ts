@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
+import { isOlderRelease } from '../../domain/release.ts';
 import { type LoadTestReport, startHttpLoadGenerator } from '../../sandbox/load/load.ts';
 import { assertRequests } from '../request-loss.ts';
 import { asYaml, deployment, object, service as kubernetesService } from '../services/manifest-fixtures.ts';

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
-import { isOlderRelease } from '../../domain/zone/state/border-activities.ts';
+import { isOlderRelease } from '../../domain/release.ts';
 import { PATCHES, type PatchId } from '../../workflows/patches.ts';
 import { RELEASE_COMMITS } from '../releases/commits.ts';
 import { obtainCheckout, type Release } from '../system/old-checkout.ts';

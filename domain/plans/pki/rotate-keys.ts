@@ -12,7 +12,7 @@ import {
 import { credentialsOf, type RecordedService } from '../../services/state/record.ts';
 import { parseMachineName } from '../../zone/layout/machine-names.ts';
 import { scaledNodesOf } from '../../zone/layout/pools.ts';
-import { isOlderRelease } from '../../zone/state/border-activities.ts';
+import { isOlderRelease } from '../../release.ts';
 import {
   assertZoneActive,
   machineNames,

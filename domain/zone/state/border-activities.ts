@@ -3,6 +3,7 @@
  * can be years older than the control plane. test/domain/border-needs.test.ts compares this table with the real
  * workers.
  */
+import { isOlderRelease } from '../../release.ts';
 
 const names = (text: string): string[] => text.trim().split(/\s+/);
 
@@ -103,10 +104,6 @@ const CHANGES: readonly Change[] = [
     ),
   },
 ];
-
-/** Whether the version `release` is older than `than`. Parts compare numerically, so `0.2.0` is older than `0.10.1`. */
-export const isOlderRelease = (release: string, than: string): boolean =>
-  release.localeCompare(than, 'en', { numeric: true }) < 0;
 
 /**
  * Returns the sorted activity names that a border of this release serves. An unknown newer release gets the latest

@@ -3,7 +3,8 @@
  * test/workflows/decisions/server.ts and test/domain/border-needs.test.ts compare this list with what the workflows schedule.
  */
 import type { OperationType } from '../../operations.ts';
-import { activityNamesForResourceKinds, isOlderRelease } from './border-activities.ts';
+import { isOlderRelease } from '../../release.ts';
+import { activityNamesForResourceKinds } from './border-activities.ts';
 import { parseMachineName } from '../layout/machine-names.ts';
 import type { MachineZonewrightVersion } from './releases.ts';
 

@@ -1,7 +1,7 @@
 /** Asks a zone whether it can run the pods of services from manifests. */
 import { ClientError } from '../../../connections/errors.ts';
 import { isRoll, type ServiceChange } from '../../../domain/plans/service/change.ts';
-import { isOlderRelease } from '../../../domain/zone/state/border-activities.ts';
+import { isOlderRelease } from '../../../domain/release.ts';
 import { zoneMigrationCommandLine } from '../../../domain/zone/state/border-needs.ts';
 import type { RequestDependencies } from '../../sources.ts';
 import { runQueryWorkflow } from '../../zones/inspect.ts';

@@ -5,7 +5,7 @@ import { globSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { isOlderRelease } from '../../../domain/zone/state/border-activities.ts';
+import { isOlderRelease } from '../../../domain/release.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 /** Each recorded release needs a program, and the next release may have one already. */

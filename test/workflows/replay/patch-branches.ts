@@ -1,7 +1,7 @@
 /** Replays histories on today's workflows, and notes the branches of patches that they take. */
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
-import { isOlderRelease } from '../../../domain/zone/state/border-activities.ts';
+import { isOlderRelease } from '../../../domain/release.ts';
 import { workflowBundle } from '../../../workers/bundle.ts';
 import { PATCHES, type PatchId } from '../../../workflows/patches.ts';
 import type { Recorded } from './histories.ts';
