@@ -39,7 +39,7 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
   planning: { imports: ['connections', 'machine', 'toolchain', 'domain', 'bin'] },
   activities: {
     imports: [
-      'connections/{backups,compat,state}/*',
+      'connections/{backups,state}/*',
       'connections/{ec2-readers,free-port,pagination,tls-server-name,x509}.ts',
       'machine',
       'domain',

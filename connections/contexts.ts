@@ -17,12 +17,12 @@ import {
   isBackupOnlyContext,
 } from '../domain/context.ts';
 import { currentDetailsPath, workflowPath } from '../domain/operations/ui-paths.ts';
-import { contextDeprecationNotes, withHttpUiUrl } from '../domain/compat/deprecated-keys.ts';
+import { withHttpUiUrl } from '../domain/store/migrations/context.ts';
 import { parse } from '../domain/input/parse.ts';
 import { sourceTextOf } from '../domain/input/written-forms.ts';
 import { parseYaml } from '../domain/input/yaml.ts';
 import { withoutCredentials } from '../domain/text/url-credentials.ts';
-import { printDeprecationWarning, printWarning } from './deprecation.ts';
+import { printWarning } from './deprecation.ts';
 import { ClientError } from './errors.ts';
 import { readFileUpToLimit } from './read-limited.ts';
 
@@ -147,7 +147,6 @@ export function contextFromDocument(name: string, document: unknown, where: stri
     printWarning(
       `warning: "approvals" in context "${name}" is empty, so every user may start and approve every operation; write "approvals: false" if that is intended`,
     );
-  for (const note of contextDeprecationNotes(name, context.temporal)) printDeprecationWarning(note);
   return { name, ...context, temporal: withHttpUiUrl(context.temporal) };
 }
 

@@ -3,7 +3,6 @@ import { z } from 'zod';
 import { accessUsersSchema } from './access.ts';
 import { approvalPolicySchema } from './approvals/policy.ts';
 import { approvalPolicyIssues } from './approvals/policy-issues.ts';
-import { deprecatedTemporalKeys } from './compat/deprecated-keys.ts';
 import { REGION_PATTERN } from './aws/partitions.ts';
 import { ALL_WORKER_ROLES } from './aws/worker-roles.ts';
 import { payloadEncryptionSchema, requireZoneProxyForEncryption } from './payload-encryption.ts';
@@ -163,7 +162,10 @@ const contextFields = z.strictObject({
         description:
           'Let "zonewright serve" run a Temporal server at "address", which must be a loopback address. Default: false.',
       }),
-      ...deprecatedTemporalKeys(hostAndPort),
+      fromMachines: hostAndPort.exactOptional().meta({
+        description:
+          'The host:port at which borders reach Temporal directly, if the context has no "zoneProxy". Prefer the proxy, which confines each border to its zone. Default: "address".',
+      }),
     })
     .superRefine(({ address, tls, apiKeyFile, awsIdentity, plaintext }, context) => {
       const expected = (message: string) => context.addIssue({ code: 'custom', path: ['tls'], message });

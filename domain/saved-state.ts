@@ -4,6 +4,8 @@ import type { OperationActors } from './approvals/actors.ts';
 import type { ReleaseScope } from './approvals/scope.ts';
 import type { AnsweredQuestion, ContinueAsNewStatus, StepView } from './explain.ts';
 import type { Fence } from './lock/fence.ts';
+import type { RawDocument } from './store/formats.ts';
+import { withStatus } from './store/migrations/checkpoint.ts';
 
 const objectOf = <T>(): z.ZodType<T, T> =>
   z.custom<T>((value) => typeof value === 'object' && value !== null);
@@ -33,7 +35,5 @@ export type SavedState<Undos extends object = object> = z.output<typeof savedSta
 export const serializeSavedState = (state: SavedState): string => JSON.stringify(state);
 
 export function parseSavedState<Undos extends object>(text: string): SavedState<Undos> {
-  const saved = JSON.parse(text) as { readonly account?: unknown };
-  // 0.2.0 stored the status as `account`.
-  return savedStateSchema.parse({ status: saved.account, ...saved }) as SavedState<Undos>;
+  return savedStateSchema.parse(withStatus(JSON.parse(text) as RawDocument)) as SavedState<Undos>;
 }

@@ -8,7 +8,7 @@ import { scheduleKey } from '../../domain/schedules.ts';
 import { readSchedule, readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { isOldBackup } from '../compat/old-schedules.ts';
+import { isScheduleWithRetention } from '../../domain/store/migrations/schedule.ts';
 
 export interface ScheduledStart {
   /** The id of the schedule that the operation's actor names. */
@@ -32,7 +32,7 @@ export const policyQueries = (
     const key = scheduleKey(start.id);
     const schedule =
       (await readSchedule(s3, { bucket, key }, Context.current().cancellationSignal)) ??
-      (isOldBackup(start) ? await findSchedule(temporal.schedule, start.id) : undefined);
+      (isScheduleWithRetention(start) ? await findSchedule(temporal.schedule, start.id) : undefined);
     return schedule?.type === start.type && isEqualJson(schedule.input, start.input);
   }),
 

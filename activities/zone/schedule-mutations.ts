@@ -4,10 +4,10 @@ import { Context } from '@temporalio/activity';
 import { ScheduleNotFoundError, type Client } from '@temporalio/client';
 import { readRetention, updateRetentionRecord } from '../../connections/backups/catalogue.ts';
 import { withRetentionRules } from '../../domain/etcd/retention-record.ts';
-import type { Retention } from '../../domain/etcd/retention.ts';
+import { mergeRetentionRules, type Retention } from '../../domain/etcd/retention.ts';
 import { findZoneSchedules, upsertSchedule } from '../../connections/state/schedules.ts';
 import { scheduleOf, type ScheduledOperation } from '../../domain/scheduled-operation.ts';
-import { scheduleKey, type StoredSchedule } from '../../domain/schedules.ts';
+import { scheduleKey, scheduleOptions, storedSchedule, type StoredSchedule } from '../../domain/schedules.ts';
 import { planCarryOver } from '../../domain/plans/zone/carry-over.ts';
 import {
   serializeZoneWatch,
@@ -23,7 +23,7 @@ import { putObject, readObject } from '../cloud/store/objects.ts';
 import { readSchedules, readZoneWatchSettings } from '../cloud/store/schedules.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ActivitySettings } from '../settings.ts';
-import { migrateSchedule } from '../compat/schedule-mutations.ts';
+import { splitOffRetention } from '../../domain/store/migrations/schedule.ts';
 
 export const scheduleMutations = (
   { s3 }: { readonly s3: S3Client },
@@ -71,7 +71,7 @@ export const scheduleMutations = (
   ),
 
   'schedule.migrate': asActivity('migrate the schedule', ({ id }: { readonly id: string }) =>
-    migrateSchedule(s3, temporal, bucket, id),
+    migrateSchedule({ s3, temporal, bucket }, id),
   ),
 });
 
@@ -98,6 +98,34 @@ async function deleteSchedule({ s3, temporal, bucket }: Stores, id: string): Pro
   } catch (error) {
     if (!(error instanceof ScheduleNotFoundError)) throw error;
   }
+}
+
+/**
+ * Moves a schedule's `retention` into the zone's retention rules, and stores a copy for `zone adopt`. The Temporal schedule is
+ * updated last, so a retry still finds the `retention`.
+ */
+async function migrateSchedule({ s3, temporal, bucket }: Stores, id: string): Promise<void> {
+  const signal = Context.current().cancellationSignal;
+  const handle = temporal.schedule.getHandle(id);
+  const described = await handle.describe().catch((error: unknown) => {
+    if (error instanceof ScheduleNotFoundError) return undefined;
+    throw error;
+  });
+  if (described === undefined) return;
+  const { schedule, rules } = splitOffRetention(storedSchedule(described));
+  if (rules !== undefined)
+    await updateRetentionRecord(s3BackupStore(s3, bucket, signal), schedule.zone, (record) =>
+      withRetentionRules(record, mergeRetentionRules(record.rules, rules)),
+    );
+  await putObject(s3, { bucket, key: scheduleKey(id) }, JSON.stringify(schedule), undefined, { signal });
+  await assertMayMutate('UpdateSchedule');
+  const { spec, action, policies } = scheduleOptions(schedule);
+  await handle.update(({ state }) => ({
+    spec,
+    action,
+    policies,
+    state: { paused: state.paused, note: state.note ?? '' },
+  }));
 }
 
 async function carryOver(stores: Stores, from: string, to: string): Promise<void> {

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
 import { ClientError } from '../../connections/errors.ts';
-import { withHttpUiUrl } from '../../domain/compat/deprecated-keys.ts';
+import { withHttpUiUrl } from '../../domain/store/migrations/context.ts';
 import { temporalSettingsSchema } from '../../domain/context.ts';
 import {
   externalTemporalOf,

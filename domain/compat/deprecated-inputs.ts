@@ -1,5 +1,4 @@
 /** Workflow input fields that 0.1.0 had. Programs and schedules still send them; `docs/reference/deprecations.md` lists them. */
-import { retentionSchema } from '../etcd/retention.ts';
 import { parse } from '../input/parse.ts';
 import { withoutUnrunnableServices } from './deprecated-services.ts';
 import { servicesSchema, serializeServicesSpec } from '../services/spec/spec.ts';
@@ -8,15 +7,6 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const isFields = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
-
-/** The deprecated fields in the input of the `EtcdBackupRestore` workflow. */
-export const deprecatedBackupFields = {
-  retention: retentionSchema.optional().meta({
-    deprecated: true,
-    description:
-      "Deprecated: retention rules for this run only. Backups that they select are kept in addition to those that the zone's retention rules select.",
-  }),
-};
 
 /**
  * Returns the text and hash of services that an old-style `ApplyServices` input contains inline instead of by hash.
@@ -71,11 +61,6 @@ const DEPRECATED_FIELDS: readonly DeprecatedField[] = [
     path: 'services',
     isOld: isFields,
     advice: 'pass the hash of the services instead of an object',
-  },
-  {
-    type: 'EtcdBackupRestore',
-    path: 'retention',
-    advice: 'set the zone\'s rules with "etcd backup --keep-…"',
   },
 ];
 

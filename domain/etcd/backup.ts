@@ -12,7 +12,7 @@
  * The zone's Temporal worker writes only the snapshots. Fields are added, never repurposed.
  */
 import { z } from 'zod';
-import { withPartialVerdict, withSingleHash } from '../compat/stored-documents.ts';
+import { withPartialVerdict, withSingleHash } from '../store/migrations/backup.ts';
 import { declareStoredFormat } from '../store/formats.ts';
 
 export const backupsPrefix = (zone: string, storePrefix = ''): string =>

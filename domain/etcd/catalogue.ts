@@ -7,6 +7,7 @@ import {
   type SnapshotRecord,
 } from './backup.ts';
 import { latestProofFirst, type BackupDates, type StoredProof } from './backup-times.ts';
+import { isNamedAfterRestore } from '../store/migrations/backup.ts';
 
 /**
  * `under way`: no snapshot yet. `abandoned`: no snapshot and none will come, or rolled back.
@@ -54,9 +55,9 @@ export interface Backup {
   readonly ofCopy?: true;
 }
 
-/** Releases before 0.5.0 did not mark a safety backup, but named it after the restore. */
+/** True if the backup holds the state that a restore was about to replace. */
 export const isSafetyBackup = ({ backup, claim }: Backup): boolean =>
-  claim?.safety === true || backup.startsWith('restore-');
+  claim?.safety === true || isNamedAfterRestore(backup);
 
 /** What a backup holds, if one of its proofs has listed that. */
 export const contentsOf = ({

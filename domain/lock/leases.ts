@@ -4,7 +4,7 @@ import { isAdoptZoneRequest } from './epoch.ts';
 import { isSameFence, leaseSchema, serviceLockSchema, type Fence, type ServiceLock } from './fence.ts';
 import { mayPass, mustAgreeToPass } from './precedence.ts';
 import { scopesConflict, lockedPartOf, lockScopeSchema, type LockScope } from './scope.ts';
-import { withHolders } from '../compat/stored-documents.ts';
+import { withHolders } from '../store/migrations/fence.ts';
 import { declareStoredFormat } from '../store/formats.ts';
 
 /** An operation that uses the lock, or one of its child operations under the same lease. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { HOUR } from '../durations.ts';
-import { deprecatedBackupFields } from '../compat/deprecated-inputs.ts';
+import { scheduleRetentionField } from '../store/migrations/schedule.ts';
 import { timeLimitMsSchema, zoneOperationInput, type OperationDefinition } from './definition.ts';
 import * as short from './short-inputs.ts';
 import { ETCD_CLUSTERS, type EtcdCluster } from '../etcd/clusters.ts';
@@ -37,7 +37,7 @@ export const etcdOperations = {
       strict: z.literal(true).optional(),
       /** Set if the workflow runs on a temporary Temporal, which nothing restarts. */
       oneShot: z.literal(true).optional(),
-      ...deprecatedBackupFields,
+      ...scheduleRetentionField,
     }),
   },
   ProveBackup: {

@@ -2,7 +2,7 @@
 import { ZonewrightError } from '../errors.ts';
 import type { Backup } from '../etcd/catalogue.ts';
 import { revisionsOfRecoverySet, servicesOfRecoverySet, type RecoverySet } from '../backups/recovery-set.ts';
-import { withCommittedVersion } from '../compat/committed-versions.ts';
+import { withCommittedVersion } from '../store/migrations/services.ts';
 import { committedVersionOf } from '../services/state/committed.ts';
 import type { ServicesSpec } from '../services/spec/spec.ts';
 import type { SecretVersionsByName } from '../services/state/secret-versions.ts';

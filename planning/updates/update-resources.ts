@@ -6,7 +6,8 @@ import { describeImageTags } from '../../connections/ec2-readers.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
-import { parseExactJson, stringifyExactJson } from '../../domain/input/exact-json.ts';
+import { stringifyExactJson } from '../../domain/input/exact-json.ts';
+import { parseRenderedResources } from '../../domain/store/migrations/rendered-resources.ts';
 import {
   formatObjectCountsByKind,
   renderedResourcesKey,
@@ -176,7 +177,7 @@ async function planChange(
   const former = formerRenderings(manifest, unchanged);
   const obsolete = findObsoleteObjects(await readDocuments(sources, former), [
     ...(await readDocuments(sources, unchanged)),
-    ...[...changed, ...applied].map(({ text }) => parseExactJson(text) as RenderedManifestOrChart),
+    ...[...changed, ...applied].map(({ text }) => parseRenderedResources(text)),
   ]);
   const steps = [...applied, ...deletionOf(obsolete.deleted)];
   const rendered = (spec.resources ?? []).flatMap(
@@ -240,7 +241,7 @@ const readDocuments = (
       all.map(async ({ name, digest }) => {
         const key = renderedResourcesKey(digest);
         const text = await readObjectText(aws, context.store.bucket, key);
-        if (text !== undefined) return parseExactJson(text) as RenderedManifestOrChart;
+        if (text !== undefined) return parseRenderedResources(text);
         throw new ZonewrightError(
           'Conflict',
           `Cannot tell which objects "${name}" has: "${context.store.bucket}/${key}" is missing; restore an earlier version of that S3 object`,

@@ -6,7 +6,7 @@ import { readDocument } from '../../connections/zone-store.ts';
 import type { OperationType } from '../../domain/operations.ts';
 import { zoneStateOf, type ZoneState } from '../../domain/services/state/zone-state.ts';
 import { servicesRecordKey, servicesRecordSchema } from '../../domain/services/state/record.ts';
-import { withCommittedVersions } from '../../connections/compat/committed-versions.ts';
+import { withCommittedVersions } from '../../connections/state/committed-versions.ts';
 import {
   currentRevisions,
   revisionsKey,

@@ -1,7 +1,7 @@
 /** Only a committed version is the wanted one: see docs/develop/invariants.md. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { withCommittedVersion } from '../../domain/compat/committed-versions.ts';
+import { withCommittedVersion } from '../../domain/store/migrations/services.ts';
 import { committedVersionOf, hasUnfinishedRoll } from '../../domain/services/state/committed.ts';
 import { restoredServiceRecord, splitForCommittedVersion } from '../../domain/services/state/restored.ts';
 

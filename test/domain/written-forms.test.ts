@@ -335,7 +335,7 @@ test('a tag named like a method of Object is kept, and can be removed', async ()
   assert.deepEqual(diffTags(tags, {}), { constructor: null, toString: null });
 });
 
-test('a Temporal UI without a scheme is read as HTTP, with a warning', () => {
+test('a Temporal UI without a scheme is read as HTTP', () => {
   const warnings: string[] = [];
   const uiOf = (ui: string) =>
     withWarningsSentTo(
@@ -344,7 +344,7 @@ test('a Temporal UI without a scheme is read as HTTP, with a warning', () => {
     );
   assert.deepEqual([uiOf('https://ui.example.com'), warnings], ['https://ui.example.com', []]);
   assert.equal(uiOf('localhost:8233'), 'http://localhost:8233');
-  assert.match(warnings.join(), /^deprecated: "temporal\.ui"/);
+  assert.deepEqual(warnings, []);
   assert.equal(uiOf('javascript:void(0)'), undefined);
 });
 

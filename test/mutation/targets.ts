@@ -244,7 +244,7 @@ export const TARGETS: readonly Target[] = [
 
   // What is committed.
   { file: 'domain/services/state/committed.ts', tests: ['domain/committed-versions'] },
-  { file: 'domain/compat/committed-versions.ts', tests: ['domain/committed-versions'] },
+  { file: 'domain/store/migrations/services.ts', tests: ['domain/committed-versions'] },
   {
     file: 'domain/services/state/restored.ts',
     tests: ['domain/restored-services', 'domain/committed-versions'],

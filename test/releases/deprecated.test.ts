@@ -161,9 +161,7 @@ suite('contexts and policies', () => {
   }
 
   test('borders dial temporal.fromMachines, unless there is a proxy', (t) => {
-    const stderr = captureStderr(t);
     const context = composeContext(t);
-    assert.match(stderr(), /^deprecated: "temporal\.fromMachines" in context "compose"/);
     assert.equal(borderTemporalEndpoint(context).address, 'temporal.example.com:7233');
     const zoneProxy = { address: 'proxy:7234', listen: '0.0.0.0:7234', certFile: 'a', keyFile: 'b' };
     assert.equal(borderTemporalEndpoint({ ...context, zoneProxy }).address, 'proxy:7234');
@@ -220,7 +218,6 @@ suite('workflow inputs', () => {
     assert.deepEqual(noted('NodeJoin', { ...inputOf('NodeJoin'), under: 'create-zone03' }), ['under']);
     assert.deepEqual(noted('BakeAmi', inputOf('BakeAmi')), ['content.rootDevice', 'content.recipe.test']);
     assert.deepEqual(noted('ApplyServices', inputOf('ApplyServices')), ['services']);
-    assert.deepEqual(noted('EtcdBackupRestore', inputOf('EtcdBackupRestore')), ['retention']);
     const folder = join(RELEASES, '0.2.0/inputs');
     for (const file of readdirSync(folder))
       assert.deepEqual(

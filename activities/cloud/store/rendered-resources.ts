@@ -3,7 +3,7 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
 import { hash } from 'node:crypto';
 import { ZonewrightError } from '../../../domain/errors.ts';
-import { parseExactJson } from '../../../domain/input/exact-json.ts';
+import { parseRenderedResources } from '../../../domain/store/migrations/rendered-resources.ts';
 import {
   MAX_RENDERED_RESOURCES_BYTES,
   renderedResourcesKey,
@@ -29,7 +29,7 @@ export async function readRenderedResources(
     const why = found === undefined ? 'it no longer exists' : 'its content differs from the plan';
     throw new ZonewrightError('GateFailed', `Cannot use "${bucket}/${name.key}": ${why}`);
   }
-  return parseExactJson(found.text) as RenderedManifestOrChart;
+  return parseRenderedResources(found.text);
 }
 
 /** Identifies one stage (a batch of Kubernetes objects) in S3. Workflow histories hold this instead of the objects. */
@@ -58,13 +58,7 @@ export async function readKubernetesObjectBatch(
   s3: S3Client,
   { bucket, digest, stage }: KubernetesObjectBatchRef,
 ): Promise<LoadedStage> {
-  const {
-    namespace,
-    objects,
-    origins = [],
-    stages = [],
-    sealed,
-  } = await readRenderedResources(s3, bucket, digest);
+  const { namespace, objects, origins, stages, sealed } = await readRenderedResources(s3, bucket, digest);
   const found = stages[stage];
   if (found === undefined)
     throw new ZonewrightError(

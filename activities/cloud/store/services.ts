@@ -13,7 +13,7 @@ import { servicesKey, servicesSchema, type ServicesSpec } from '../../../domain/
 import { manifestKey } from '../../../domain/zone/state/zone-manifest.ts';
 import { readManifestOrThrow } from './zone-manifests.ts';
 import { MAX_LARGE_OBJECT_BYTES, readObject } from './objects.ts';
-import { withCommittedVersions } from '../../../connections/compat/committed-versions.ts';
+import { withCommittedVersions } from '../../../connections/state/committed-versions.ts';
 import {
   currentRevisions,
   revisionsKey,

@@ -1,7 +1,7 @@
 /** Works out the record and the routing of a service from the generations that a restore has brought back. */
 import { placementAfterNodeRemoval } from '../spec/placement.ts';
 import type { ZoneState } from './zone-state.ts';
-import { withCommittedVersion } from '../../compat/committed-versions.ts';
+import { withCommittedVersion } from '../../store/migrations/services.ts';
 import { committedVersionOf } from './committed.ts';
 import { credentialsOf, secretsOf, type Generation, type RecordedService } from './record.ts';
 import type { Revision } from './revisions.ts';

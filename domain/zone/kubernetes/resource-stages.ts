@@ -30,15 +30,15 @@ export interface ApplyStage {
   readonly awaited: readonly number[];
 }
 
-/** A rendered manifest or chart as saved in the zone store. Release 0.2.0 wrote only `namespace` and `objects`. */
+/** A rendered manifest or chart as saved in the zone store. */
 export interface RenderedManifestOrChart {
   /** The default namespace for objects that set none. */
   readonly namespace: string;
   /** The Kubernetes objects, in the order in which they are applied. */
   readonly objects: readonly KubernetesObject[];
   /** The source file of each object, in the same order as `objects`. */
-  readonly origins?: readonly string[];
-  readonly stages?: readonly ApplyStage[];
+  readonly origins: readonly string[];
+  readonly stages: readonly ApplyStage[];
   /**
    * The indices of the objects that are redacted copies of encrypted ones. `entry` is the name of the manifest or
    * chart, included so that two charts that differ only in their secrets get different digests.
@@ -46,7 +46,7 @@ export interface RenderedManifestOrChart {
   readonly sealed?: { readonly entry: string; readonly objects: readonly number[] };
 }
 
-export type StagedManifestOrChart = Required<Omit<RenderedManifestOrChart, 'sealed'>>;
+export type StagedManifestOrChart = Omit<RenderedManifestOrChart, 'sealed'>;
 
 interface SourcedObject {
   readonly object: KubernetesObject;

@@ -1,5 +1,5 @@
-/** Converts the documents that release 0.1.0 stored to their current form. */
-import { isJsonObject, type RawDocument } from '../store/formats.ts';
+/** The documents in `zones/<zone>/backups/<backup>/`. */
+import { isJsonObject, type RawDocument } from '../formats.ts';
 
 /**
  * Release 0.1.0 measured keys and `hashes` at the nonce's revision, before and after the snapshot, and recorded no
@@ -12,7 +12,7 @@ export function withSingleHash(record: RawDocument): RawDocument {
   return { ...record, alarms: [], revision: nonce['revision'], hash: hashes.at(-1) };
 }
 
-/** Migrates a proof record of release 0.1.0, which said "proven" even if some checks could not be compared. */
+/** Release 0.1.0 said "proven" even if some checks could not be compared. */
 export function withPartialVerdict(proof: RawDocument): RawDocument {
   const { verdict, checks } = proof;
   const isPartial =
@@ -21,11 +21,5 @@ export function withPartialVerdict(proof: RawDocument): RawDocument {
   return verdict === 'proven' && isPartial ? { ...proof, verdict: 'partly proven' } : proof;
 }
 
-/**
- * Migrates a lock document of release 0.1.0, which stored only the last lease and never cleared it, by giving it an
- * empty holder list. The next `keeper.settle` then raises the lease number, which fences off any 0.1.0 operation still
- * running.
- */
-export function withHolders(fence: RawDocument): RawDocument {
-  return 'holders' in fence || 'since' in fence ? fence : { ...fence, since: '', holders: [] };
-}
+/** Releases before 0.5.0 did not mark a safety backup in `backup.json`, but named it after the restore. */
+export const isNamedAfterRestore = (backup: string): boolean => backup.startsWith('restore-');

@@ -1,7 +1,6 @@
-/** Completes the service records of releases up to 0.4.0 as they are read. */
 import type { RecordedService } from '../../domain/services/state/record.ts';
 import type { Revision } from '../../domain/services/state/revisions.ts';
-import { needsRevisions, withCommittedVersion } from '../../domain/compat/committed-versions.ts';
+import { needsRevisions, withCommittedVersion } from '../../domain/store/migrations/services.ts';
 
 /** Applies `withCommittedVersion` to a zone's services. It reads only the revisions that it needs. */
 export async function withCommittedVersions<
