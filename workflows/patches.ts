@@ -368,4 +368,7 @@ export type PatchId = keyof typeof PATCHES;
 export const isPatched = (id: PatchId): boolean => patched(id);
 
 /** Accepts the marker of a patch whose old branch has been removed. */
-export const retirePatch = (id: PatchId): void => deprecatePatch(id);
+export function retirePatch(id: PatchId): true {
+  deprecatePatch(id);
+  return true;
+}

@@ -79,7 +79,6 @@ import { S3ServiceException } from '@aws-sdk/client-s3';
 import { etcdBackupHandler } from '../../activities/etcd/backup-handlers.ts';
 import { lockScopeOf, WORKER_JOIN_SCOPE } from '../../domain/lock/scope.ts';
 import { mapImagesOfServices } from '../../domain/recovery/service-images.ts';
-import { readRecordedRun } from './recorded-run.ts';
 
 const { signal } = new AbortController();
 
@@ -284,9 +283,11 @@ async function uploadApplication({ cloud, bucket, manifest, write }: Recording):
 }
 
 /** Repeats the first writes of a recorded release to the record of services. */
-async function releaseApplication({ cloud, bucket, manifest }: Recording, writes: number): Promise<void> {
-  const history = join(import.meta.dirname, '../fixtures/histories/0.5.0/ApplyServices-application.json');
-  for (const input of readRecordedRun(history).inputsOf<object>('services.note').slice(0, writes))
+async function releaseApplication(
+  { cloud, bucket, manifest, run }: Recording,
+  writes: number,
+): Promise<void> {
+  for (const input of run('ApplyServices', 'application').inputsOf<object>('services.note').slice(0, writes))
     await servicesRecordMutations(cloud.clients)['services.note']({ ...input, bucket, zone: manifest.zone });
 }
 

@@ -70,8 +70,6 @@ import { noteServices, type Recording } from './recording.ts';
 import { SCHEMAS } from './stored-documents.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
-/** The history recorder runs no watch, so every release passes this one's input through its own schema. */
-const WATCH_HISTORY = join(ROOT, 'test/fixtures/histories/0.2.0/ZoneWatch-replaced.json');
 const { signal } = new AbortController();
 
 /**
@@ -82,7 +80,8 @@ const { signal } = new AbortController();
  */
 export async function recordStoredSamples(folder: string, histories?: string): Promise<MemoryCloud> {
   const from = histories ?? (await newestHistories());
-  const run = (type: string): RecordedRun => readRecordedRun(join(from, `${type}-completed.json`));
+  const run = (type: string, scene = 'completed'): RecordedRun =>
+    readRecordedRun(join(from, `${type}-${scene}.json`));
   const write = async (path: string, content: unknown): Promise<void> => {
     // Windows allows no colon in a file name.
     const file = join(folder, path.replaceAll(':', '%3A'));
@@ -285,7 +284,7 @@ async function recordEnvironment({
     input: run(type).input,
   });
   cloud.put(scheduleKey(id), JSON.stringify(schedule));
-  const watch = storedZoneWatchInputSchema.parse(readRecordedRun(WATCH_HISTORY).input);
+  const watch = storedZoneWatchInputSchema.parse(run('ZoneWatch', 'replaced').input);
   cloud.put(zoneWatchStoreKey(watch.zone), serializeZoneWatch(watch));
   const outbox: Outbox = { format: 1, began: at, lookedAt: at, events: {} };
   const notification = { id: '1', event: 'failed', at, environment: 'dev', text: 'It failed', zone } as const;

@@ -11,7 +11,8 @@ export interface Recording {
   readonly cloud: MemoryCloud;
   readonly bucket: string;
   readonly manifest: ZoneManifest;
-  readonly run: (type: string) => RecordedRun;
+  /** The recorded history of a workflow type; by default that of its successful run. */
+  readonly run: (type: string, scene?: string) => RecordedRun;
   /** Writes a sample that is not a text object of the zone store. */
   readonly write: (path: string, content: unknown) => Promise<void>;
 }
@@ -22,8 +23,7 @@ export interface Recording {
  * @param duringRoll the fields that a service's record has only until its roll ends
  */
 export async function noteServices({ cloud, bucket, manifest }: Recording, services, duringRoll = {}) {
-  // The recorded zone may be older than the CA for services.
-  const ground = { ...zoneStateOf(manifest, undefined), hasServicesAuthority: true };
+  const ground = zoneStateOf(manifest, undefined);
   const options = rollOptionsSchema.parse({});
   const { rolls } = planApply({ ground, services, running: {}, options, prune: false });
   const { zone, updatedAt: at } = manifest;

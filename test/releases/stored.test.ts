@@ -287,8 +287,7 @@ describe('what this checkout stores', () => {
   before(async () => {
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-stored-'));
     try {
-      // These tests are about machines that still run 0.2.0, so they use a zone that 0.2.0 created.
-      written = await recordStoredSamples(folder, join(import.meta.dirname, '../fixtures/histories/0.2.0'));
+      written = await recordStoredSamples(folder);
       samples = readSamples(folder);
     } finally {
       rmSync(folder, { recursive: true, force: true });
@@ -351,10 +350,10 @@ describe('what this checkout stores', () => {
       assert.deepEqual(gone, []);
     });
 
-  test('the first signing requires only the requests that a machine of 0.2.0 makes', () => {
+  test('the first signing requires only the requests that a machine of the last release makes', () => {
     const profiles = (all: Samples): Set<string> =>
       new Set([...all.keys()].filter((path) => /^store\/.*\/csr\//.test(path)).map((path) => basename(path)));
-    assert.deepEqual(profiles(samples), profiles(readSamples(folderOf('0.2.0'))));
+    assert.deepEqual(profiles(samples), profiles(readSamples(folderOf(releases.at(-1)!))));
   });
 });
 

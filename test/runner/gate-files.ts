@@ -225,7 +225,6 @@ export const GATE_FILES = {
     'test/system/upgrade-from-0.1.0.test.ts': 10.6,
     'test/faults/sweeps.test.ts': 6,
     'test/workflows/tables-on-server.test.ts': 6.2,
-    'test/workflows/replay-of-tables.test.ts': 20.4,
     'test/system/game-day.test.ts': 25,
     'test/system/aws-guide.test.ts': 33,
     'test/system/control-plane.test.ts': 15.7,

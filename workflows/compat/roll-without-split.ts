@@ -1,16 +1,15 @@
 /** The roll of a zone whose routers predate 0.4.0. The old instances stop before the soak, and no requests are counted. */
 import type { ServiceDescription } from '../../domain/services/state/description.ts';
-import { formatTime } from '../../domain/text/time.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { SurgeStep } from '../../domain/plans/service/rollout-settings.ts';
 import { rollChecksOf, type RollPlan } from '../../domain/plans/service/roll.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesRecorder } from '../service/record.ts';
 import { stepsForNewServiceGeneration, addInstancesStep } from '../service/steps.ts';
-import { waitUntilInstancesRegistered, serviceWaitOptions } from '../service/waits.ts';
+import { waitUntilInstancesRegistered } from '../service/waits.ts';
 import { askAboutCanary, canaryDeclined, numberedCanaryText } from '../service/canary.ts';
 import {
   drainAndStopServiceInstances,
@@ -109,18 +108,10 @@ async function start(
 
 /** Checks that the new instances stay healthy for the soak time. A rollback is still possible meanwhile. */
 async function soak(operation: Operation, plan: RollPlan): Promise<void> {
-  const { service, next, shape, soakSeconds } = plan;
+  const { next, shape, soakSeconds } = plan;
   if (soakSeconds === 0) return;
-  if (isPatched('strict-soak')) return soakByPolling(operation, plan, next, shape.health, soakSeconds);
-  const text = formatServiceInstanceRange(service, next);
-  const until = new Date(Date.now() + soakSeconds * 1_000).toISOString();
-  const instances = { service, ...next, until, health: shape.health };
-  await operation.asStep(`watch ${text}`, () =>
-    operation.waitFor['service.steady'](instances, {
-      ...serviceWaitOptions(plan, `${text} to stay healthy until ${formatTime(until)}`, soakSeconds * 1_000),
-      summary: `watching ${text} until ${formatTime(until)}`,
-    }),
-  );
+  retirePatch('strict-soak');
+  return soakByPolling(operation, plan, next, shape.health, soakSeconds);
 }
 
 /**
@@ -134,12 +125,13 @@ async function tryCanary(operation: Operation, plan: RollPlan, count: number): P
   const text = formatServiceInstanceRange(service, first);
   await operation.asStep(`try ${text}`, async () => {
     await waitUntilInstancesRegistered(operation, plan, first, count);
-    const history = isPatched('strict-soak') ? new InstanceHistory(plan, first) : undefined;
-    const look = () => operation.askOnFailure(`watch ${text}`, async () => history?.look());
-    if (history) await look();
+    retirePatch('strict-soak');
+    const history = new InstanceHistory(plan, first);
+    const look = () => operation.askOnFailure(`watch ${text}`, async () => history.look());
+    await look();
     const question = numberedCanaryText(plan, { count });
     if (!(await askAboutCanary(operation, question, canary.pauseSeconds))) throw canaryDeclined(question);
-    if (history) await look();
+    await look();
     await checkMetricGate(operation, plan);
   });
 }

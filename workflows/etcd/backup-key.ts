@@ -1,6 +1,6 @@
 import { MINUTE } from '../../domain/durations.ts';
 import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { CancellationScope, sleep, workflowInfo } from '@temporalio/workflow';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
@@ -27,7 +27,7 @@ export async function whileDeliveringKey<T>(
   place: { readonly zone: string; readonly folder: string },
   work: () => Promise<T>,
 ): Promise<T> {
-  if (!isPatched('proof-delivers-key-again')) return work();
+  retirePatch('proof-delivers-key-again');
   const scope = new CancellationScope();
   const options = { ...SHORT_ACTIVITY_OPTIONS, summary: "delivering the backup's encryption key again" };
   const deliveries = scope.run(async () => {

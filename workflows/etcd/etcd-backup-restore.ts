@@ -25,7 +25,7 @@ import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import {
   isDamagedBackupFailure,
   requireBackupSource,
@@ -67,7 +67,9 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     // The copy comes last, so that a broken replica does not stop retention and defragmentation.
     const copied = attached ? {} : await copyBackupToReplica(operation, { zone, backup }, limitMs);
     const notCompared = skippedChecksText(checks);
-    const problems = retained.problems && isPatched('backup-always-assesses') ? retained.problems : undefined;
+    const { problems } = retained;
+    if (problems) retirePatch('backup-always-assesses');
+
     const concern =
       problems?.map(({ text }) => text).join('\n') ??
       retained.contentLoss ??
@@ -120,7 +122,7 @@ async function proveOrKeepUnproven(
   } catch (error) {
     const couldNotRun =
       error instanceof TemporalFailure && !isCancellation(error) && !isDamagedBackupFailure(error);
-    if (couldNotRun && isPatched('backup-keep-unproven')) {
+    if (couldNotRun && retirePatch('backup-keep-unproven')) {
       operation.commit(`backup ${backup} is kept as unproven`, 'etcd-backup');
       // Without retention, a border whose disk stays full would fill the bucket with unproven backups.
       await applyRetention(operation, input);
@@ -150,9 +152,11 @@ export async function takeBackup(
   const { zone } = origin;
   const backup = operation.id;
   const folder = backupFolder(zone, backup);
-  const cluster = isPatched('backup-checks-cluster')
-    ? await operation.read['backup.cluster']({ bucket, ...origin }, 'reading which cluster to expect')
-    : null;
+  retirePatch('backup-checks-cluster');
+  const cluster = await operation.read['backup.cluster'](
+    { bucket, ...origin },
+    'reading which cluster to expect',
+  );
   await applyPlan(operation, [claimStep(operation, { ...origin, ...marks }, bucket)]);
   const store = attached ? 'the bucket' : 'the zone store';
   const stream = () =>
@@ -169,15 +173,15 @@ export async function takeBackup(
   const record = await operation.asStep('snapshot', stream, `streaming etcd to ${store}`);
   // The set follows the snapshot, so that it has every key that the snapshot's Secrets can be encrypted with. It
   // precedes the metadata, so that a backup is not listed as complete without it.
-  const { missing } =
-    !attached && isPatched('backup-recovery-set')
-      ? await operation.mutate['backup.collect']({ bucket, zone, backup }, 'storing the recovery set')
-      : { missing: [] };
+  if (!attached) retirePatch('backup-recovery-set');
+  const { missing } = attached
+    ? { missing: [] }
+    : await operation.mutate['backup.collect']({ bucket, zone, backup }, 'storing the recovery set');
   try {
     await operation.mutate['backup.settle']({ bucket, folder, record }, 'recording the snapshot metadata');
   } catch (error) {
     // This operation had got further before Temporal's database was restored, and its backup may be proven.
-    if (failureType(error) === 'Conflict' && isPatched('restored-run-keeps-changes'))
+    if (failureType(error) === 'Conflict' && retirePatch('restored-run-keeps-changes'))
       operation.commit(`backup ${backup} already had a snapshot`, 'etcd-backup');
     throw error;
   }
@@ -219,7 +223,7 @@ async function assessAndApplyRetention(
 ): Promise<Retained> {
   const { bucket, zone } = input;
   const retained = await applyRetention(operation, input, operation.id);
-  if (retained.notRemoved === undefined || !isPatched('backup-always-assesses')) return retained;
+  if (retained.notRemoved === undefined || !retirePatch('backup-always-assesses')) return retained;
   try {
     const assessed = await operation.mutateNonCancellable['backup.assess'](
       { bucket, zone, proven: operation.id },
@@ -241,7 +245,8 @@ async function applyRetention(
   const summary = 'deleting expired backups';
   const options = { giveUpMs: RETENTION_MS };
   try {
-    if (isPatched('retention-waits-for-restores') && (await isRestoreOpen(zone)))
+    retirePatch('retention-waits-for-restores');
+    if (await isRestoreOpen(zone))
       return { removed: [], notRemoved: 'a restore is open, and may need one of them' };
     return await operation.asStep(
       'retention',
@@ -273,7 +278,7 @@ async function pingMonitor(
   zone: string,
   problems: Retained['problems'],
 ): Promise<Pick<EtcdBackupResult, 'notPinged'>> {
-  if (!isPatched('backup-checks-cluster')) return {};
+  retirePatch('backup-checks-cluster');
   if (problems !== undefined)
     return { notPinged: 'no outside monitor is called while the backups have an open problem' };
   try {

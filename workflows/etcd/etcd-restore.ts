@@ -21,7 +21,7 @@ import type { PlannerResult } from '../../domain/plans/planners.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { etcdRevisionBumpForRestore } from '../../domain/plans/etcd/restore.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { finishEncryptingSecrets } from '../shared/encrypt-secrets.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../node/join/join.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
@@ -130,11 +130,8 @@ async function replaceDeadBorders(
 }
 
 function revisionBump({ snapshot }: Plan, seen: readonly string[]): number {
-  const [byClock, byMargin] = [
-    etcdRevisionBumpForRestore(snapshot, seen, Date.now()),
-    etcdRevisionBumpForRestore(snapshot, seen),
-  ];
-  return isPatched('restore-revision-follows-clock') ? byClock : Math.max(byClock, byMargin);
+  retirePatch('restore-revision-follows-clock');
+  return etcdRevisionBumpForRestore(snapshot, seen, Date.now());
 }
 
 async function restoreOnNewDirector(
@@ -181,7 +178,7 @@ async function restoreOnNewDirector(
   await recordRestoredDirector(operation, { ...input, machine: machine.name });
   if (plan.encryptsSecrets) await manifest.recordSecretsEncryption('started');
   const source = sourceOf(input, plan);
-  const isDeferred = isHistoryLong() && isPatched('restore-updates-services');
+  const isDeferred = isHistoryLong() && retirePatch('restore-updates-services');
   const takeOver = async (): Promise<string[]> => {
     const services = await deleteOldDirectors(operation, input, plan, manifest, () =>
       isDeferred ? Promise.resolve([]) : recordRestoredServices(operation, source),
@@ -251,9 +248,8 @@ async function deleteSnapshotCopy(operation: Operation): Promise<void> {
       'Leftover',
     );
   };
-  await (isPatched('restore-asks-about-snapshot-copy')
-    ? operation.askOnFailure('deleting the snapshot copy', remove)
-    : remove());
+  retirePatch('restore-asks-about-snapshot-copy');
+  await operation.askOnFailure('deleting the snapshot copy', remove);
 }
 
 /** Writes a marker key to the old etcd. No backup contains it, so its absence later shows that etcd was replaced. */

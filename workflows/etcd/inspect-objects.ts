@@ -1,4 +1,5 @@
 /** Workflows that let clients ask a zone's border about Kubernetes objects. They change nothing in the zone. */
+import { retirePatch } from '../patches.ts';
 import { ApplicationFailure } from '@temporalio/workflow';
 import { z } from 'zod';
 import { restorePlanRefusal } from '../../domain/approvals/decisions.ts';
@@ -10,7 +11,7 @@ import type { ObjectRestorePlan } from '../../domain/plans/etcd/restore-objects.
 import type { UserObjects } from '../../domain/objects/summary.ts';
 import { objectRestoreRequest } from '../../domain/operations/objects.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
-import { identifyStarter, knowsApprovalPolicy, readApprovalPolicy, refuseStart } from '../runtime/proofs.ts';
+import { identifyStarter, readApprovalPolicy, refuseStart } from '../runtime/proofs.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { checkSource, withBackupOnBorder, type ObjectRestoreRequest } from './object-source.ts';
 
@@ -41,7 +42,7 @@ async function authorizeCopy(request: ObjectRestoreRequest, raw: object): Promis
 export async function planObjectRestore(raw: unknown): Promise<ObjectRestorePlan> {
   const request = parseInput(signedRequest, raw, 'PlanObjectRestore');
   const { zone, sourceZone = zone } = request;
-  if (sourceZone !== zone && knowsApprovalPolicy()) await authorizeCopy(request, raw as object);
+  if (sourceZone !== zone && retirePatch('approval-policy')) await authorizeCopy(request, raw as object);
   const options = {
     ...SHORT_ACTIVITY_OPTIONS,
     scheduleToStartTimeout: '1 minute',

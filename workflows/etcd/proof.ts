@@ -9,7 +9,7 @@ import {
 import { failedChecksText } from '../../domain/etcd/proof.ts';
 import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { deliverBackupKey, whileDeliveringKey } from './backup-key.ts';
 
@@ -69,9 +69,8 @@ export async function verifyBackupByRestoring(
 ): Promise<ProofRecord> {
   const { bucket, zone, backup } = target;
   const folder = backupFolder(zone, backup);
-  const apiServer = isPatched('backup-recovery-set')
-    ? await prepareCanaryCheck(operation, target, limitMs)
-    : undefined;
+  retirePatch('backup-recovery-set');
+  const apiServer = await prepareCanaryCheck(operation, target, limitMs);
   const input = { bucket, folder, backup, operation: operation.id, ...(apiServer && { apiServer }) };
   const prove = (): Promise<ProofRecord> =>
     operation.waitFor['etcd.prove'](input, {

@@ -18,7 +18,7 @@ import {
   MAX_QUEUE_LENGTH,
   WaitingList,
 } from '../../domain/lock/waiting-list.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { lockReplySignal } from '../runtime/messages.ts';
 
 const carriedRequestSchema = lockRequestSchema.extend({
@@ -134,7 +134,7 @@ export class LockQueue {
 
   /** True if the queue is longer than its front. A short queue behaves the same with and without the patch. */
   #isLong(): boolean {
-    return this.requests.length > FRONT_LENGTH && isPatched('bounded-lock-queue');
+    return this.requests.length > FRONT_LENGTH && retirePatch('bounded-lock-queue');
   }
 
   /** What a request waits for, according to the latest decision. Undefined if that left the zone unlocked. */

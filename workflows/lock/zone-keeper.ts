@@ -32,7 +32,7 @@ import { escapeMarkdown } from '../../domain/text/markdown.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { lockRequestSignal, lockReleaseSignal, lockQueuePositionQuery } from '../runtime/messages.ts';
 import { SHORT_ACTIVITY_OPTIONS, pollingOptions } from '../runtime/retries.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
@@ -91,7 +91,7 @@ class LockManager {
     upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [this.#input.zone] });
     for (;;) {
       await this.#wake();
-      if (this.#shouldContinueAsNew && this.#queue.isSignalling && isPatched('finish-lock-signals'))
+      if (this.#shouldContinueAsNew && this.#queue.isSignalling && retirePatch('finish-lock-signals'))
         await condition(() => !this.#queue.isSignalling);
       if (this.#canContinueAsNew && isHistoryLong(this.#input.maxEvents))
         await continueAsNew<typeof zoneKeeper>(this.#nextInput(), ...this.#queue.batches);

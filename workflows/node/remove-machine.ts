@@ -12,7 +12,7 @@ import { selectorForMachineResources } from '../../domain/zone/layout/machine-na
 import { monitoringDataLossLines } from '../../domain/zone/state/monitoring-data.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { drainSteps, type RemovePlan } from '../../domain/plans/node/remove.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { convertScheduleToCloseTimeout } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -232,7 +232,7 @@ async function confirmVolumeLoss(
   if (
     volumes === '' ||
     !isStartedByZoneWatch(operation.input.actor) ||
-    !isPatched('watch-asks-about-volumes')
+    !retirePatch('watch-asks-about-volumes')
   )
     return;
   const choice = await operation.ask({

@@ -47,15 +47,14 @@ import {
 } from '../../domain/operations/definition.ts';
 import { isHandWrittenInput } from '../../domain/operations/hand-written-inputs.ts';
 import { zoneWatchWorkflowId } from '../../domain/zone/automation/watch.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from './activities.ts';
 import type { AuthorizeControl, ControlSender } from './controls.ts';
-import { checksParent, hasForeignParent, identifyParent, ownParent, unsafeChildOption } from './parent.ts';
+import { hasForeignParent, identifyParent, ownParent, unsafeChildOption } from './parent.ts';
 import {
   CHECK_ACTIVITY_OPTIONS,
   identifySigner,
   identifyStarter,
-  knowsApprovalPolicy,
   readApprovalPolicy,
   refuseStart,
 } from './proofs.ts';
@@ -64,7 +63,7 @@ import type { OperationStatus } from './status.ts';
 import { isForSpotInterruption } from '../../domain/lock/urgency.ts';
 import type { ReleaseInput } from '../../activities/service/release-scope-queries.ts';
 import { isEqualJson } from '../../domain/hash.ts';
-import { checksBundles, findReleaseScope, checkResourcesInInput } from './release-scope.ts';
+import { findReleaseScope, checkResourcesInInput } from './release-scope.ts';
 import { samePersonRefusal } from './second-person.ts';
 import { isForAutoscaling } from '../../domain/autoscaling/watch.ts';
 
@@ -81,10 +80,10 @@ export class Authorization {
   readonly #row: OperationDefinition;
   readonly #input: OperationInput & LockScopeInput;
   readonly #status: OperationStatus;
-  /** Resolves once the policy is known. `undefined` in a run that began before policies existed. */
-  readonly #reading: Promise<void> | undefined;
+  /** Resolves once the policy is known. */
+  readonly #reading: Promise<void>;
   /** `null` if there is no policy, `undefined` until it is known. */
-  #policy: ApprovalPolicy | null | undefined = null;
+  #policy: ApprovalPolicy | null | undefined;
   /** True if a team's workflow has planned this operation itself, and no policy forbids that. */
   #isPlannedByForeignParent = false;
   /** Set if the starter or an approver has a rule that names services or applications. It is carried across continue-as-new. */
@@ -94,9 +93,9 @@ export class Authorization {
     this.#row = row;
     this.#input = input;
     this.#status = status;
-    if (!knowsApprovalPolicy()) return;
-    status.setActors({ verified: false, ...(checksParent() ? {} : actorsOfParent()) });
-    this.#policy = undefined;
+    retirePatch('approval-policy');
+    if (workflowInfo().parent !== undefined) retirePatch('checks-parent');
+    status.setActors({ verified: false });
     this.#reading = CancellationScope.nonCancellable(() => this.#readPolicy());
   }
 
@@ -137,7 +136,6 @@ export class Authorization {
 
   /** Records who approved the plan: the sender of the answer to this question, or else the operation's starter. */
   recordApproval(question?: string): void {
-    if (this.#reading === undefined) return;
     const { decisions, actors } = this.#status;
     const answer = decisions.findLast((decision) => decision.question === question);
     // A child that did not ask keeps the approver of its parent.
@@ -153,7 +151,6 @@ export class Authorization {
    * workflow has started the operation with an unsafe option
    */
   async verifyStarter(raw: object): Promise<void> {
-    if (this.#reading === undefined) return;
     // A condition resumes only after the controls that arrived with the start, so that a pause precedes the first step.
     await condition(() => this.#policy !== undefined);
     const policy = this.#policy;
@@ -182,11 +179,11 @@ export class Authorization {
     if (!isPermitted(policy, starter, 'start', { ...this.#scope, zones: [EVERY_ZONE] }))
       await checkResourcesInInput(this.#scope.zones, this.#input);
     if (this.#needsConfinedRule(policy)) await this.#confine();
-    else if (this.#mayAskConfinedApprover(policy) && isPatched('records-release'))
+    else if (this.#mayAskConfinedApprover(policy) && retirePatch('records-release'))
       await this.#inspectForApprovers();
   }
 
-  /** Without a policy, a child with a full input runs unasked and with any options, as it does in earlier releases. */
+  /** Without a policy, a child with a full input runs unasked and with any options. */
   #checkStartByForeignParent(raw: object): void {
     const { workflowType: type } = workflowInfo();
     const unsafe = unsafeChildOption();
@@ -222,7 +219,7 @@ export class Authorization {
       services: release.services,
       staysWithinServices: release.beyondService === undefined,
     };
-    if (isNew && isPatched('records-release')) upsertMemo({ [RELEASE_MEMO]: recorded });
+    if (isNew && retirePatch('records-release')) upsertMemo({ [RELEASE_MEMO]: recorded });
   }
 
   /** The services may have changed while the release waited, so that its approver's rule no longer covers it. */
@@ -265,7 +262,10 @@ export class Authorization {
       return;
     }
     await this.#confirmConfinedApproval(policy);
-    if (!isPermitted(policy, actor, 'start', { ...this.#scope, zones: [EVERY_ZONE] }) && checksBundles())
+    if (
+      !isPermitted(policy, actor, 'start', { ...this.#scope, zones: [EVERY_ZONE] }) &&
+      retirePatch('bundles-bound-to-zones')
+    )
       await findReleaseScope(input, false);
   }
 
@@ -286,7 +286,7 @@ export class Authorization {
   };
 
   async #readPolicy(): Promise<void> {
-    if (checksParent()) {
+    if (workflowInfo().parent !== undefined) {
       await identifyParent();
       // A continued run has its own actors in the saved state.
       if (!this.#input.earlier) this.#status.setActors({ ...actorsOfParent() });

@@ -26,11 +26,10 @@ import {
 } from '../../domain/operations/hand-written-inputs.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { approveWithoutLock } from './approval.ts';
 import { runChildOperation } from './child-operations.ts';
 import type { Operation } from './operation.ts';
-import { checksParent } from './parent.ts';
 import { createDeclinedFailure } from './questions.ts';
 import { lockScopeOf } from '../../domain/lock/scope.ts';
 import { INTENT_MEMO } from '../../domain/operations/service-ids.ts';
@@ -61,10 +60,10 @@ export function readHandWrittenInput(
   raw: unknown,
   parseFullInput: FullInputParser,
 ): HandWrittenStart | undefined {
-  const { workflowType: type, workflowId, parent } = workflowInfo();
+  const { workflowType: type, workflowId } = workflowInfo();
   if (!isHandWrittenInput(type, raw)) return undefined;
-  // An older run would take any parent for its approval.
-  if ((parent !== undefined && !checksParent()) || !isPatched('hand-written-inputs')) return undefined;
+  if (workflowInfo().parent !== undefined) retirePatch('checks-parent');
+  retirePatch('hand-written-inputs');
   try {
     assertUsableWorkflowId(workflowId);
     return new HandWrittenStart({ type, input: raw as object }, parseFullInput);

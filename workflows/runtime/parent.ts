@@ -11,13 +11,9 @@ import {
 } from '@temporalio/workflow';
 import { APPROVAL_REQUEST_SIGNAL, type ApprovalRequest } from '../../domain/operations/approval-request.ts';
 import type { DescribeParentInput, ParentRecord } from '../../domain/approvals/parents.ts';
-import { isPatched } from '../patches.ts';
 
 /** Set once the parent is known to be a team's. Each workflow run has its own copy of this module. */
 let foreign: Pick<ParentRecord, 'terminatesChild'> | undefined;
-
-/** False without a parent, and in an older run, which takes every parent for zonewright's. */
-export const checksParent = (): boolean => workflowInfo().parent !== undefined && isPatched('checks-parent');
 
 /**
  * Asks Temporal what the parent is. It is a local activity, so that a repair waits for no other Temporal worker. The activity

@@ -12,13 +12,9 @@ import type { ApprovalPolicy } from '../../domain/approvals/policy.ts';
 import { startSubject, type VerifyActorInput } from '../../domain/approvals/proof.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { isPatched } from '../patches.ts';
 import { scheduleActivityWithoutLockLease } from './activities.ts';
 import { createDeclinedFailure } from './questions.ts';
 import { SHORT_ACTIVITY_OPTIONS } from './retries.ts';
-
-/** False in a run that began before approval policies existed. */
-export const knowsApprovalPolicy = (): boolean => isPatched('approval-policy');
 
 /** Returns the policy in the context of the worker that runs this workflow, or `null` if it has none. */
 export const readApprovalPolicy = (): Promise<ApprovalPolicy | null> =>

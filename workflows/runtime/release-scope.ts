@@ -5,15 +5,12 @@ import { widestReach } from '../../domain/approvals/confined-release.ts';
 import { comparisonRefusal } from '../../domain/approvals/decisions.ts';
 import { hasOnlyConfinedRules, isConfinedRule } from '../../domain/approvals/permissions.ts';
 import type { ReleaseReach, ReleaseScope } from '../../domain/approvals/scope.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from './activities.ts';
 import { CHECK_ACTIVITY_OPTIONS, identifyStarter, readApprovalPolicy } from './proofs.ts';
 import { createDeclinedFailure } from './questions.ts';
 import { zoneMigrationCommandLine } from '../../domain/zone/state/border-needs.ts';
 import { type ClusterClaims, CHECKS_CLAIMS } from '../../domain/approvals/confined-objects.ts';
-
-/** False in a run that began when any bundle was delivered to any zone. */
-export const checksBundles = (): boolean => isPatched('bundles-bound-to-zones');
 
 /**
  * @param comparesObjects false to check only that the release's manifests are meant for its zone
@@ -28,7 +25,6 @@ export async function findReleaseScope(input: ReleaseInput, comparesObjects: boo
     const use = { ...place, bundle, ...(comparesObjects && { replaces }) };
     const { claims, ...ofObjects } = await scheduleReadOnlyActivity['manifests.inspect'](use, options);
     reaches.push(ofObjects);
-    // Older runs got no claims, so this needs no patch.
     if (claims) reaches.push(await checkClaims(place, replaces?.application ?? '', claims));
   }
   return { services, ...widestReach(reaches) };
@@ -52,7 +48,7 @@ async function checkClaims(
 export async function checkResourcesInInput(zones: readonly string[], input: object): Promise<void> {
   const { facts, resources } = input as { facts?: { resources?: unknown }; resources?: unknown };
   const digests = [...new Set(JSON.stringify([facts?.resources, resources]).match(/(?<="digest":")[^"]+/g))];
-  if (digests.length === 0 || !isPatched('resources-bound-to-zones')) return;
+  if (digests.length === 0 || !retirePatch('resources-bound-to-zones')) return;
   await scheduleReadOnlyActivity['resources.checkZones'](
     { zones, digests },
     { ...CHECK_ACTIVITY_OPTIONS, summary: 'checking for which zone the add-ons were uploaded' },
@@ -61,7 +57,8 @@ export async function checkResourcesInInput(zones: readonly string[], input: obj
 
 /** A comparison delivers manifests to a zone and shows its live objects, so it has the limits of a release. */
 export async function authorizeComparison(zone: string, request: ReleaseRequest, raw: object): Promise<void> {
-  const policy = checksBundles() ? await readApprovalPolicy() : null;
+  retirePatch('bundles-bound-to-zones');
+  const policy = await readApprovalPolicy();
   if (policy === null) return;
   const actor = policy.rules.some(isConfinedRule) ? await identifyStarter(policy, raw) : undefined;
   const isConfined = actor !== undefined && hasOnlyConfinedRules(policy, actor);

@@ -2,8 +2,7 @@
 import { condition, setHandler } from '@temporalio/workflow';
 import { isStartedBySchedule, isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { isForAutoscaling } from '../../domain/autoscaling/watch.ts';
-import { isPatched } from '../patches.ts';
-import { UNKNOWN_SIGNAL_REASON } from './controls.ts';
+import { retirePatch } from '../patches.ts';
 import { markFailureAsNoRollback } from './failure-types.ts';
 import { restoredSignal } from './messages.ts';
 import { askUser, createDeclinedFailure, type QuestionContext } from './questions.ts';
@@ -30,10 +29,9 @@ export class RestoreConfirmation {
   }
 
   installHandler(): void {
-    const { status, input } = this.#operation;
+    const { input } = this.#operation;
     setHandler(restoredSignal, () => {
-      if (!isPatched('asks-after-database-restore'))
-        return status.refuseSignal(restoredSignal.name, UNKNOWN_SIGNAL_REASON);
+      retirePatch('asks-after-database-restore');
       this.#isUnconfirmed = this.#operation.hasForgottenSteps = true;
       // A schedule or a watch would start the same work again after a termination.
       this.isNeeded = !(

@@ -17,7 +17,7 @@ import {
 // oxlint-disable-next-line no-restricted-imports -- the SDK has no public way to see a reset
 import { getActivator } from '@temporalio/workflow/internal';
 import { changeKeyOf } from '../../domain/operations/resets.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { childTerminatedSignal } from './messages.ts';
 
 // Each workflow has its own copy of this module.
@@ -35,7 +35,7 @@ const childWaits = new Map<unknown, () => void>();
 
 function isResetPending(): boolean {
   if (handlerScope === undefined) return false;
-  if (uncheckedResets > 0 && !isPatched('guards-resets')) uncheckedResets = 0;
+  if (uncheckedResets > 0) retirePatch('guards-resets');
   return uncheckedResets > 0;
 }
 
@@ -53,7 +53,7 @@ export function endRun(error: unknown): void {
  */
 export function handleResets(handler: () => Promise<void>): void {
   setHandler(childTerminatedSignal, (runId) => {
-    if (childWaits.has(runId) && isPatched('guards-resets')) childWaits.get(runId)?.();
+    if (childWaits.has(runId) && retirePatch('guards-resets')) childWaits.get(runId)?.();
   });
   handlerScope = new CancellationScope({ cancellable: false });
   handlerScope

@@ -14,7 +14,7 @@ import type { Lease } from '../../domain/lock/fence.ts';
 import type { ChildOperation } from '../../domain/operations.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from './activities.ts';
 import type { OperationStatus } from './status.ts';
 import { isScheduleToStartTimeout } from './failure-types.ts';
@@ -226,7 +226,8 @@ export function failedUndoThatNeeds(
         input.owner.step === step && layer > entry.layer && protectsAgainst(entry.kind, kind),
     ),
   );
-  return failed && isPatched('undo-keeps-protections') ? failed : undefined;
+  if (failed) retirePatch('undo-keeps-protections');
+  return failed;
 }
 
 function keepStep(

@@ -11,7 +11,7 @@ import type { WatchResult } from '../../activities/service/soak.ts';
 import { MAX_DURATION_MS } from '../../domain/durations.ts';
 import type { ServiceChecks } from '../../domain/plans/service/checks.ts';
 import type { CheckName, CheckResult, PlannedCheck } from '../../domain/services/health/check-results.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { scheduleMutation, scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { pollingOptions } from '../runtime/retries.ts';
@@ -20,8 +20,6 @@ import { metricGateText, waitForMetricGate } from './metric-gate.ts';
 import { soakWaitOptions } from './soak.ts';
 import type { ServiceWaitParams } from './waits.ts';
 import type { Canary, Watch, Workload } from './workload.ts';
-
-export const requiresEveryCheck = (): boolean => isPatched('commit-requires-every-check');
 
 /** Most steps end sooner than this, and then need no watch of their own. */
 const QUICK_MS = 1_000;
@@ -40,7 +38,6 @@ export class RolloutChecks {
   readonly #operation: Operation;
   readonly #target: ServiceWaitParams;
   readonly #workload: Workload;
-  readonly #isStrict = requiresEveryCheck();
   /** By `keyOf`. */
   readonly #passed = new Map<string, Findings>();
   /** The services whose share of the traffic has been lowered since their last canary or soak. */
@@ -52,6 +49,7 @@ export class RolloutChecks {
     { zone, options }: Omit<ServiceWaitParams, 'service'>,
     workload: Workload,
   ) {
+    retirePatch('commit-requires-every-check');
     this.#operation = operation;
     this.#target = { zone, options, service: '' };
     this.#workload = workload;
@@ -59,28 +57,26 @@ export class RolloutChecks {
 
   tryCanary(canary: Canary): Promise<void> {
     const step = `try ${canary.name}`;
-    const isByClock = !this.#isStrict && this.#workload.formerly === 'paused by the clock';
     return this.#operation.asStep(step, async () => {
       await canary.prepare();
       const pause = (): Promise<boolean> => {
         const routes = this.#routeWatches();
-        const wait = (): Promise<boolean> => this.#pause(canary, isByClock);
+        const wait = (): Promise<boolean> => this.#pause(canary);
         return routes.length === 0 ? wait() : this.#unlessWatchFails(wait, routes);
       };
       if (!(await this.#workload.attempt(step, pause))) throw canaryDeclined(canary);
-      if (isByClock) await this.watchFor(() => 0, canary.services);
       await this.#workload.together(() => this.#waitForGates(canary.services));
       for (const { service } of canary.services) this.#passWithShare(service, 'canary');
     });
   }
 
   /** Returns whether the roll continues. */
-  #pause(canary: Canary, isByClock: boolean): Promise<boolean> {
+  #pause(canary: Canary): Promise<boolean> {
     const [operation, watches] = [this.#operation, this.#workload.watches()];
     const longest = Math.max(...canary.services.map(({ pauseSeconds = Infinity }) => pauseSeconds));
     const seconds = Number.isFinite(longest) ? longest : undefined;
     const ask = (): Promise<boolean> => askAboutCanary(operation, canary, seconds);
-    if (seconds === undefined || isByClock) return this.#unlessWatchFails(ask, watches);
+    if (seconds === undefined) return this.#unlessWatchFails(ask, watches);
     const { length } = operation.status.decisions;
     const askAndSoak = async (soak: Promise<unknown>): Promise<boolean> => {
       const continues = await ask();
@@ -117,10 +113,6 @@ export class RolloutChecks {
         if (result?.hadNoPod) this.pass(one.checks.service, 'soak', { note: NO_POD_NOTE });
         else if (secondsOf(one) >= one.checks.soakSeconds) this.#passWithShare(one.checks.service, 'soak');
       });
-      // Version 0.5.0 soaked numbered instances outside any further cancellation scope. Each scope delays a cancellation, and
-      // the two below would move the activity's cancellation after the reply to an abort, which breaks its replay.
-      if (!this.#isStrict && this.#workload.formerly === 'soaked outside a scope' && soaks[0])
-        return soaks[0]();
       // A workload with a shorter soak is watched until the others have finished theirs.
       const shorter = watches.filter((one) => secondsOf(one) < longest);
       const hasErrorGuard = watches.some(({ input }) => 'errors' in input);
@@ -151,9 +143,9 @@ export class RolloutChecks {
   requireResults(): CheckResult[] {
     return this.#workload.planned
       .flatMap(({ listed }) => listed)
-      .flatMap((one) => {
+      .map((one) => {
         const result = one.skipped ? {} : this.#passed.get(keyOf(one.service, one.check));
-        if (result || !this.#isStrict) return result ? { ...one, ...result } : [];
+        if (result) return { ...one, ...result };
         throw ApplicationFailure.nonRetryable(
           `Cannot commit: the ${one.check} of ${one.service} is in the plan, but has no result`,
           'GateFailed',

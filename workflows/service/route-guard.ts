@@ -4,7 +4,6 @@ import type { RouteVerdict } from '../../activities/routes/route-judgement.ts';
 import type { RouteWatch } from '../../activities/routes/route-watch.ts';
 import type { CheckResult } from '../../domain/services/health/check-results.ts';
 import type { AnnouncedOutage, Baseline, JudgedRoute } from '../../domain/services/health/route-guard.ts';
-import { isPatched } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { serviceWaitOptions, type ServiceWaitParams } from './waits.ts';
 
@@ -12,8 +11,6 @@ import { serviceWaitOptions, type ServiceWaitParams } from './waits.ts';
 const DECIDES_WITHIN_MS = 360_000;
 const RECOVERY_CHECK_MS = 60_000;
 const MAX_NOTES = 3;
-
-export const guardsRoutes = (): boolean => isPatched('guards-routes');
 
 export class RouteGuard {
   readonly #operation: Operation;

@@ -1,4 +1,5 @@
 /** Starts, shifts and stops the numbered instances of a service, whose versions are StatefulSets. */
+import { retirePatch } from '../patches.ts';
 import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import { rollChecksOf, type RollPlan } from '../../domain/plans/service/roll.ts';
 import type { SurgeStep } from '../../domain/plans/service/rollout-settings.ts';
@@ -22,8 +23,8 @@ import type { PlannedStep } from '../../domain/plan.ts';
 import type { ServiceChecks } from '../../domain/plans/service/checks.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { GUARDS_ROUTES, publishedRoute } from '../../domain/services/health/route-guard.ts';
-import { requiresEveryCheck, RolloutChecks } from './checks.ts';
-import { guardsRoutes, RouteGuard } from './route-guard.ts';
+import { RolloutChecks } from './checks.ts';
+import { RouteGuard } from './route-guard.ts';
 import type { ServicesRecorder } from './record.ts';
 import { remainingDrainSeconds, type Canary, type Watch, type Workload } from './workload.ts';
 
@@ -31,7 +32,6 @@ type TryCanary = (canary: Canary) => Promise<void>;
 
 export class StatefulSetRoll implements Workload {
   readonly planned: readonly [ServiceChecks];
-  readonly formerly = 'soaked outside a scope';
   readonly hasSoak: boolean;
   readonly judgeRoutes: (() => Promise<void>) | undefined;
   readonly checks: RolloutChecks;
@@ -66,7 +66,7 @@ export class StatefulSetRoll implements Workload {
     this.checks = new RolloutChecks(operation, plan, this);
     const [{ soakSeconds, errorThreshold }] = this.planned;
     // Without a soak time, the error guard still needs one reading.
-    this.hasSoak = soakSeconds > 0 || (requiresEveryCheck() && errorThreshold !== undefined);
+    this.hasSoak = soakSeconds > 0 || errorThreshold !== undefined;
     const routes = routeGuardOf(operation, plan, found, errorThreshold);
     this.#routes = routes;
     this.judgeRoutes = routes && (() => routes.judge(soakSeconds));
@@ -241,7 +241,12 @@ function routeGuardOf(
   threshold: number | undefined,
 ): RouteGuard | undefined {
   const wasPublished = (definition?.scheme ?? 'tcp') !== 'tcp';
-  if (threshold === undefined || !wasPublished || !known.includes(GUARDS_ROUTES) || !guardsRoutes())
+  if (
+    threshold === undefined ||
+    !wasPublished ||
+    !known.includes(GUARDS_ROUTES) ||
+    !retirePatch('guards-routes')
+  )
     return undefined;
   const route = { ...publishedRoute(plan.service), threshold };
   const routes = [

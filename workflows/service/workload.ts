@@ -41,8 +41,6 @@ export interface Workload {
   readonly planned: readonly ServiceChecks[];
   /** False if the soak has nothing to wait for, and is not shown as a step. */
   readonly hasSoak: boolean;
-  /** How the runs of 0.5.0 differed, which must still replay. */
-  readonly formerly: 'paused by the clock' | 'soaked outside a scope';
   /** The watches of the new pods. */
   watches(): Watch[];
   /** The watch of the routes, unless they may fail at present for a reason that the plan has announced. */

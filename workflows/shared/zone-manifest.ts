@@ -14,7 +14,7 @@ import {
 } from '../../domain/zone/state/zone-manifest.ts';
 import type { NewKubernetesVersion } from '../../domain/zone/state/kubernetes-versions.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import type { RollbackOutcome, Operation } from '../runtime/operation.ts';
 import { waitUntilResourceReady } from '../runtime/readiness.ts';
 import type { StartedStep, StepRecorder, FinishedStep } from '../runtime/steps.ts';
@@ -195,7 +195,8 @@ function openLedger(
     begin: (begun: StartedStep): Promise<void> => {
       noted.add(begun.step);
       pending.push(begun);
-      return isPatched('steps-share-a-write') ? (next ??= flush()) : flush();
+      retirePatch('steps-share-a-write');
+      return (next ??= flush());
     },
     note: (made: FinishedStep): void => {
       pending.push(made);

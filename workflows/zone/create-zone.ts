@@ -24,7 +24,7 @@ import {
   WORKER_NODE_BATCH_SIZE,
   type RemainingWorkerNodeBatches,
 } from '../../domain/plans/zone/waves.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { storePlanAndReturnSummary, readPlanItem, readPlanSection, makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -86,7 +86,8 @@ async function planAndCheckAccount(operation: Operation, input: Input): Promise<
     ? await storePlanAndReturnSummary(operation, 'CreateZone', input)
     : await makePlan(operation, 'CreateZone', input);
   await refuseOtherAccount(operation, plan);
-  if (isPatched('create-looks-whether-it-may-write')) await mustBeWritable(operation, plan);
+  retirePatch('create-looks-whether-it-may-write');
+  await mustBeWritable(operation, plan);
   return plan;
 }
 

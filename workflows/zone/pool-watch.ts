@@ -52,7 +52,7 @@ import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
 import type { NodeJoinResult } from '../../domain/operations/node.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
 import { handleResets } from '../runtime/revival-guard.ts';
@@ -167,7 +167,7 @@ const pollDemand = (
 
 /** Returns when the decision's operation has ended, or is a join that has become slow. */
 async function carryOut(state: State, zone: ZonePools, decision: ScalingDecision): Promise<undefined> {
-  if (decision.cause === 'underused' || !isPatched('pool-watch-leaves-slow-joins'))
+  if (decision.cause === 'underused' || !retirePatch('pool-watch-leaves-slow-joins'))
     return runDecision(state, zone, decision);
   const { pool } = decision;
   let hasEnded = false;

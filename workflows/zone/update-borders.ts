@@ -13,7 +13,7 @@ import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { describeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 import { replaceOnlyMachine } from '../node/replace-only-machine.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { readPlanItem, readPlanSection } from '../runtime/plan.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
@@ -39,7 +39,7 @@ export async function launchMissingBorders(
 
 /** True if the update has begun with missing borders, and so has made the changes of `prepareForNewBorders`. */
 export const hasPreparedBorders = ({ missingBorders }: ZoneUpdatePlanSummary): boolean =>
-  missingBorders !== undefined && isPatched('border-falls-back');
+  missingBorders !== undefined && retirePatch('border-falls-back');
 
 export const concernsBorders = ({ kind, step }: ResourceUpdate): boolean =>
   kind === 'load-balancer' || step === securityGroupRulesStep('border');
@@ -73,7 +73,7 @@ export async function replaceBorder(
 ): Promise<void> {
   const found = await describeMachine(operation, input, move.remove);
   const fallsBack = move.remove.machine === fallbackBorder && input.onFailure !== 'keep';
-  if (!fallsBack || !isPatched('border-falls-back'))
+  if (!fallsBack || !retirePatch('border-falls-back'))
     return void (await replaceMachineInPlace(operation, input, move, found));
   const { relaunches, previous } = await readPlanSection(operation, 'UpdateZone', 'borderFallback');
   const again = 'Correct the zone file or the image, and run "zonewright zone update" again.';

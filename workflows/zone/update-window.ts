@@ -8,7 +8,7 @@ import {
   RESTORES,
 } from '../../domain/plans/zone/update-assumptions.ts';
 import type { ZoneUpdatePlanSummary } from '../../domain/plans/zone/update.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import { closedUntil, waitForWindow } from '../runtime/maintenance-window.ts';
@@ -28,16 +28,17 @@ export async function beginInWindow(
 ): Promise<ZoneUpdatePlanSummary | undefined> {
   const opensMs = await closedUntil(operation, window);
   if (opensMs === undefined) return undefined;
-  const before = isPatched('update-replans-before-start') ? await readAssumptions(operation, 0) : undefined;
+  retirePatch('update-replans-before-start');
+  const before = await readAssumptions(operation, 0);
   await waitForWindow(operation, window, opensMs);
   // A restore need not change the plan.
-  if (before !== undefined && isPatched('first-window-checks-restores'))
-    refuseChanges((await changedSince(operation, before, 0)).filter((what) => what === RESTORES));
+  retirePatch('first-window-checks-restores');
+  refuseChanges((await changedSince(operation, before, 0)).filter((what) => what === RESTORES));
   try {
     await confirmPlan(operation, 'UpdateZone', input);
     return undefined;
   } catch (error) {
-    if (before === undefined || failureType(error) !== 'Declined') throw error;
+    if (failureType(error) !== 'Declined') throw error;
     refuseChanges((await changedSince(operation, before, 0)).filter(isFixed));
     return replan(operation, input);
   }
@@ -58,7 +59,8 @@ export async function replanAfter(
   await wait();
   const changed = await changedSince(operation, before, done);
   if (changed.length === 0) return undefined;
-  refuseChanges(isPatched('update-replans-rest') ? changed.filter(isFixed) : changed);
+  retirePatch('update-replans-rest');
+  refuseChanges(changed.filter(isFixed));
   return replan(operation, input, done);
 }
 

@@ -26,7 +26,7 @@ import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import { withEncryptSecrets } from '../../domain/plans/zone/encrypt-secrets.ts';
 import type { ZoneUpdatePlanSummary } from '../../domain/plans/zone/update.ts';
 import { WORKER_NODE_BATCH_SIZE } from '../../domain/plans/zone/waves.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
 import { storePlanAndReturnSummary, readPlanItem, readPlanSection } from '../runtime/plan.ts';
@@ -172,7 +172,7 @@ const poolsMayGrowAtStart = ({
   !changesPoolLabels &&
   tags === undefined &&
   !deletesSecurityGroup &&
-  isPatched('update-start-allows-scale-ups');
+  retirePatch('update-start-allows-scale-ups');
 
 /** Runs a step from before the new spec is recorded, and lets pools grow during its questions if that is safe. */
 const askingAtStart = (
@@ -261,7 +261,7 @@ async function recordPreviousSettings(operation: Update, input: Input): Promise<
 
 /** True if the first new director is among the machine changes from `at`, and its settings are recorded before it works. */
 const triesSettings = ({ fallbackMove = -1, kubernetes }: ZoneUpdatePlanSummary, at: number): boolean =>
-  at <= fallbackMove && kubernetes?.firstMoves === undefined && isPatched('update-falls-back');
+  at <= fallbackMove && kubernetes?.firstMoves === undefined && retirePatch('update-falls-back');
 
 const isInWave = ({ waves = [] }: ZoneUpdatePlanSummary, at: number): boolean =>
   waves.some(({ from, to }) => from <= at && at < to);
@@ -285,9 +285,10 @@ async function replaceWorkerNodes(
   const index = waves.findIndex(({ from }) => from === done);
   // A border that cannot check workloads gets one node at a time.
   const size = baseline && waves[index] ? waves[index].to - done : 1;
-  const isRecorded = baseline !== undefined && isPatched('update-records-waves');
+  if (baseline) retirePatch('update-records-waves');
+
   const joined = moves.slice(done, done + size).flatMap(({ join = [] }) => join);
-  if (isRecorded && !wave) await recordUncheckedWave(operation, input, { joined, baseline });
+  if (baseline && !wave) await recordUncheckedWave(operation, input, { joined, baseline });
   if (baseline && size > 1)
     await replaceWave(operation, input, { index, size, hash }, wave, (progress, events) =>
       checkpoint(operation, { outline, done, wave: { ...progress, baseline } }, events),
@@ -296,11 +297,11 @@ async function replaceWorkerNodes(
   // A node that keeps its data volume joins last, and must stay if the check fails.
   if (moves[done]?.join === moves[done]?.remove) operation.commit(`${moves[done]?.join} has joined`);
   const next = { outline, done: done + size };
-  if (baseline && hasScalingPool(input.spec) && isPatched('update-waits-without-lock')) {
+  if (baseline && hasScalingPool(input.spec) && retirePatch('update-waits-without-lock')) {
     if (!(await areWorkloadsHealthySoon(operation, input, baseline)))
       return { ...next, outline: await waitForWorkloadsWithoutLock(operation, input, next, baseline) };
   } else if (baseline) await waitForWorkloads(operation, input, baseline);
-  if (isRecorded) await recordUncheckedWave(operation, input);
+  if (baseline) await recordUncheckedWave(operation, input);
   return next;
 }
 
@@ -379,7 +380,7 @@ async function pauseBetweenMachines(
   hasUntriedSettings = false;
   const revised = await wait();
   if ((revised ?? outline).moves.slice(done).some(({ remove }) => remove?.startsWith('director-')))
-    await backUpEtcd(operation, input, isPatched('update-start-allows-scale-ups'));
+    await backUpEtcd(operation, input, retirePatch('update-start-allows-scale-ups'));
   await createManifestEditor(operation, input).hold();
   // Only the workflow knows the backup from before a Kubernetes upgrade.
   return revised ? { ...revised, kubernetes: outline.kubernetes } : outline;
@@ -475,7 +476,7 @@ async function runMove(
 ): Promise<void> {
   await changeMachine(operation, input, outline, at, onceUp);
   const isLastDirector = at === outline.moves.findLastIndex(({ join }) => join?.startsWith('director-'));
-  if (outline.missingBorders?.directorsDown && isLastDirector && isPatched('border-falls-back'))
+  if (outline.missingBorders?.directorsDown && isLastDirector && retirePatch('border-falls-back'))
     await registerDeferredBorders(operation, createManifestEditor(operation, input), input);
 }
 
@@ -491,7 +492,7 @@ async function changeMachine(
   const move = await readPlanItem(operation, 'UpdateZone', 'moves', at);
   const { join, remove, inSlot } = move;
   const fallsBack = at === outline.fallbackMove && replacesOnlyDirector(move) && input.onFailure !== 'keep';
-  if (join && remove && fallsBack && isPatched('update-falls-back'))
+  if (join && remove && fallsBack && retirePatch('update-falls-back'))
     return replaceOnlyDirector(operation, input, { join, remove }, onceUp);
   if (join && remove?.role === 'border' && inSlot)
     return replaceBorder(operation, input, outline, { join, remove, inSlot });

@@ -21,7 +21,7 @@ import { assertVolumesRecreatable } from '../../domain/zone/kubernetes/cluster-r
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { hashPlanAndRunForQuestionId } from '../runtime/approval.ts';
 import { readAwsResourcesCreatedByCluster } from '../runtime/cluster-resources.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -82,12 +82,13 @@ async function startNewZone(operation: Operation, input: Input, plan: UpgradePla
   const applied = await copyServices(operation, plan, bucket);
   if (plan.carryObjects && !plan.objectsFirst) await copyObjects(operation, plan, bucket);
   await checkHealthUntil(operation, { zone: to, facts }, 0);
-  if (isPatched('upgrade-looks-again')) await copyServices(operation, plan, bucket, applied);
-  if (isPatched('upgrade-carries-schedules'))
-    await operation.mutate['zone.carryOver'](
-      { from: zone, to },
-      `copying the schedules, retention rules and zone watch of ${zone}`,
-    );
+  retirePatch('upgrade-looks-again');
+  await copyServices(operation, plan, bucket, applied);
+  retirePatch('upgrade-carries-schedules');
+  await operation.mutate['zone.carryOver'](
+    { from: zone, to },
+    `copying the schedules, retention rules and zone watch of ${zone}`,
+  );
   if (plan.names.length > 0) {
     registerChildUndo(operation, promote(input, to, zone), promote(input, zone, to));
     await runChildOperation(operation, promote(input, to, zone));
@@ -107,13 +108,14 @@ async function soakAndDestroyOldZone(
         (await whyUnhealthy(zone)) ?? `clients may already use ${to}; point them back at ${zone} first`,
     );
   const next = { zone: to, facts: input.facts };
-  const soak = isPatched('strict-soak') ? { services: plan.services, soakMs: plan.soakMs } : {};
+  retirePatch('strict-soak');
+  const soak = { services: plan.services, soakMs: plan.soakMs };
   await checkHealthUntil(operation, { ...next, ...soak }, soakUntil, (until) =>
     continueAsNewIfHistoryIsLong(operation, { plan, soakUntil: until }),
   );
   const destroyed = await confirmDestruction(operation, input, plan);
   // Check again, because the user may have taken days to answer.
-  if (destroyed && isPatched('upgrade-looks-again')) await checkHealthUntil(operation, next, 0);
+  if (destroyed && retirePatch('upgrade-looks-again')) await checkHealthUntil(operation, next, 0);
   if (destroyed)
     await operation.passCommitPoint(`the destruction of ${zone} has begun`, () =>
       runChildOperation(operation, destroy(input, zone)),
@@ -209,10 +211,9 @@ async function confirmDestruction(
   const clusterResources = await readAwsResourcesCreatedByCluster(zone);
   const lost =
     clusterResources === undefined ? 'unknown, because the zone is not responding' : clusterResources.kept;
-  const checkNames = async (): Promise<LiveDnsRecords> =>
-    isPatched('upgrade-looks-at-names')
-      ? operation.read['names.led']({ bucket, zone, names }, `checking which DNS names point at ${zone}`)
-      : { names: [] };
+  const checkNames = (): Promise<LiveDnsRecords> =>
+    retirePatch('upgrade-looks-at-names') &&
+    operation.read['names.led']({ bucket, zone, names }, `checking which DNS names point at ${zone}`);
   const next =
     plan.userMovesClients &&
     (await operation.read['names.led']({ bucket, zone: to, names }, `reading the addresses of ${to}`));
@@ -325,7 +326,7 @@ async function initialObjects(
   operation: Operation,
   { bucket, resources = [] }: ZoneFacts,
 ): Promise<readonly ObjectRef[]> {
-  if (resources.length === 0 || !isPatched('soak-watches-resources')) return [];
+  if (resources.length === 0 || !retirePatch('soak-watches-resources')) return [];
   const digests = resources.map(({ digest }) => digest);
   return operation.read['resources.lasting']({ bucket, digests }, "reading the zone's initial resources");
 }

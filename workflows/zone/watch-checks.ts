@@ -22,7 +22,7 @@ import {
   unhealthyInstanceKeys,
   type MachineStates,
 } from '../../domain/zone/state/witnesses.ts';
-import { isPatched } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 
 /** Exponential backoff after failed checks. It starts short, so that one failure does not stop monitoring for minutes. */
@@ -72,7 +72,7 @@ const pollFromBorder = (
   { zone }: Place,
   { directors = [], machines }: MachineStates,
   known: string | undefined,
-  { isInDoubt, isWholeZone }: { readonly isInDoubt: boolean; readonly isWholeZone: boolean },
+  isInDoubt: boolean,
 ): Promise<ClusterHealth> => {
   const limitMs = isInDoubt ? POLL_MS.clusterInDoubt : POLL_MS.cluster;
   const startToCloseTimeout =
@@ -83,8 +83,8 @@ const pollFromBorder = (
       scheduleToStartTimeout: MINUTE,
       startToCloseTimeout,
       ...(isInDoubt && { scheduleToCloseTimeout: startToCloseTimeout }),
-      // If an abandoned activity times out, Temporal's SDK fails every later workflow task. Only older runs abandon it.
-      cancellationType: ActivityCancellationType[isWholeZone ? 'TRY_CANCEL' : 'ABANDON'],
+      // If an abandoned activity times out, Temporal's SDK fails every later workflow task.
+      cancellationType: ActivityCancellationType.TRY_CANCEL,
       retry: { maximumAttempts: 5 },
       summary: 'checking the health of the zone',
     },
@@ -100,17 +100,14 @@ export class ZoneMonitor {
   machines: MachineStates | string | undefined;
   cluster: ClusterHealth | string | undefined;
   readonly #place: Place;
-  readonly #isWholeZone: boolean;
   readonly #scope = new CancellationScope();
   #fromBorder: CancellationScope | undefined;
   #atEc2: CancellationScope | undefined;
   #silent: readonly string[] = [];
   #isNew = false;
 
-  /** @param scope omitted by the runs of earlier releases */
-  constructor(place: Place, scope?: 'whole zone') {
+  constructor(place: Place) {
     this.#place = place;
-    this.#isWholeZone = scope !== undefined;
     this.#scope.run(() => this.#watchMachines()).catch(unlessCancelled);
   }
 
@@ -167,7 +164,7 @@ export class ZoneMonitor {
         this.#place,
         before ? unhealthyInstanceKeys(before) : [],
         before ? POLL_MS.machines : 0,
-        this.#isWholeZone ? { wholeZone: true, knownHash: before && machineStatesHash(before) } : {},
+        { wholeZone: true, knownHash: before && machineStatesHash(before) },
       );
     this.#atEc2 = new CancellationScope();
     try {
@@ -185,19 +182,17 @@ export class ZoneMonitor {
   #noteSilent({ silent }: ClusterHealth): void {
     const before = this.#silent;
     this.#silent = Object.values(silent).flat();
-    if (this.#silent.some((id) => !before.includes(id)) && isPatched('silence-asks-ec2'))
+    if (this.#silent.some((id) => !before.includes(id)) && retirePatch('silence-asks-ec2'))
       this.#atEc2?.cancel();
   }
 
   async #watchCluster(seen: MachineStates): Promise<void> {
     // A border's answer is all that keeps a machine that fails EC2's checks from being stopped, so it must be recent.
-    const isInDoubt =
-      this.#isWholeZone && [seen.off, seen.impaired, seen.unproven].some((some) => some?.length);
+    const isInDoubt = [seen.off, seen.impaired, seen.unproven].some((some) => some?.length);
     for (let known: string | undefined, failures = 0; ;) {
-      const health: ClusterHealth | string = await pollFromBorder(this.#place, seen, known, {
-        isInDoubt,
-        isWholeZone: this.#isWholeZone,
-      }).catch(activityFailureReason);
+      const health: ClusterHealth | string = await pollFromBorder(this.#place, seen, known, isInDoubt).catch(
+        activityFailureReason,
+      );
       [this.cluster, this.#isNew] = [health, true];
       if (typeof health === 'object') this.#noteSilent(health);
       known = typeof health === 'string' ? undefined : zoneHealthFingerprint(health);

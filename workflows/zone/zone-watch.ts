@@ -28,8 +28,7 @@ import { findSuspectsWithFacts } from '../../domain/zone/automation/lasting-fact
 import { isOutage } from '../../domain/zone/state/down-machines.ts';
 import { dataOfNode, type NodeData } from '../../domain/zone/state/node-data.ts';
 import type { DownMachine, MachineStates } from '../../domain/zone/state/witnesses.ts';
-import { watchByEvents } from '../compat/zone-watch-by-events.ts';
-import { isPatched, retirePatch } from '../patches.ts';
+import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
 import { handleResets } from '../runtime/revival-guard.ts';
@@ -52,13 +51,10 @@ export const zoneWatch = async (raw: unknown, carried?: unknown): Promise<void> 
   handleResets(() => continueAsNew(raw, carried));
   upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [state.zone] });
   retirePatch('two-witnesses');
-  if (isPatched('watch-follows-state')) {
-    const memory =
-      carriedSchema.safeParse(carried).data ?? carriedSchema.parse({ restoredAt: state.restored?.at });
-    return new Watch(state, { ...memory, done: state.done }).run();
-  }
-  const last = await watchByEvents(state);
-  if (last !== undefined) await continueAsNew<typeof zoneWatch>(last);
+  retirePatch('watch-follows-state');
+  const memory =
+    carriedSchema.safeParse(carried).data ?? carriedSchema.parse({ restoredAt: state.restored?.at });
+  return new Watch(state, { ...memory, done: state.done }).run();
 };
 
 /** ZoneWatch lives as long as its zone, so it auto-upgrades to each release. Changes to its commands need `isPatched()`. */
@@ -83,7 +79,7 @@ class Watch {
     this.#state = state;
     this.#memory = memory;
     this.#since = { troubleSince, outageSince };
-    this.#monitor = new ZoneMonitor(state, 'whole zone');
+    this.#monitor = new ZoneMonitor(state);
     this.#open = new OpenRepairs(state, (repair, outcome) => {
       this.#ended.push([repair, outcome]);
       this.#monitor.wake();
@@ -128,7 +124,7 @@ class Watch {
   /** What was seen before an operation says nothing about the zone after it. */
   #lookAgain(): void {
     this.#monitor.close();
-    this.#monitor = new ZoneMonitor(this.#state, 'whole zone');
+    this.#monitor = new ZoneMonitor(this.#state);
     this.#data.clear();
   }
 

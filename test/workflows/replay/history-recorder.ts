@@ -1,25 +1,20 @@
 /**
- * Preloaded with `node --import` into a test file of any release. Before a Temporal test server stops, it saves the history
+ * Preloaded with `node --import` into a test file. Before a Temporal test server stops, it saves the history
  * of every workflow that a test started there, with its children and later runs, in the folder `ZONEWRIGHT_HISTORIES`.
- * It changes only the SDK and `node:test`, so the release's own files run as they are.
  */
-import type * as ClientPackage from '@temporalio/client';
-import type * as ProtoPackage from '@temporalio/proto';
-import type * as TestingPackage from '@temporalio/testing';
+import { WorkflowClient } from '@temporalio/client';
+import protos from '@temporalio/proto';
+import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 
-// Each release has its own copy of the SDK.
-const requireFromCheckout = createRequire(join(process.cwd(), 'package.json'));
-const { WorkflowClient } = requireFromCheckout('@temporalio/client') as typeof ClientPackage;
-const { TestWorkflowEnvironment } = requireFromCheckout('@temporalio/testing') as typeof TestingPackage;
-const { History } = (requireFromCheckout('@temporalio/proto') as typeof ProtoPackage).temporal.api.history.v1;
+const { History } = protos.temporal.api.history.v1;
 
 interface Started {
-  readonly client: ClientPackage.WorkflowClient;
+  readonly client: WorkflowClient;
   readonly title: string;
   readonly workflowId: string;
   readonly runId: string;
@@ -42,7 +37,7 @@ function noteTitlesOfTests(): void {
 function noteStartsOfWorkflows(): void {
   // oxlint-disable-next-line typescript/unbound-method -- it is called with its `this`
   const { start } = WorkflowClient.prototype;
-  WorkflowClient.prototype.start = async function (this: ClientPackage.WorkflowClient, ...args) {
+  WorkflowClient.prototype.start = async function (this: WorkflowClient, ...args) {
     const handle = await start.apply(this, args);
     const { workflowId, firstExecutionRunId: runId } = handle;
     started.add({ client: this, title: titles.getStore() ?? 'outside a test', workflowId, runId });
@@ -67,7 +62,7 @@ async function save(run: Started): Promise<void> {
 function saveBeforeTeardown(): void {
   // oxlint-disable-next-line typescript/unbound-method -- it is called with its `this`
   const { teardown } = TestWorkflowEnvironment.prototype;
-  TestWorkflowEnvironment.prototype.teardown = async function (this: TestingPackage.TestWorkflowEnvironment) {
+  TestWorkflowEnvironment.prototype.teardown = async function (this: TestWorkflowEnvironment) {
     try {
       for (const run of started)
         if (run.client.connection === this.connection && started.delete(run)) await save(run);

@@ -136,11 +136,7 @@ test('recorded histories contain no host names or local paths', () => {
 });
 
 test('recorded payloads do not name the folder of the checkout', () => {
-  // The histories left out here do name it, and must stay as they were recorded.
   const folders = recorded
-    .filter(
-      ({ release, name }) => release !== '0.2.0' && `${release}/${name}` !== '0.3.0/RecoverZone-completed',
-    )
     .flatMap(({ json }) => JSON.stringify(json).match(/(?<="data":")[^"]+/g) ?? [])
     .flatMap(
       (data) =>

@@ -1,6 +1,6 @@
 /** Records the paths that need a fault, from the cases of the decision tables and of the zone watch's test. */
 import { writeHistory } from './histories.ts';
-import { historiesOfToday } from './table-histories.ts';
+import { historiesOfTests } from './table-histories.ts';
 
 /** By test file: the name of each history, and the title of the test that leaves it. */
 const SCENES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
@@ -46,7 +46,7 @@ const SCENES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 
 export async function recordTables(): Promise<void> {
   for (const [file, scenes] of Object.entries(SCENES)) {
-    const histories = await historiesOfToday(`test/workflows/${file}.test.ts`, Object.values(scenes));
+    const histories = await historiesOfTests(`test/workflows/${file}.test.ts`, Object.values(scenes));
     for (const [name, title] of Object.entries(scenes)) {
       const found = histories.find((one) => one.name === `${name.split('-')[0]} in "${title}"`);
       if (found === undefined) throw new Error(`Cannot record ${name}: ${file} has no test "${title}"`);

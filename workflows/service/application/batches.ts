@@ -3,7 +3,7 @@ import type { TrialSizes } from '../../../activities/application/running-release
 import type { DeploymentChange, Release } from '../../../domain/applications/release.ts';
 import { batchSizesOf } from '../../../domain/plans/application/batches.ts';
 import type { ReleasePlan } from '../../../domain/plans/application/plan.ts';
-import { isPatched } from '../../patches.ts';
+import { retirePatch } from '../../patches.ts';
 
 export class ReleaseBatches {
   readonly #release: Release;
@@ -18,7 +18,8 @@ export class ReleaseBatches {
       )
       .filter(([, { length }]) => length > 1);
     this.#release = release;
-    this.#sizes = new Map(sizes.length > 0 && isPatched('deployments-start-in-batches') ? sizes : []);
+    if (sizes.length > 0) retirePatch('deployments-start-in-batches');
+    this.#sizes = new Map(sizes);
   }
 
   /** The sizes of the trials after one more batch on the way to `wanted`. */

@@ -1,4 +1,5 @@
 /** Takes all Deployments of a release to their new version together, and all back if one of them fails. */
+import { retirePatch } from '../../patches.ts';
 import { ApplicationFailure, isCancellation, TemporalFailure } from '@temporalio/workflow';
 import type { TrialSizes } from '../../../activities/application/running-release.ts';
 import type { LivePlan, Release } from '../../../domain/applications/release.ts';
@@ -21,7 +22,7 @@ import { hashPlanAndRunForQuestionId } from '../../runtime/approval.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import { applyPlan } from '../../runtime/steps.ts';
 import { canaryName } from '../canary.ts';
-import { requiresEveryCheck, RolloutChecks } from '../checks.ts';
+import { RolloutChecks } from '../checks.ts';
 import { definitionStep } from '../steps.ts';
 import { errorGuardOf, type Canary, type Watch, type Workload } from '../workload.ts';
 import { ReleaseBatches } from './batches.ts';
@@ -33,7 +34,6 @@ import { releaseWaitOptions } from './waits.ts';
 export class DeploymentRollout implements Workload {
   readonly name: string;
   readonly planned: readonly ServiceChecks[];
-  readonly formerly = 'paused by the clock';
   readonly hasSoak = true;
   readonly judgeRoutes: (() => Promise<void>) | undefined;
   readonly checks: RolloutChecks;
@@ -46,18 +46,18 @@ export class DeploymentRollout implements Workload {
   readonly #others: readonly ServiceChecks[];
   readonly #batches: ReleaseBatches;
   readonly #routes: ReleaseRoutes;
-  readonly #isStrict = requiresEveryCheck();
   #trials: TrialSizes = {};
   /** A retry cannot repeat the canary of a trial that its Deployment has adopted. */
   #hasHandedOver = false;
 
   constructor(operation: Operation, plan: ReleasePlan, live: LivePlan, release: Release) {
+    retirePatch('commit-requires-every-check');
     this.#operation = operation;
     this.#plan = plan;
     this.#live = live;
     this.#release = release;
     this.#rolled = rolledDeployments(plan, live);
-    this.#others = this.#isStrict ? otherWorkloadChecks(plan, live) : [];
+    this.#others = otherWorkloadChecks(plan, live);
     this.#batches = new ReleaseBatches(plan, release);
     this.name = release.application;
     this.planned = [
@@ -110,7 +110,7 @@ export class DeploymentRollout implements Workload {
   }
 
   async startPods(tryCanary: (canary: Canary) => Promise<void>): Promise<void> {
-    const first = sizesOf(this.#rolled, (one) => this.#stepsOf(one)[0]?.count ?? one.change.trialSize);
+    const first = sizesOf(this.#rolled, (one) => one.checks.canary[0]?.count ?? one.change.trialSize);
     await this.#operation.asStep(`start ${this.name}`, () => this.#start(first));
     await this.#checkRoutes(false);
     if (this.#routes.isGuarded)
@@ -249,9 +249,9 @@ export class DeploymentRollout implements Workload {
       }
     };
     // Without a trial, or without room for it, each new pod gets requests as soon as it is ready.
-    const exposed = this.#rolled
-      .filter(({ change }) => this.#isStrict || change.method === 'kubernetes')
-      .flatMap((one) => (one.checks.errorThreshold === undefined ? [] : this.#watchOf(one, 0)));
+    const exposed = this.#rolled.flatMap((one) =>
+      one.checks.errorThreshold === undefined ? [] : this.#watchOf(one, 0),
+    );
     const watches = [...exposed, ...this.#routes.watches(true)];
     await (watches.length === 0 ? untilReady() : this.#watching(untilReady, () => watches));
   }
@@ -268,7 +268,7 @@ export class DeploymentRollout implements Workload {
   async #growTrials(wanted: TrialSizes, step?: number): Promise<void> {
     const sizes = this.#batches.nextTrialSizes(this.#trials, wanted);
     const canaries = this.#rolled
-      .filter((one) => this.#isStrict && step !== undefined && step < this.#stepsOf(one).length)
+      .filter((one) => step !== undefined && step < one.checks.canary.length)
       .map(({ service }) => service);
     const trials = await this.#untilReady(sizes, canaries);
     this.#trials = trials;
@@ -302,17 +302,13 @@ export class DeploymentRollout implements Workload {
     });
   }
 
-  #stepsOf({ checks }: RolledDeployment): readonly CanaryStep[] {
-    return checks.canary.filter(({ isLowered }) => this.#isStrict || !isLowered);
-  }
-
   #canariesAt(step: number): RolledDeployment[] {
-    return this.#rolled.filter((one) => one.service in this.#trials && step < this.#stepsOf(one).length);
+    return this.#rolled.filter((one) => one.service in this.#trials && step < one.checks.canary.length);
   }
 
   #canaryAt(step: number): Canary {
     const some = this.#canariesAt(step);
-    const stepOf = (one: RolledDeployment): CanaryStep => this.#stepsOf(one)[step] as CanaryStep;
+    const stepOf = (one: RolledDeployment): CanaryStep => one.checks.canary[step] as CanaryStep;
     const name = some.map((one) => canaryName(one.service, stepOf(one))).join(', ');
     const run = hashPlanAndRunForQuestionId(`${this.#live.digest} ${this.traffic.attempt}`);
     return {

@@ -1,4 +1,5 @@
 /** Decides when the routes of an application are checked, and which failures the plan has excused. */
+import { retirePatch } from '../../patches.ts';
 import type { ReleaseWatch } from '../../../activities/service/soak.ts';
 import type { LivePlan, Release } from '../../../domain/applications/release.ts';
 import {
@@ -14,7 +15,7 @@ import type { ServiceChecks } from '../../../domain/plans/service/checks.ts';
 import type { AnnouncedOutage } from '../../../domain/services/health/route-guard.ts';
 import type { Operation } from '../../runtime/operation.ts';
 import type { Findings } from '../checks.ts';
-import { guardsRoutes, RouteGuard } from '../route-guard.ts';
+import { RouteGuard } from '../route-guard.ts';
 import { errorGuardOf, type Watch } from '../workload.ts';
 import { deploymentNameOf } from './traffic.ts';
 import { releaseWaitOptions } from './waits.ts';
@@ -50,7 +51,7 @@ export class ReleaseRoutes {
     this.#plan = plan;
     this.#live = live;
     this.#checks = routeChecksOf(plan, live).find(({ listed }) => !listed.some(({ skipped }) => skipped));
-    const guard = live.guard && guardsRoutes() ? routeGuardOf(plan, live) : undefined;
+    const guard = live.guard && retirePatch('guards-routes') ? routeGuardOf(plan, live) : undefined;
     this.#whyUnguarded =
       typeof guard === 'string' ? `their requests were not judged, because ${guard}` : undefined;
     if (typeof guard !== 'object') return;
