@@ -4,7 +4,6 @@ import {
   queriesWithoutNaN,
   type MetricGate,
 } from '../../domain/services/spec/strategy.ts';
-import { retirePatch } from '../patches.ts';
 
 /**
  * Evaluates a metric gate, ignoring NaN results. A border that runs release 0.2.0 fails on NaN, so it is asked again
@@ -15,7 +14,7 @@ export async function askIgnoringNaN(gate: MetricGate, ask: (query: string) => P
     return await ask(gate.query);
   } catch (error) {
     const isNaN = reasonOf(error).includes(` is NaN, expected ${formatMetricGateThreshold(gate)}`);
-    if (!isNaN || !retirePatch('gate-ignores-nan')) throw error;
+    if (!isNaN) throw error;
   }
   const { ofVector, ofScalar } = queriesWithoutNaN(gate.query);
   try {

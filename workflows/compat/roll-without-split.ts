@@ -3,7 +3,6 @@ import type { ServiceDescription } from '../../domain/services/state/description
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { SurgeStep } from '../../domain/plans/service/rollout-settings.ts';
 import { rollChecksOf, type RollPlan } from '../../domain/plans/service/roll.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { applyPlan } from '../runtime/steps.ts';
@@ -110,7 +109,6 @@ async function start(
 async function soak(operation: Operation, plan: RollPlan): Promise<void> {
   const { next, shape, soakSeconds } = plan;
   if (soakSeconds === 0) return;
-  retirePatch('strict-soak');
   return soakByPolling(operation, plan, next, shape.health, soakSeconds);
 }
 
@@ -125,7 +123,6 @@ async function tryCanary(operation: Operation, plan: RollPlan, count: number): P
   const text = formatServiceInstanceRange(service, first);
   await operation.asStep(`try ${text}`, async () => {
     await waitUntilInstancesRegistered(operation, plan, first, count);
-    retirePatch('strict-soak');
     const history = new InstanceHistory(plan, first);
     const look = () => operation.askOnFailure(`watch ${text}`, async () => history.look());
     await look();

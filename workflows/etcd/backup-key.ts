@@ -1,6 +1,5 @@
 import { MINUTE } from '../../domain/durations.ts';
 import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { CancellationScope, sleep, workflowInfo } from '@temporalio/workflow';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
@@ -27,7 +26,6 @@ export async function whileDeliveringKey<T>(
   place: { readonly zone: string; readonly folder: string },
   work: () => Promise<T>,
 ): Promise<T> {
-  retirePatch('proof-delivers-key-again');
   const scope = new CancellationScope();
   const options = { ...SHORT_ACTIVITY_OPTIONS, summary: "delivering the backup's encryption key again" };
   const deliveries = scope.run(async () => {

@@ -4,7 +4,6 @@ import { reasonOf } from '../../domain/failures/failure.ts';
 import type { InputOf, StartInput } from '../../domain/operations.ts';
 import { isStartedBySchedule } from '../../domain/operations/definition.ts';
 import { etcdMaintenanceId } from '../../domain/plans/etcd/maintain-etcd.ts';
-import { retirePatch } from '../patches.ts';
 import { inspectEtcdUsage } from './inspect-usage.ts';
 
 /**
@@ -17,7 +16,7 @@ export async function defragmentEtcdWhenDue({
   zone,
   bucket,
 }: Pick<InputOf<'MaintainEtcd'>, 'actor' | 'environment' | 'zone' | 'bucket'>): Promise<void> {
-  if (!isStartedBySchedule(actor) || !retirePatch('defragments-after-backup')) return;
+  if (!isStartedBySchedule(actor)) return;
   try {
     const [due, alsoDue] = (await inspectEtcdUsage({ zone })).filter(isDueForDefragmentation);
     if (due === undefined) return;

@@ -25,7 +25,6 @@ import { skippedChecksText } from '../../domain/etcd/proof.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { retirePatch } from '../patches.ts';
 import {
   isDamagedBackupFailure,
   requireBackupSource,
@@ -68,8 +67,6 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     const copied = attached ? {} : await copyBackupToReplica(operation, { zone, backup }, limitMs);
     const notCompared = skippedChecksText(checks);
     const { problems } = retained;
-    if (problems) retirePatch('backup-always-assesses');
-
     const concern =
       problems?.map(({ text }) => text).join('\n') ??
       retained.contentLoss ??
@@ -122,7 +119,7 @@ async function proveOrKeepUnproven(
   } catch (error) {
     const couldNotRun =
       error instanceof TemporalFailure && !isCancellation(error) && !isDamagedBackupFailure(error);
-    if (couldNotRun && retirePatch('backup-keep-unproven')) {
+    if (couldNotRun) {
       operation.commit(`backup ${backup} is kept as unproven`, 'etcd-backup');
       // Without retention, a border whose disk stays full would fill the bucket with unproven backups.
       await applyRetention(operation, input);
@@ -152,7 +149,6 @@ export async function takeBackup(
   const { zone } = origin;
   const backup = operation.id;
   const folder = backupFolder(zone, backup);
-  retirePatch('backup-checks-cluster');
   const cluster = await operation.read['backup.cluster'](
     { bucket, ...origin },
     'reading which cluster to expect',
@@ -173,7 +169,6 @@ export async function takeBackup(
   const record = await operation.asStep('snapshot', stream, `streaming etcd to ${store}`);
   // The set follows the snapshot, so that it has every key that the snapshot's Secrets can be encrypted with. It
   // precedes the metadata, so that a backup is not listed as complete without it.
-  if (!attached) retirePatch('backup-recovery-set');
   const { missing } = attached
     ? { missing: [] }
     : await operation.mutate['backup.collect']({ bucket, zone, backup }, 'storing the recovery set');
@@ -181,7 +176,7 @@ export async function takeBackup(
     await operation.mutate['backup.settle']({ bucket, folder, record }, 'recording the snapshot metadata');
   } catch (error) {
     // This operation had got further before Temporal's database was restored, and its backup may be proven.
-    if (failureType(error) === 'Conflict' && retirePatch('restored-run-keeps-changes'))
+    if (failureType(error) === 'Conflict')
       operation.commit(`backup ${backup} already had a snapshot`, 'etcd-backup');
     throw error;
   }
@@ -223,7 +218,7 @@ async function assessAndApplyRetention(
 ): Promise<Retained> {
   const { bucket, zone } = input;
   const retained = await applyRetention(operation, input, operation.id);
-  if (retained.notRemoved === undefined || !retirePatch('backup-always-assesses')) return retained;
+  if (retained.notRemoved === undefined) return retained;
   try {
     const assessed = await operation.mutateNonCancellable['backup.assess'](
       { bucket, zone, proven: operation.id },
@@ -245,7 +240,6 @@ async function applyRetention(
   const summary = 'deleting expired backups';
   const options = { giveUpMs: RETENTION_MS };
   try {
-    retirePatch('retention-waits-for-restores');
     if (await isRestoreOpen(zone))
       return { removed: [], notRemoved: 'a restore is open, and may need one of them' };
     return await operation.asStep(
@@ -278,7 +272,6 @@ async function pingMonitor(
   zone: string,
   problems: Retained['problems'],
 ): Promise<Pick<EtcdBackupResult, 'notPinged'>> {
-  retirePatch('backup-checks-cluster');
   if (problems !== undefined)
     return { notPinged: 'no outside monitor is called while the backups have an open problem' };
   try {

@@ -21,7 +21,6 @@ import type { PlannerResult } from '../../domain/plans/planners.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { etcdRevisionBumpForRestore } from '../../domain/plans/etcd/restore.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
-import { retirePatch } from '../patches.ts';
 import { finishEncryptingSecrets } from '../shared/encrypt-secrets.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../node/join/join.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
@@ -129,11 +128,6 @@ async function replaceDeadBorders(
   }
 }
 
-function revisionBump({ snapshot }: Plan, seen: readonly string[]): number {
-  retirePatch('restore-revision-follows-clock');
-  return etcdRevisionBumpForRestore(snapshot, seen, Date.now());
-}
-
 async function restoreOnNewDirector(
   operation: Operation<Checkpoint>,
   input: Input,
@@ -147,7 +141,7 @@ async function restoreOnNewDirector(
     : undefined;
   // The revision bump depends on the old etcd's latest revision, which was unknown at planning time.
   const seen = [...plan.seen, marker?.revision ?? '0'];
-  const bumpRevision = revisionBump(plan, seen);
+  const bumpRevision = etcdRevisionBumpForRestore(plan.snapshot, seen, Date.now());
   const manifest = createManifestEditor(operation, input, plan.steps);
   await manifest.hold();
   // After a rollback, the new borders need the old discovery etcd.
@@ -178,7 +172,7 @@ async function restoreOnNewDirector(
   await recordRestoredDirector(operation, { ...input, machine: machine.name });
   if (plan.encryptsSecrets) await manifest.recordSecretsEncryption('started');
   const source = sourceOf(input, plan);
-  const isDeferred = isHistoryLong() && retirePatch('restore-updates-services');
+  const isDeferred = isHistoryLong();
   const takeOver = async (): Promise<string[]> => {
     const services = await deleteOldDirectors(operation, input, plan, manifest, () =>
       isDeferred ? Promise.resolve([]) : recordRestoredServices(operation, source),
@@ -248,7 +242,6 @@ async function deleteSnapshotCopy(operation: Operation): Promise<void> {
       'Leftover',
     );
   };
-  retirePatch('restore-asks-about-snapshot-copy');
   await operation.askOnFailure('deleting the snapshot copy', remove);
 }
 

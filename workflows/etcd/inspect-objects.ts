@@ -1,5 +1,4 @@
 /** Workflows that let clients ask a zone's border about Kubernetes objects. They change nothing in the zone. */
-import { retirePatch } from '../patches.ts';
 import { ApplicationFailure } from '@temporalio/workflow';
 import { z } from 'zod';
 import { restorePlanRefusal } from '../../domain/approvals/decisions.ts';
@@ -42,7 +41,7 @@ async function authorizeCopy(request: ObjectRestoreRequest, raw: object): Promis
 export async function planObjectRestore(raw: unknown): Promise<ObjectRestorePlan> {
   const request = parseInput(signedRequest, raw, 'PlanObjectRestore');
   const { zone, sourceZone = zone } = request;
-  if (sourceZone !== zone && retirePatch('approval-policy')) await authorizeCopy(request, raw as object);
+  if (sourceZone !== zone) await authorizeCopy(request, raw as object);
   const options = {
     ...SHORT_ACTIVITY_OPTIONS,
     scheduleToStartTimeout: '1 minute',

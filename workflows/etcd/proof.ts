@@ -9,7 +9,6 @@ import {
 import { failedChecksText } from '../../domain/etcd/proof.ts';
 import type { BackupApiServerSettings } from '../../domain/backups/recovery-set.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { deliverBackupKey, whileDeliveringKey } from './backup-key.ts';
 
@@ -69,7 +68,6 @@ export async function verifyBackupByRestoring(
 ): Promise<ProofRecord> {
   const { bucket, zone, backup } = target;
   const folder = backupFolder(zone, backup);
-  retirePatch('backup-recovery-set');
   const apiServer = await prepareCanaryCheck(operation, target, limitMs);
   const input = { bucket, folder, backup, operation: operation.id, ...(apiServer && { apiServer }) };
   const prove = (): Promise<ProofRecord> =>

@@ -1,7 +1,6 @@
 import { ApplicationFailure, isCancellation, TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { retirePatch } from '../patches.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
 
@@ -20,7 +19,6 @@ export async function copyBackupToReplica(
   { zone, backup }: { readonly zone: string; readonly backup: string },
   limitMs: number,
 ): Promise<{ readonly replica?: string }> {
-  retirePatch('copies-to-replica');
   const { bucket } = await operation.read['backup.replica']({}, 'checking for a replica');
   if (bucket === null) return {};
   const leftMs = Date.parse(operation.status.progress().startedAt) + limitMs - Date.now();

@@ -2,7 +2,6 @@ import { discoveryMember } from '../../domain/resources/discovery-member.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { discoveryMemberStepId } from '../../domain/zone/steps/machine-steps.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { readManifestEntries } from '../shared/resources.ts';
 import { readRecordedServices } from '../shared/services.ts';
@@ -76,7 +75,7 @@ async function resumeRouting(
     );
     // In the next step, a border of a release before 0.4.0 would wait for a dead border.
     const isPartial = found.silent.length > 0 && found.silent.length < found.routers.length;
-    if (isPartial && retirePatch('restore-passes-dead-borders')) return;
+    if (isPartial) return;
   }
   await waitForServices('every HAProxy router to load the registered service instances', true);
 }

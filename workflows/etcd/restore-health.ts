@@ -6,7 +6,6 @@ import { nodeAdmissionStepId } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import { checkDirectorHealth } from '../shared/machine-health.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyMissedChangesToEtcd } from '../shared/catch-up.ts';
 import { readManifestEntries } from '../shared/resources.ts';
@@ -58,7 +57,7 @@ export async function verifyRestoredZone(
   const { down, isAnyReady } = await reconcileWorkers(operation, { zone, bucket });
   await catchUpWithRotation(operation, plan);
   // No worker node can be replaced before the restore has ended.
-  if (!isAnyReady && retirePatch('restore-needs-no-worker')) return { ...found, down };
+  if (!isAnyReady) return { ...found, down };
   const probe = { name: `restore-${hash.slice(0, 8)}` };
   await operation.skippable('a test pod', () =>
     operation.waitFor['pod.answers'](probe, { what: 'a pod to answer', zone }),
@@ -112,9 +111,8 @@ async function reconcileWorkers(
   const unknown = running.filter(({ instanceId }) => !known.includes(instanceId));
   const ready =
     (await operation.skippable('the worker nodes', () => register(operation, zone, running, unknown))) ?? [];
-  retirePatch('restore-admits-all');
   await admit(operation, place, ready);
-  if (unknown.length > 0 && retirePatch('restore-places-services')) await placeServices(operation, place);
+  if (unknown.length > 0) await placeServices(operation, place);
   const down = workers.filter((worker) => !ready.includes(worker)).map(({ machine }) => machine);
   return { down, isAnyReady: ready.length > 0 };
 }
@@ -159,8 +157,7 @@ async function register(
     .map(({ machine }) => machine);
   const what = `all nodes to be ready${hosts.length === 0 ? '' : `: restart the kubelet of ${hosts.join(', ')}`}`;
   const [nodes, options] = [{ instanceIds: idsOf(all) }, { what, zone, summary: 'waiting for all nodes' }];
-  if (hosts.length > 0 || !retirePatch('restore-passes-hung-nodes'))
-    return operation.waitFor['nodes.ready'](nodes, options).then(() => all);
+  if (hosts.length > 0) return operation.waitFor['nodes.ready'](nodes, options).then(() => all);
   const giveUpMs = unknown.length > 0 ? REBOOT_MS : RECONNECT_MS;
   const then = 'the restore continues with the nodes that are ready';
   return operation.askOnFailure(what, async () => {

@@ -5,7 +5,6 @@ import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
 import type { ChildOperation } from '../../domain/operations.ts';
 import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
-import { retirePatch } from '../patches.ts';
 import { readRecordedServices } from '../shared/services.ts';
 import { runChildOperationOnce } from '../runtime/child-operations.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -30,7 +29,6 @@ export async function settleRemains<T extends Remains>(
   bucket: string,
   restored: T,
 ): Promise<T> {
-  retirePatch('restore-names-remains');
   let result = restored;
   const report: Report = (key, text) => {
     result = { ...result, [key]: [...(result[key] ?? []), truncateMiddle(text, 1_000)] };

@@ -3,7 +3,6 @@ import { isCancellation, TemporalFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { RestorePlan } from '../../domain/plans/etcd/restore.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { takeBackup } from './etcd-backup-restore.ts';
@@ -16,7 +15,6 @@ export async function assertRestorePossible(
   { zone, backup }: RestorePlan,
   bucket: string,
 ): Promise<void> {
-  retirePatch('restore-checks-first');
   const then = 'the restore fails';
   await operation.waitOrThrow['restore.check'](
     { bucket, zone, backup },
@@ -89,7 +87,6 @@ export function takeProvenSafetyBackup(
 
 /** Keeps a backup from retention until a user unpins it. */
 export async function pinForRestore(operation: Operation, name: BackupName, reason: string): Promise<void> {
-  retirePatch('restore-pins-backups');
   const pin = { ...name, operation: operation.id, reason, at: new Date().toISOString() };
   await operation.mutateNonCancellable['recovery.pin'](pin, `pinning ${name.backup}`, {
     giveUpMs: 5 * MINUTE,

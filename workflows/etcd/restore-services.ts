@@ -6,7 +6,6 @@ import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { committedVersionOf } from '../../domain/services/state/committed.ts';
 import { splitForCommittedVersion } from '../../domain/services/state/restored.ts';
-import { retirePatch } from '../patches.ts';
 import { applyMissedChangesToEtcd } from '../shared/catch-up.ts';
 import { readRecordedServices, readServicesInBatches } from '../shared/services.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
@@ -22,7 +21,6 @@ const recordedBy = new WeakSet<Operation>();
  * discovery etcd. There is no undo, because rolling back the restore discards that etcd.
  */
 export async function routeToCommittedVersions(operation: Operation, source: BackupName): Promise<void> {
-  retirePatch('restore-splits-traffic');
   const { zone } = source;
   const names = await operation.read['recovery.serviceNames'](source, 'listing the services of the backup');
   const found = await readServicesInBatches(names, (services) =>
@@ -50,7 +48,6 @@ export async function routeToCommittedVersions(operation: Operation, source: Bac
 
 /** Has no undo. Returns the services that were being rolled when the backup was taken. */
 export async function recordRestoredServices(operation: Operation, source: BackupName): Promise<string[]> {
-  retirePatch('restore-updates-services');
   const names = await operation.read['recovery.serviceNames'](source, 'listing the services of the backup');
   const all: [string, RecordedService | null][] = [];
   for (const batch of chunksOf(names, BATCH))

@@ -22,7 +22,6 @@ import {
 } from '../../domain/plans/image/bake.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
 import { requireOutput, type StepOutputs } from '../../domain/plan.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -55,7 +54,7 @@ async function withBuilderProfile(
   plan: BakePlan,
 ): Promise<BakePlan> {
   // The shared role tells bakes apart by their VPC, so a bake in an existing VPC keeps its own role.
-  if (input.network !== undefined || !retirePatch('builders-share-a-profile')) return plan;
+  if (input.network !== undefined) return plan;
   const owner = { environment: input.environment, operation: operation.id };
   const profile = await operation.read['bake.profile'](owner, "looking for the builders' instance profile");
   return profile ? withSharedProfile(plan, profile) : plan;

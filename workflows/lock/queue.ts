@@ -18,7 +18,6 @@ import {
   MAX_QUEUE_LENGTH,
   WaitingList,
 } from '../../domain/lock/waiting-list.ts';
-import { retirePatch } from '../patches.ts';
 import { lockReplySignal } from '../runtime/messages.ts';
 
 const carriedRequestSchema = lockRequestSchema.extend({
@@ -107,11 +106,7 @@ export class LockQueue {
     const { fence, turns = [], admitted, gone, revived = [] } = settled;
     this.#settled = settled;
     if (gone.length > 0 && this.#isLong()) this.#hasRoom();
-    for (const operation of gone) {
-      this.#list.remove(operation);
-      // Older runs did not tell an operation twice that it is queued, even if its request was dropped in between.
-      if (this.#isLong()) this.#notifier.forget(operation);
-    }
+    for (const operation of gone) this.#remove(operation);
     const waiting = new ConflictCounter();
     for (const request of this.requests) {
       if (admitted.includes(request.operation)) {
@@ -132,9 +127,9 @@ export class LockQueue {
     }
   }
 
-  /** True if the queue is longer than its front. A short queue behaves the same with and without the patch. */
+  /** True if the queue is longer than its front. */
   #isLong(): boolean {
-    return this.requests.length > FRONT_LENGTH && retirePatch('bounded-lock-queue');
+    return this.requests.length > FRONT_LENGTH;
   }
 
   /** What a request waits for, according to the latest decision. Undefined if that left the zone unlocked. */

@@ -32,7 +32,6 @@ import { escapeMarkdown } from '../../domain/text/markdown.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { retirePatch } from '../patches.ts';
 import { lockRequestSignal, lockReleaseSignal, lockQueuePositionQuery } from '../runtime/messages.ts';
 import { SHORT_ACTIVITY_OPTIONS, pollingOptions } from '../runtime/retries.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
@@ -58,7 +57,7 @@ const MAX_LISTED = 20;
 export const zoneKeeper = async (raw: unknown, ...queue: unknown[]): Promise<void> =>
   new LockManager(keeperInput.parse(raw), lockQueueSchema.parse(queue).flat()).run();
 
-/** ZoneKeeper is long-lived, so it auto-upgrades to each new release. Every change to its commands needs `isPatched()`. */
+/** ZoneKeeper is long-lived, so it moves to each new worker version. A new release resets it to the start of its run. */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, zoneKeeper);
 
 class LockManager {
@@ -91,7 +90,7 @@ class LockManager {
     upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [this.#input.zone] });
     for (;;) {
       await this.#wake();
-      if (this.#shouldContinueAsNew && this.#queue.isSignalling && retirePatch('finish-lock-signals'))
+      if (this.#shouldContinueAsNew && this.#queue.isSignalling)
         await condition(() => !this.#queue.isSignalling);
       if (this.#canContinueAsNew && isHistoryLong(this.#input.maxEvents))
         await continueAsNew<typeof zoneKeeper>(this.#nextInput(), ...this.#queue.batches);

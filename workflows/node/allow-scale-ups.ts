@@ -7,7 +7,6 @@ import { DAY, MINUTE } from '../../domain/durations.ts';
 import { holderOf } from '../../domain/lock/fence.ts';
 import { lockRule } from '../../domain/lock/precedence.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleActivityWithoutLockLease } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { pollingOptions, SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
@@ -30,7 +29,7 @@ export async function allowingScaleUps<T>(
   { afterMs, isSafe = () => true }: SlowStep,
   step: () => Promise<T>,
 ): Promise<T> {
-  if (!mayAllowScaleUps(operation) || !retirePatch('slow-steps-allow-scale-ups')) return step();
+  if (!mayAllowScaleUps(operation)) return step();
   let [hasEnded, isAllowed] = [false, false];
   const allowWhenSlow = async (): Promise<void> => {
     const isOverOrAsks = (): boolean => hasEnded || operation.status.question !== undefined;
@@ -58,7 +57,7 @@ export async function allowingScaleUpsWhileAsking<T>(
   operation: Operation,
   work: () => Promise<T>,
 ): Promise<T> {
-  if (!mayAllowScaleUps(operation) || !retirePatch('questions-allow-scale-ups')) return work();
+  if (!mayAllowScaleUps(operation)) return work();
   // The default is `retry` while the zone lacks a machine, which must not wait for a scale-up.
   const isSafe = (): boolean => (operation.status.question?.default ?? 'retry') !== 'retry';
   operation.waitForDecision = (decision) => allowingScaleUps(operation, { isSafe }, () => decision);

@@ -18,7 +18,6 @@ import { PUBLIC_DNS_STEP } from '../../domain/zone/dns/dns-steps.ts';
 import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
 import { discoveryMemberStepId, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import type { StepRecorder } from '../runtime/steps.ts';
@@ -65,7 +64,6 @@ export async function removeBorderFromTraffic(
   await operation.status.whileWaiting({ what, until, then: 'the machine is removed' }, () =>
     sleep(ms, { summary: what }),
   );
-  retirePatch('closes-keep-alive-connections');
   await closeKeepAliveConnections(operation, border);
 }
 

@@ -70,7 +70,6 @@ export async function drainNode(
         : end;
     if (left.state !== 'left') return 'empty';
     known = left;
-    // Needs no patch: only a border that got `reportsLoadBalancers` returns this field.
     if (left.loadBalancers) {
       await outside.waitForLoadBalancers?.(left.loadBalancers, deadlineMs);
       order = { ...order, reportsLoadBalancers: false };

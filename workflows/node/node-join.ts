@@ -13,7 +13,6 @@
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { NodeJoinResult } from '../../domain/operations/node.ts';
 import type { JoinPlan } from '../../domain/plans/node/join.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -52,8 +51,7 @@ export const nodeJoin = (raw: unknown): Promise<NodeJoinResult> =>
       return { plan, hash: plan.hash, action: `join ${names} to ${plan.domain}` };
     },
     apply(operation: Operation<BatchProgress>, input, plan) {
-      if (plan.alternatives && retirePatch('join-with-alternatives'))
-        return joinAnyNode(AnyNodeMayJoin.begin(operation, input, plan));
+      if (plan.alternatives) return joinAnyNode(AnyNodeMayJoin.begin(operation, input, plan));
       const join = () => joinMachine(operation, input, plan, ...(plan.others ?? []));
       return input.role === 'worker' ? join() : allowingScaleUpsWhileAsking(operation, join);
     },

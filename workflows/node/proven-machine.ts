@@ -1,5 +1,4 @@
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 
 interface MachineInZone {
@@ -18,7 +17,6 @@ const changeOf = ({ id }: Operation, { bucket, zone, machine }: MachineInZone) =
 
 /** Records that a new director or border has passed its health check, so that repairs may use its settings. */
 export async function recordMachineWorks(operation: Operation, place: MachineInZone): Promise<void> {
-  retirePatch('records-proven-machines');
   await operation.mutate['manifest.proven'](
     changeOf(operation, place),
     `recording that ${place.machine} works`,
@@ -27,6 +25,5 @@ export async function recordMachineWorks(operation: Operation, place: MachineInZ
 
 /** Like `recordMachineWorks`, for the director of a restore. It also stops an update that waits without the zone lock. */
 export async function recordRestoredDirector(operation: Operation, place: MachineInZone): Promise<void> {
-  retirePatch('records-restores');
   await operation.mutate['manifest.restored'](changeOf(operation, place), 'recording the restore');
 }

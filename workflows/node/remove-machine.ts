@@ -12,7 +12,6 @@ import { selectorForMachineResources } from '../../domain/zone/layout/machine-na
 import { monitoringDataLossLines } from '../../domain/zone/state/monitoring-data.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { drainSteps, type RemovePlan } from '../../domain/plans/node/remove.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { convertScheduleToCloseTimeout } from '../runtime/failure-types.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -229,12 +228,7 @@ async function confirmVolumeLoss(
   { stored = [] }: NodeDescription,
 ): Promise<void> {
   const volumes = stored.filter((one) => one.startsWith('PersistentVolume ')).join(', ');
-  if (
-    volumes === '' ||
-    !isStartedByZoneWatch(operation.input.actor) ||
-    !retirePatch('watch-asks-about-volumes')
-  )
-    return;
+  if (volumes === '' || !isStartedByZoneWatch(operation.input.actor)) return;
   const choice = await operation.ask({
     id: 'lost-volumes',
     text: `The disks of ${machine} hold ${volumes}. Delete what is not on a data volume?`,

@@ -3,7 +3,6 @@ import { requireOutput, type StepOutputs } from '../../domain/plan.ts';
 import { instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import type { NodeReplaceResult } from '../../domain/operations/node.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import { addBorderToTraffic } from './border.ts';
@@ -40,7 +39,7 @@ export async function replaceMachineInPlace(
   const { join, remove, inSlot, fallback } = plan;
   // Without the directors, the caller would have to register the relaunched border.
   const mayFallBack = operation.input.onFailure !== 'keep' && !input.directorsDown;
-  if (fallback && mayFallBack && retirePatch('replacement-falls-back')) {
+  if (fallback && mayFallBack) {
     const wayOn =
       'The zone manifest has settings that no such machine has worked with. Run "zonewright zone update" with a corrected or the previous zone file.';
     const made = await replaceOnlyMachine(operation, input, {

@@ -7,7 +7,7 @@ import { unlessFailing, type DrainedNode } from './drain.ts';
 
 /**
  * Restarts the Deployments whose only pods are on a cordoned node, so that their replacements start first. If that fails,
- * the pods are evicted like any others, or an automatic removal ends. Needs no patch: older borders name no such Deployment.
+ * the pods are evicted like any others, or an automatic removal ends.
  */
 export async function restartDeployments(
   operation: Operation,

@@ -19,7 +19,6 @@ import { operations, type InputOf } from '../../domain/operations.ts';
 import { orderOf, remainingPhases, type Rotation } from '../../domain/pki/rotation.ts';
 import type { RotationPlan } from '../../domain/plans/pki/rotate-keys.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
-import { retirePatch } from '../patches.ts';
 import { finishEncryptingSecrets } from '../shared/encrypt-secrets.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -53,7 +52,7 @@ export const rotateKeys = (raw: unknown): Promise<RotateKeysResult> =>
       for (const phase of phases)
         rotation = await runPhase({ operation, plan, bucket: input.bucket }, { ...rotation, phase });
       const isUsed = phases.some((phase) => phase !== 'trust');
-      const backup = isUsed && retirePatch('rotation-backs-up') ? await backUp(operation, input) : undefined;
+      const backup = isUsed ? await backUp(operation, input) : undefined;
       return { zone, targets, phases, left, ...(backup && { backup }) };
     },
   });

@@ -23,7 +23,6 @@ import { operations, type InputOf } from '../../domain/operations.ts';
 import { isStartedBySchedule } from '../../domain/operations/definition.ts';
 import type { DrillOutline, ServiceWithoutAws } from '../../domain/plans/recovery/drill.ts';
 import type { RecoveryReport } from '../../domain/recovery/report.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { markOperationApproved } from '../runtime/approval.ts';
 import { runChildOperation, runChildOperationNonCancellable } from '../runtime/child-operations.ts';
@@ -53,7 +52,7 @@ export const recoveryDrill = (raw: unknown): Promise<RecoveryReport> =>
           report = await withBackupPinned(operation, plan, input.bucket, () =>
             withTimeout(input, () => rebuild(operation, plan, input)),
           );
-          if (plan.withoutAws && retirePatch('drill-without-aws'))
+          if (plan.withoutAws)
             report = { ...report, withoutAws: await checkWithoutAws(operation, plan.zone, plan.withoutAws) };
         } catch (error) {
           if (error instanceof TemporalFailure && !isKept(error))
@@ -81,7 +80,7 @@ async function rebuild(operation: Operation, plan: DrillOutline, input: Input): 
       input: { zone, spec, facts, approvedPlan: creation },
     });
   const report = await rebuildZone(operation, plan, { bucket: input.bucket, create, isolated: true });
-  if (plan.services.length > 0 && retirePatch('strict-soak')) await soakServices(operation, plan);
+  if (plan.services.length > 0) await soakServices(operation, plan);
   return report;
 }
 

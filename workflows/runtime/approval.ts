@@ -3,7 +3,6 @@ import { formatScope, scopeOf } from '../../domain/approvals/scope.ts';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import { operationInput, STARTERS_PLAN_MEMO } from '../../domain/operations/definition.ts';
 import { truncate } from '../../domain/text/truncate.ts';
-import { retirePatch } from '../patches.ts';
 import { sendApprovalRequest } from './parent.ts';
 import type { RunControl } from './run-control.ts';
 import { createDeclinedFailure } from './questions.ts';
@@ -39,7 +38,7 @@ export async function approveInputIfSecondPersonNeeded(operation: RunControl): P
 export function asksBeforeLocking(operation: RunControl): boolean {
   const { row } = operation;
   const asks = row.approval && row.conflicts !== 'nothing' && !isApprovedInInput(operation);
-  return asks && !isApprovedWithParent(operation) && retirePatch('asks-before-admission');
+  return asks && !isApprovedWithParent(operation);
 }
 
 /** Plans and asks before the zone lock is taken. This allows no change yet: `obtainPlanApproval` must get the same hash. */

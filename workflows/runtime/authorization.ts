@@ -47,7 +47,6 @@ import {
 } from '../../domain/operations/definition.ts';
 import { isHandWrittenInput } from '../../domain/operations/hand-written-inputs.ts';
 import { zoneWatchWorkflowId } from '../../domain/zone/automation/watch.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from './activities.ts';
 import type { AuthorizeControl, ControlSender } from './controls.ts';
 import { hasForeignParent, identifyParent, ownParent, unsafeChildOption } from './parent.ts';
@@ -93,8 +92,6 @@ export class Authorization {
     this.#row = row;
     this.#input = input;
     this.#status = status;
-    retirePatch('approval-policy');
-    if (workflowInfo().parent !== undefined) retirePatch('checks-parent');
     status.setActors({ verified: false });
     this.#reading = CancellationScope.nonCancellable(() => this.#readPolicy());
   }
@@ -179,8 +176,7 @@ export class Authorization {
     if (!isPermitted(policy, starter, 'start', { ...this.#scope, zones: [EVERY_ZONE] }))
       await checkResourcesInInput(this.#scope.zones, this.#input);
     if (this.#needsConfinedRule(policy)) await this.#confine();
-    else if (this.#mayAskConfinedApprover(policy) && retirePatch('records-release'))
-      await this.#inspectForApprovers();
+    else if (this.#mayAskConfinedApprover(policy)) await this.#inspectForApprovers();
   }
 
   /** Without a policy, a child with a full input runs unasked and with any options. */
@@ -213,13 +209,13 @@ export class Authorization {
   }
 
   #recordRelease(release: ReleaseScope): void {
-    const isNew = !isEqualJson(this.release, release);
+    if (isEqualJson(this.release, release)) return;
     this.release = release;
     const recorded: RecordedRelease = {
       services: release.services,
       staysWithinServices: release.beyondService === undefined,
     };
-    if (isNew && retirePatch('records-release')) upsertMemo({ [RELEASE_MEMO]: recorded });
+    upsertMemo({ [RELEASE_MEMO]: recorded });
   }
 
   /** The services may have changed while the release waited, so that its approver's rule no longer covers it. */
@@ -262,10 +258,7 @@ export class Authorization {
       return;
     }
     await this.#confirmConfinedApproval(policy);
-    if (
-      !isPermitted(policy, actor, 'start', { ...this.#scope, zones: [EVERY_ZONE] }) &&
-      retirePatch('bundles-bound-to-zones')
-    )
+    if (!isPermitted(policy, actor, 'start', { ...this.#scope, zones: [EVERY_ZONE] }))
       await findReleaseScope(input, false);
   }
 

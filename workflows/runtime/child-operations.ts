@@ -10,7 +10,6 @@ import {
 import type { FailureType } from '../../domain/errors.ts';
 import type { ChildOperation } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { retirePatch } from '../patches.ts';
 import { PARENT_ACTORS_MEMO } from './authorization.ts';
 import { readAwsResourcesCreatedByCluster } from './cluster-resources.ts';
 import { failureType } from './failure-types.ts';
@@ -62,7 +61,6 @@ export async function undoChildOperations(operation: Operation): Promise<FailedU
     status.step(step, { state: 'undoing' });
     try {
       if (by.type === 'DestroyZone') await refuseIfHoldsData(by.input.zone);
-      retirePatch('undo-keeps-what-works');
       await guardUndo(operation, by);
       await start(operation, by);
       status.step(step, { state: 'undone' });

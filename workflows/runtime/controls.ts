@@ -21,7 +21,6 @@ import {
 } from '../../domain/operations/control-messages.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import { formatUserIdentity, reasonSuffix } from '../../domain/text/actors.ts';
-import { retirePatch } from '../patches.ts';
 import { controlSignals, controlUpdates, explainQuery, progressQuery } from './messages.ts';
 import type { OperationStatus } from './status.ts';
 
@@ -114,7 +113,6 @@ export function installOperationHandlers(
   for (const signal of controlSignals) {
     const { name } = signal;
     setHandler(signal, async (payload) => {
-      retirePatch('control-signals');
       try {
         const message = read(name, payload);
         validate(message);
@@ -174,7 +172,6 @@ function createControls(status: OperationStatus, abort: () => void): Record<Cont
         mustBeRunning();
       },
       apply({ reason }, sender) {
-        if (status.noReturn !== undefined) retirePatch('abort-after-commit-point');
         aborting = true;
         status.decided({ question: 'abort', choice: 'abort', reason, ...sender });
         const { noReturn } = status;

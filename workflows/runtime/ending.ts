@@ -5,7 +5,6 @@ import { splitIntoPages } from '../../domain/store/operation-text.ts';
 import { reasonOf, appendToFirstLine } from '../../domain/failures/failure.ts';
 import { KINDS_HANDLED_ON_BORDER, type Kind, type PlanOf } from '../../domain/resources/index.ts';
 import { CLEAN_UP_COMMAND } from '../../domain/operations/terminated.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleMutation, type MutationInput } from './activities.ts';
 import { ABORTED_OPERATION_STATUS_LINE, abortReasonText } from './controls.ts';
 import {
@@ -116,8 +115,7 @@ const mustKeepChanges = ({ afterRestore, undos, status }: Operation, failure: Te
       !isCancellation(failure) &&
       status.decisions.at(-1)?.choice !== 'roll-back')) &&
   undos.entries.length + undos.parts.length > 0 &&
-  !isKept(failure) &&
-  retirePatch('restored-run-keeps-changes');
+  !isKept(failure);
 
 /** Rolls back a failed or aborted operation. Returns the failure that the workflow throws. */
 export async function finishFailedOperation(
@@ -127,7 +125,7 @@ export async function finishFailedOperation(
   const { status, undos } = operation;
   const guard = undos.guards.steps;
   const cause = mustKeepChanges(operation, failure) ? markFailureAsNoRollback(failure) : failure;
-  const isGuarded = guard !== undefined && !isKept(cause) && retirePatch('own-undo-keeps-what-works');
+  const isGuarded = guard !== undefined && !isKept(cause);
   const error = isGuarded ? await guardRollback(operation, cause, guard) : cause;
   const kept = isKept(error);
   const outcome = kept ? 'kept' : isCancellation(error) ? 'aborted' : 'rolled back';

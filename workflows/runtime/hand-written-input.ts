@@ -26,7 +26,6 @@ import {
 } from '../../domain/operations/hand-written-inputs.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { retirePatch } from '../patches.ts';
 import { approveWithoutLock } from './approval.ts';
 import { runChildOperation } from './child-operations.ts';
 import type { Operation } from './operation.ts';
@@ -62,8 +61,6 @@ export function readHandWrittenInput(
 ): HandWrittenStart | undefined {
   const { workflowType: type, workflowId } = workflowInfo();
   if (!isHandWrittenInput(type, raw)) return undefined;
-  if (workflowInfo().parent !== undefined) retirePatch('checks-parent');
-  retirePatch('hand-written-inputs');
   try {
     assertUsableWorkflowId(workflowId);
     return new HandWrittenStart({ type, input: raw as object }, parseFullInput);

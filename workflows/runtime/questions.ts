@@ -10,7 +10,6 @@ import {
 } from '../../domain/operations/definition.ts';
 import { reasonOf, truncateMiddle } from '../../domain/failures/failure.ts';
 import { markdownSummary } from '../../domain/text/markdown.ts';
-import { retirePatch } from '../patches.ts';
 import type { OperationStatus } from './status.ts';
 import type { StopPoints } from './stop-points.ts';
 import type { PassingRepairs } from './passing-repairs.ts';
@@ -74,7 +73,7 @@ async function openQuestion(
   const decision = () => status.decisions.slice(before).find((one) => one.question === mine.id);
   const isRepeat = status.resemblesEarlierQuestion(mine);
   status.open(mine);
-  if (isRepeat && retirePatch('repeated-question-needs-id')) requireIdAtFirst(status, mine);
+  if (isRepeat) requireIdAtFirst(status, mine);
   try {
     await condition(() => decision() !== undefined, deadlineMs, {
       summary: markdownSummary(`deadline of question: ${question.text}`),

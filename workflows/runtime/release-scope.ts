@@ -5,7 +5,6 @@ import { widestReach } from '../../domain/approvals/confined-release.ts';
 import { comparisonRefusal } from '../../domain/approvals/decisions.ts';
 import { hasOnlyConfinedRules, isConfinedRule } from '../../domain/approvals/permissions.ts';
 import type { ReleaseReach, ReleaseScope } from '../../domain/approvals/scope.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from './activities.ts';
 import { CHECK_ACTIVITY_OPTIONS, identifyStarter, readApprovalPolicy } from './proofs.ts';
 import { createDeclinedFailure } from './questions.ts';
@@ -48,7 +47,7 @@ async function checkClaims(
 export async function checkResourcesInInput(zones: readonly string[], input: object): Promise<void> {
   const { facts, resources } = input as { facts?: { resources?: unknown }; resources?: unknown };
   const digests = [...new Set(JSON.stringify([facts?.resources, resources]).match(/(?<="digest":")[^"]+/g))];
-  if (digests.length === 0 || !retirePatch('resources-bound-to-zones')) return;
+  if (digests.length === 0) return;
   await scheduleReadOnlyActivity['resources.checkZones'](
     { zones, digests },
     { ...CHECK_ACTIVITY_OPTIONS, summary: 'checking for which zone the add-ons were uploaded' },
@@ -57,7 +56,6 @@ export async function checkResourcesInInput(zones: readonly string[], input: obj
 
 /** A comparison delivers manifests to a zone and shows its live objects, so it has the limits of a release. */
 export async function authorizeComparison(zone: string, request: ReleaseRequest, raw: object): Promise<void> {
-  retirePatch('bundles-bound-to-zones');
   const policy = await readApprovalPolicy();
   if (policy === null) return;
   const actor = policy.rules.some(isConfinedRule) ? await identifyStarter(policy, raw) : undefined;

@@ -2,7 +2,6 @@
 import { condition, setHandler } from '@temporalio/workflow';
 import { isStartedBySchedule, isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { isForAutoscaling } from '../../domain/autoscaling/watch.ts';
-import { retirePatch } from '../patches.ts';
 import { markFailureAsNoRollback } from './failure-types.ts';
 import { restoredSignal } from './messages.ts';
 import { askUser, createDeclinedFailure, type QuestionContext } from './questions.ts';
@@ -31,7 +30,6 @@ export class RestoreConfirmation {
   installHandler(): void {
     const { input } = this.#operation;
     setHandler(restoredSignal, () => {
-      retirePatch('asks-after-database-restore');
       this.#isUnconfirmed = this.#operation.hasForgottenSteps = true;
       // A schedule or a watch would start the same work again after a termination.
       this.isNeeded = !(

@@ -17,7 +17,6 @@ import {
 // oxlint-disable-next-line no-restricted-imports -- the SDK has no public way to see a reset
 import { getActivator } from '@temporalio/workflow/internal';
 import { changeKeyOf } from '../../domain/operations/resets.ts';
-import { retirePatch } from '../patches.ts';
 import { childTerminatedSignal } from './messages.ts';
 
 // Each workflow has its own copy of this module.
@@ -33,11 +32,7 @@ const unrepeated = new Set<string>();
 /** By the id of its first run, ends the wait for a child as its termination would. */
 const childWaits = new Map<unknown, () => void>();
 
-function isResetPending(): boolean {
-  if (handlerScope === undefined) return false;
-  if (uncheckedResets > 0) retirePatch('guards-resets');
-  return uncheckedResets > 0;
-}
+const isResetPending = (): boolean => handlerScope !== undefined && uncheckedResets > 0;
 
 const isHeld = (): boolean => hasEnded || (isResetPending() && CancellationScope.current() !== handlerScope);
 
@@ -52,9 +47,7 @@ export function endRun(error: unknown): void {
  * the run ends with that error. Call this before the workflow's first command.
  */
 export function handleResets(handler: () => Promise<void>): void {
-  setHandler(childTerminatedSignal, (runId) => {
-    if (childWaits.has(runId) && retirePatch('guards-resets')) childWaits.get(runId)?.();
-  });
+  setHandler(childTerminatedSignal, (runId) => childWaits.get(runId)?.());
   handlerScope = new CancellationScope({ cancellable: false });
   handlerScope
     .run(async () => {
@@ -90,7 +83,6 @@ function noteChild({ seq, options, workflowType }: StartChildWorkflowExecutionIn
       'NON_RETRYABLE_FAILURE',
       cause,
     );
-    // Wrapping the child's promise instead would change the order of commands in recorded histories.
     getActivator().completions.childWorkflowComplete.get(seq)?.reject(failure);
   });
 }

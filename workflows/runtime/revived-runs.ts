@@ -9,7 +9,6 @@ import type { ResetVerdict } from '../../domain/operations/resets.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import { CLEAN_UP_COMMAND } from '../../domain/operations/terminated.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleActivityWithoutLockLease } from './activities.ts';
 import { UNKNOWN_SIGNAL_REASON } from './controls.ts';
 import { alreadyEndedSignal } from './messages.ts';
@@ -24,10 +23,10 @@ export function guardAgainstRevival(operation: Operation): void {
     if (!hasEnded(status.phase) && !workflowInfo().cronSchedule) endRun(alreadyEndedFailure(operation));
   };
   handleResets(() => checkReset(operation));
-  handleEndedOperation(() => retirePatch('guards-resets') && refuseEnded());
+  handleEndedOperation(refuseEnded);
   setHandler(alreadyEndedSignal, (id) => {
     // The Temporal UI offers this signal too.
-    if (id === operation.id && retirePatch('guards-resets')) refuseEnded();
+    if (id === operation.id) refuseEnded();
     else status.refuseSignal(alreadyEndedSignal.name, UNKNOWN_SIGNAL_REASON);
   });
 }

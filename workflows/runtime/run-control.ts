@@ -3,7 +3,6 @@ import type { FailureType } from '../../domain/errors.ts';
 import type { LockScopeInput } from '../../domain/lock/scope.ts';
 import type { OperationInput, OperationDefinition } from '../../domain/operations/definition.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { retirePatch } from '../patches.ts';
 import type { OperationStatus } from './status.ts';
 import { Authorization } from './authorization.ts';
 import { failureType, foreignResourceIds } from './failure-types.ts';
@@ -179,7 +178,7 @@ export class RunControl implements QuestionContext {
         for (const id of foreignResourceIds(error)) this.undos.exclude(id);
         // Failures are handled one at a time, because the decision about the first may end the operation.
         const decided = this.#lastDecision.then(() =>
-          (this.#retried.get(error) ?? step) !== step && retirePatch('one-question-per-failure')
+          (this.#retried.get(error) ?? step) !== step
             ? undefined
             : handleStepFailure(this, step, error, retries),
         );

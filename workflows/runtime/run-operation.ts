@@ -19,7 +19,6 @@ import {
   type OperationDefinition,
 } from '../../domain/operations/definition.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { retirePatch } from '../patches.ts';
 import { OperationStatus } from './status.ts';
 import { createZoneLockClient } from './admission.ts';
 import {
@@ -200,7 +199,7 @@ function refuseOversized(raw: unknown, what: string): void {
   const { parent, continuedFromExecutionRunId } = workflowInfo();
   if (parent !== undefined || continuedFromExecutionRunId !== undefined) return;
   const issue = inputLimitIssue(raw);
-  if (issue !== undefined && retirePatch('input-limits')) throw new InvalidInput(what, [issue]);
+  if (issue !== undefined) throw new InvalidInput(what, [issue]);
 }
 
 /** Throws if a client set `earlier`. That field points at saved undo state, so only continue-as-new can set it. */

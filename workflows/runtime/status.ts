@@ -32,7 +32,6 @@ import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts'
 import { hasEnded, type OperationState } from '../../domain/operations/states.ts';
 import { FIRST_RUN_MEMO } from '../../domain/operations/operation-id.ts';
 import type { ObservedCause } from '../../domain/operations/cause.ts';
-import { retirePatch } from '../patches.ts';
 import { CauseWatch } from './cause-watch.ts';
 
 /**
@@ -149,7 +148,7 @@ export class OperationWaits {
     };
     note(wait.what);
     const stopWatching =
-      wait.child !== undefined && retirePatch('watches-the-cause')
+      wait.child !== undefined
         ? afterDelay(SLOW_CHILD_MS, `first check of ${wait.child}`, () => this.#causeWatch.start())
         : undefined;
     try {
@@ -168,7 +167,6 @@ export class OperationWaits {
     const stop = afterDelay(progressMs, `progress deadline of: ${what}`, () => {
       this.#late += 1;
       this.#changed();
-      retirePatch('watches-the-cause');
       const stopWatching = this.#causeWatch.start();
       return () => {
         this.#late -= 1;

@@ -3,7 +3,6 @@
  * or a failure rolls back from there. A workflow declares the exceptions with the methods of `StopPoints`.
  */
 import { CancellationScope, CancelledFailure, type TemporalFailure } from '@temporalio/workflow';
-import { retirePatch } from '../patches.ts';
 import type { OperationStatus } from './status.ts';
 
 /** How often a failed step of an unfinished replacement is retried without an answer. */
@@ -47,7 +46,7 @@ export class StopPoints {
   /** True if the operation is paused and may stop here. */
   mustPause(): boolean {
     const { paused, whyPauseWaits } = this.#operation.status;
-    return paused !== undefined && !(whyPauseWaits !== undefined && retirePatch('runs-on-to-a-safe-state'));
+    return paused !== undefined && whyPauseWaits === undefined;
   }
 
   /** True if the default answer to a failure is `retry`, after the step has been retried `retries` times. */
@@ -67,7 +66,6 @@ export class StopPoints {
       this.#operation.end(new CancelledFailure('Aborted'));
       return 'now';
     }
-    retirePatch('runs-on-to-a-safe-state');
     this.#isAbortDeferred = true;
     const { question, decisions } = status;
     const { actor = 'Temporal' } = decisions.findLast((one) => one.question === 'abort') ?? {};
@@ -96,7 +94,7 @@ export class StopPoints {
    * @param done what is committed at the end, as shown to the user: "border-0 has a new machine"
    */
   async replaceWithoutStop<T>(done: string, body: () => Promise<T>): Promise<T> {
-    if (this.#isReplacing || !retirePatch('runs-on-to-a-safe-state')) return body();
+    if (this.#isReplacing) return body();
     const { status, undos } = this.#operation;
     const { cancelRequested } = CancellationScope.current();
     this.#isReplacing = true;
@@ -124,7 +122,6 @@ export class StopPoints {
    * @param why shown to a user who pauses meanwhile: "the old directors are stopped"
    */
   async withoutPause<T>(why: string, body: () => Promise<T>): Promise<T> {
-    retirePatch('runs-on-to-a-safe-state');
     const { status } = this.#operation;
     await this.#operation.waitIfPaused();
     status.setWhyPauseWaits(why);

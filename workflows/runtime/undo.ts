@@ -14,7 +14,6 @@ import type { Lease } from '../../domain/lock/fence.ts';
 import type { ChildOperation } from '../../domain/operations.ts';
 import type { Kind } from '../../domain/resources/index.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from './activities.ts';
 import type { OperationStatus } from './status.ts';
 import { isScheduleToStartTimeout } from './failure-types.ts';
@@ -220,14 +219,12 @@ export function failedUndoThatNeeds(
   entries: readonly UndoEntry[],
   stuck: readonly FailedUndo[],
 ): FailedUndo | undefined {
-  const failed = stuck.find(({ step }) =>
+  return stuck.find(({ step }) =>
     entries.some(
       ({ input, kind, layer }) =>
         input.owner.step === step && layer > entry.layer && protectsAgainst(entry.kind, kind),
     ),
   );
-  if (failed) retirePatch('undo-keeps-protections');
-  return failed;
 }
 
 function keepStep(

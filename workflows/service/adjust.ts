@@ -7,7 +7,6 @@ import {
 import { formatServiceInstanceRange, instanceNumbers } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
 import { isEqualJson } from '../../domain/hash.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { applyPlan } from '../runtime/steps.ts';
 import type { ServicesRecorder } from './record.ts';
@@ -47,8 +46,10 @@ export async function updateServiceInPlace(
   const { service, runs, count } = plan;
   const [toStart, toStop] = [addedInstances(plan), removedInstances(plan)];
   await recorder.beginAdjustment(plan);
-  if (toStart.count > 0) await start(operation, plan, toStart, registeredCount(found.generations));
-  if (toStart.count > 0 && retirePatch('strict-soak')) await soak(operation, plan, toStart, found);
+  if (toStart.count > 0) {
+    await start(operation, plan, toStart, registeredCount(found.generations));
+    await soak(operation, plan, toStart, found);
+  }
   if (!isEqualJson(plan.definition, plan.definedAs)) {
     await applyPlan(operation, [serviceDefinitionUpdateStep(plan)]);
     await waitUntilRoutersLoadDefinition(operation, plan);
@@ -95,7 +96,7 @@ async function stop(
   toStop: Generation,
   described: Found,
 ): Promise<readonly string[]> {
-  const isDegraded = registeredCount(described) < plan.runs.count && retirePatch('scale-down-keeps-healthy');
+  const isDegraded = registeredCount(described) < plan.runs.count;
   const repaired = isDegraded ? await repairInstancesThatStay(operation, plan, toStop) : undefined;
   const keep = repaired ? plan.count : Math.max(0, registeredCount(described) - toStop.count);
   const retirement = {

@@ -11,7 +11,6 @@ import type { WatchResult } from '../../activities/service/soak.ts';
 import { MAX_DURATION_MS } from '../../domain/durations.ts';
 import type { ServiceChecks } from '../../domain/plans/service/checks.ts';
 import type { CheckName, CheckResult, PlannedCheck } from '../../domain/services/health/check-results.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleMutation, scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { pollingOptions } from '../runtime/retries.ts';
@@ -49,7 +48,6 @@ export class RolloutChecks {
     { zone, options }: Omit<ServiceWaitParams, 'service'>,
     workload: Workload,
   ) {
-    retirePatch('commit-requires-every-check');
     this.#operation = operation;
     this.#target = { zone, options, service: '' };
     this.#workload = workload;

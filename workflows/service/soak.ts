@@ -5,14 +5,12 @@ import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation, OperationWaitOptions } from '../runtime/operation.ts';
 import { serviceWaitOptions, type ServiceWaitParams } from './waits.ts';
 import { InstanceHistory, pollUntilHealthyFor } from '../shared/instance-history.ts';
 
 /** Whether the zone's border can split traffic and watch a release. */
-export const splitsTraffic = ({ known = [] }: ServiceDescription): boolean =>
-  known.includes(SPLITS_TRAFFIC) && retirePatch('strict-soak');
+export const splitsTraffic = ({ known = [] }: ServiceDescription): boolean => known.includes(SPLITS_TRAFFIC);
 
 /** Allows twice the soak time, because a disturbance just before the end restarts the soak. */
 export const soakWaitOptions = (

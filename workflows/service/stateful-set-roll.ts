@@ -1,5 +1,4 @@
 /** Starts, shifts and stops the numbered instances of a service, whose versions are StatefulSets. */
-import { retirePatch } from '../patches.ts';
 import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import { rollChecksOf, type RollPlan } from '../../domain/plans/service/roll.ts';
 import type { SurgeStep } from '../../domain/plans/service/rollout-settings.ts';
@@ -241,13 +240,7 @@ function routeGuardOf(
   threshold: number | undefined,
 ): RouteGuard | undefined {
   const wasPublished = (definition?.scheme ?? 'tcp') !== 'tcp';
-  if (
-    threshold === undefined ||
-    !wasPublished ||
-    !known.includes(GUARDS_ROUTES) ||
-    !retirePatch('guards-routes')
-  )
-    return undefined;
+  if (threshold === undefined || !wasPublished || !known.includes(GUARDS_ROUTES)) return undefined;
   const route = { ...publishedRoute(plan.service), threshold };
   const routes = [
     plan.spec.strategy?.synthetic_requests === false

@@ -1,6 +1,6 @@
 /**
  * The health checks of a new director and a new border, whether it has joined, replaces a machine in its slot, or was
- * launched by a restore. A check that is added here reaches all of them, and needs a patch.
+ * launched by a restore. A check that is added here reaches all of them.
  */
 import { ApplicationFailure } from '@temporalio/workflow';
 import type { FailureType } from '../../domain/errors.ts';

@@ -15,7 +15,7 @@ export const steadily = (baseline: WorkloadBaseline, timeoutMs: number) => ({
 
 /**
  * Asks the user unless the workloads are healthy in time. If that time was too short to notice a dead node, they must then stay
- * healthy for the full period. Needs no patch: only a border that got `steadyMs` returns a result.
+ * healthy for the full period.
  */
 export function waitForSteadyWorkloads(
   operation: Operation,

@@ -14,7 +14,6 @@ import {
 } from '../../domain/zone/state/zone-manifest.ts';
 import type { NewKubernetesVersion } from '../../domain/zone/state/kubernetes-versions.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { retirePatch } from '../patches.ts';
 import type { RollbackOutcome, Operation } from '../runtime/operation.ts';
 import { waitUntilResourceReady } from '../runtime/readiness.ts';
 import type { StartedStep, StepRecorder, FinishedStep } from '../runtime/steps.ts';
@@ -195,7 +194,6 @@ function openLedger(
     begin: (begun: StartedStep): Promise<void> => {
       noted.add(begun.step);
       pending.push(begun);
-      retirePatch('steps-share-a-write');
       return (next ??= flush());
     },
     note: (made: FinishedStep): void => {

@@ -14,7 +14,6 @@ import { operations } from '../../domain/operations.ts';
 import { isStartedBySchedule, isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { driftText } from '../../domain/plans/zone/drift.ts';
 import type { ResourceDrift, Drift } from '../../domain/operations/zone.ts';
-import { retirePatch } from '../patches.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 
 /** Limit on the differences listed in the result, to keep the payload small. */
@@ -41,7 +40,6 @@ export const checkDrift = (raw: unknown): Promise<Drift> =>
     );
     for (const { kind, id, step } of strays)
       all.push({ change: 'stray', kind, id, step, how: ['not in the manifest'] });
-    retirePatch('drift-checks-automation');
     const warnings = await operation.read['automation.missing'](
       { zone },
       'checking the schedules and the watch',

@@ -24,7 +24,6 @@ import {
   WORKER_NODE_BATCH_SIZE,
   type RemainingWorkerNodeBatches,
 } from '../../domain/plans/zone/waves.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { storePlanAndReturnSummary, readPlanItem, readPlanSection, makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -86,7 +85,6 @@ async function planAndCheckAccount(operation: Operation, input: Input): Promise<
     ? await storePlanAndReturnSummary(operation, 'CreateZone', input)
     : await makePlan(operation, 'CreateZone', input);
   await refuseOtherAccount(operation, plan);
-  retirePatch('create-looks-whether-it-may-write');
   await mustBeWritable(operation, plan);
   return plan;
 }

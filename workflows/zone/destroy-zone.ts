@@ -12,7 +12,6 @@ import { operations, type InputOf } from '../../domain/operations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { storePrefixesWrittenByMachines, type DestroyStep } from '../../domain/plans/zone/destroy.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
-import { retirePatch } from '../patches.ts';
 import type { MutationInput, ReadActivityResult } from '../runtime/activities.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -64,7 +63,7 @@ async function deleteZone(
     const wanted = { bucket, key: manifestKey(zone), limit: BATCH };
     const next = await operation.read['manifest.nextToGo'](wanted, 'reading the next resources to delete');
     // As late as possible, because an abort before the first deletion must leave the zone as it was.
-    if (isFirst && retirePatch('destroy-deletes-schedules')) await deleteSchedules(operation, found);
+    if (isFirst) await deleteSchedules(operation, found);
     if (next.length === 0) break;
     await deleteResources(operation, found, next);
     const prefixes = storePrefixesWrittenByMachines(zone, next);
@@ -103,7 +102,7 @@ async function begin(operation: Operation, input: Input, found: Checkpoint): Pro
     const before = { ...manifestChange(operation, input), made: [], state: found.state };
     await operation.mutateNonCancellable['manifest.note'](before, `marking the zone as ${found.state} again`);
     // Each watch ends when it finds the zone marked as destroying.
-    if (found.state === 'active' && retirePatch('undone-destroy-restarts-watches'))
+    if (found.state === 'active')
       await operation.mutateNonCancellable['zone.revive'](
         { zone: found.zone, environment: found.environment },
         "starting the zone's watches again",

@@ -10,7 +10,6 @@
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { MigratePlan } from '../../domain/plans/zone/migrate.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { makePlan } from '../runtime/plan.ts';
 import { runOperation } from '../runtime/run-operation.ts';
@@ -69,7 +68,7 @@ async function replaceBorder(
   relaunches: MigratePlan['fallback'],
 ): Promise<void> {
   const found = await describeMachine(operation, input, border.remove);
-  if (relaunches === undefined || input.onFailure === 'keep' || !retirePatch('border-falls-back'))
+  if (relaunches === undefined || input.onFailure === 'keep')
     return void (await replaceMachineInPlace(operation, input, border, found));
   await replaceOnlyMachine(operation, input, {
     ...border,

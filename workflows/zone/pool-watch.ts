@@ -52,7 +52,6 @@ import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
 import type { NodeJoinResult } from '../../domain/operations/node.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
 import { handleResets } from '../runtime/revival-guard.ts';
@@ -102,7 +101,7 @@ export async function poolWatch(raw: unknown): Promise<void> {
   await continueAsNew<typeof poolWatch>(state);
 }
 
-/** PoolWatch lives as long as its zone, so it auto-upgrades to each release. Changes to its commands need `isPatched()`. */
+/** PoolWatch lives as long as its zone, so it moves to each new worker version. A new release resets it to the start of its run. */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, poolWatch);
 
 /** Returns when the pools have changed, an operation has run, or the history is long. */
@@ -167,8 +166,7 @@ const pollDemand = (
 
 /** Returns when the decision's operation has ended, or is a join that has become slow. */
 async function carryOut(state: State, zone: ZonePools, decision: ScalingDecision): Promise<undefined> {
-  if (decision.cause === 'underused' || !retirePatch('pool-watch-leaves-slow-joins'))
-    return runDecision(state, zone, decision);
+  if (decision.cause === 'underused') return runDecision(state, zone, decision);
   const { pool } = decision;
   let hasEnded = false;
   void runDecision(state, zone, decision).then(() => {

@@ -49,7 +49,7 @@ export async function spotWatch(raw: unknown): Promise<void> {
   return continueAsNew({ zone, known: [...seen.known, ...seen.found] });
 }
 
-/** SpotWatch lives as long as its zone, so it auto-upgrades to each release. Changes to its commands need `isPatched()`. */
+/** SpotWatch lives as long as its zone, so it moves to each new worker version. A new release resets it to the start of its run. */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, spotWatch);
 
 /** The timeouts let another Temporal worker take over well within a notice's two minutes. */

@@ -13,7 +13,6 @@ import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { describeMachine } from '../node/remove-machine.ts';
 import { replaceMachineInPlace } from '../node/replace-in-slot.ts';
 import { replaceOnlyMachine } from '../node/replace-only-machine.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { readPlanItem, readPlanSection } from '../runtime/plan.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
@@ -28,7 +27,7 @@ export async function launchMissingBorders(
   outline: ZoneUpdatePlanSummary,
 ): Promise<number> {
   const { missingBorders } = outline;
-  if (missingBorders === undefined || !hasPreparedBorders(outline)) return 0;
+  if (missingBorders === undefined) return 0;
   await prepareForNewBorders(operation, input, outline);
   for (let at = 0; at < missingBorders.count; at++) {
     const move = (await readPlanItem(operation, 'UpdateZone', 'moves', at)) as SameAddressReplacement;
@@ -36,10 +35,6 @@ export async function launchMissingBorders(
   }
   return missingBorders.count;
 }
-
-/** True if the update has begun with missing borders, and so has made the changes of `prepareForNewBorders`. */
-export const hasPreparedBorders = ({ missingBorders }: ZoneUpdatePlanSummary): boolean =>
-  missingBorders !== undefined && retirePatch('border-falls-back');
 
 export const concernsBorders = ({ kind, step }: ResourceUpdate): boolean =>
   kind === 'load-balancer' || step === securityGroupRulesStep('border');
@@ -73,8 +68,7 @@ export async function replaceBorder(
 ): Promise<void> {
   const found = await describeMachine(operation, input, move.remove);
   const fallsBack = move.remove.machine === fallbackBorder && input.onFailure !== 'keep';
-  if (!fallsBack || !retirePatch('border-falls-back'))
-    return void (await replaceMachineInPlace(operation, input, move, found));
+  if (!fallsBack) return void (await replaceMachineInPlace(operation, input, move, found));
   const { relaunches, previous } = await readPlanSection(operation, 'UpdateZone', 'borderFallback');
   const again = 'Correct the zone file or the image, and run "zonewright zone update" again.';
   const oldImage = relaunches[0]?.join.imageId;

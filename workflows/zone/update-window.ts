@@ -8,7 +8,6 @@ import {
   RESTORES,
 } from '../../domain/plans/zone/update-assumptions.ts';
 import type { ZoneUpdatePlanSummary } from '../../domain/plans/zone/update.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
 import { failureType } from '../runtime/failure-types.ts';
 import { closedUntil, waitForWindow } from '../runtime/maintenance-window.ts';
@@ -28,11 +27,9 @@ export async function beginInWindow(
 ): Promise<ZoneUpdatePlanSummary | undefined> {
   const opensMs = await closedUntil(operation, window);
   if (opensMs === undefined) return undefined;
-  retirePatch('update-replans-before-start');
   const before = await readAssumptions(operation, 0);
   await waitForWindow(operation, window, opensMs);
   // A restore need not change the plan.
-  retirePatch('first-window-checks-restores');
   refuseChanges((await changedSince(operation, before, 0)).filter((what) => what === RESTORES));
   try {
     await confirmPlan(operation, 'UpdateZone', input);
@@ -59,7 +56,6 @@ export async function replanAfter(
   await wait();
   const changed = await changedSince(operation, before, done);
   if (changed.length === 0) return undefined;
-  retirePatch('update-replans-rest');
   refuseChanges(changed.filter(isFixed));
   return replan(operation, input, done);
 }

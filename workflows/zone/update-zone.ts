@@ -26,7 +26,6 @@ import type { ReplacePlan } from '../../domain/plans/node/replace.ts';
 import { withEncryptSecrets } from '../../domain/plans/zone/encrypt-secrets.ts';
 import type { ZoneUpdatePlanSummary } from '../../domain/plans/zone/update.ts';
 import { WORKER_NODE_BATCH_SIZE } from '../../domain/plans/zone/waves.ts';
-import { retirePatch } from '../patches.ts';
 import type { Operation, RollbackOutcome } from '../runtime/operation.ts';
 import { runChildOperation } from '../runtime/child-operations.ts';
 import { storePlanAndReturnSummary, readPlanItem, readPlanSection } from '../runtime/plan.ts';
@@ -66,12 +65,7 @@ import { removeMachine } from '../node/node-remove.ts';
 import type { UpdateZoneResult } from '../../domain/operations/zone.ts';
 import { replacesOnlyDirector } from '../../domain/plans/node/fallback.ts';
 import { registerDeferredBorders } from '../node/border.ts';
-import {
-  concernsBorders,
-  hasPreparedBorders,
-  launchMissingBorders,
-  replaceBorder,
-} from './update-borders.ts';
+import { concernsBorders, launchMissingBorders, replaceBorder } from './update-borders.ts';
 import { replaceOnlyMachine } from '../node/replace-only-machine.ts';
 import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
 import { poolWatchesOf } from '../../domain/plans/zone/watches.ts';
@@ -168,11 +162,7 @@ const poolsMayGrowAtStart = ({
   changesPoolLabels,
   tags,
   deletesSecurityGroup,
-}: ZoneUpdatePlanSummary): boolean =>
-  !changesPoolLabels &&
-  tags === undefined &&
-  !deletesSecurityGroup &&
-  retirePatch('update-start-allows-scale-ups');
+}: ZoneUpdatePlanSummary): boolean => !changesPoolLabels && tags === undefined && !deletesSecurityGroup;
 
 /** Runs a step from before the new spec is recorded, and lets pools grow during its questions if that is safe. */
 const askingAtStart = (
@@ -261,7 +251,7 @@ async function recordPreviousSettings(operation: Update, input: Input): Promise<
 
 /** True if the first new director is among the machine changes from `at`, and its settings are recorded before it works. */
 const triesSettings = ({ fallbackMove = -1, kubernetes }: ZoneUpdatePlanSummary, at: number): boolean =>
-  at <= fallbackMove && kubernetes?.firstMoves === undefined && retirePatch('update-falls-back');
+  at <= fallbackMove && kubernetes?.firstMoves === undefined;
 
 const isInWave = ({ waves = [] }: ZoneUpdatePlanSummary, at: number): boolean =>
   waves.some(({ from, to }) => from <= at && at < to);
@@ -285,8 +275,6 @@ async function replaceWorkerNodes(
   const index = waves.findIndex(({ from }) => from === done);
   // A border that cannot check workloads gets one node at a time.
   const size = baseline && waves[index] ? waves[index].to - done : 1;
-  if (baseline) retirePatch('update-records-waves');
-
   const joined = moves.slice(done, done + size).flatMap(({ join = [] }) => join);
   if (baseline && !wave) await recordUncheckedWave(operation, input, { joined, baseline });
   if (baseline && size > 1)
@@ -297,7 +285,7 @@ async function replaceWorkerNodes(
   // A node that keeps its data volume joins last, and must stay if the check fails.
   if (moves[done]?.join === moves[done]?.remove) operation.commit(`${moves[done]?.join} has joined`);
   const next = { outline, done: done + size };
-  if (baseline && hasScalingPool(input.spec) && retirePatch('update-waits-without-lock')) {
+  if (baseline && hasScalingPool(input.spec)) {
     if (!(await areWorkloadsHealthySoon(operation, input, baseline)))
       return { ...next, outline: await waitForWorkloadsWithoutLock(operation, input, next, baseline) };
   } else if (baseline) await waitForWorkloads(operation, input, baseline);
@@ -380,7 +368,7 @@ async function pauseBetweenMachines(
   hasUntriedSettings = false;
   const revised = await wait();
   if ((revised ?? outline).moves.slice(done).some(({ remove }) => remove?.startsWith('director-')))
-    await backUpEtcd(operation, input, retirePatch('update-start-allows-scale-ups'));
+    await backUpEtcd(operation, input, true);
   await createManifestEditor(operation, input).hold();
   // Only the workflow knows the backup from before a Kubernetes upgrade.
   return revised ? { ...revised, kubernetes: outline.kubernetes } : outline;
@@ -439,7 +427,8 @@ async function changeInPlace(
     await operation.passCommitPoint('the backup settings are changed', () =>
       applyBackupsChange(operation, input, backups),
     );
-  const isPrepared = hasPreparedBorders(outline);
+  // `launchMissingBorders` has begun the update of the settings, and changed the borders' rules.
+  const isPrepared = outline.missingBorders !== undefined;
   if (outline.changesSettings && !isPrepared) await startSettingsUpdate(operation, input);
   hasUntriedSettings = triesSettings(outline, done);
   await manifest.specify(withEncryptSecrets(input.spec, outline.encryptSecrets), input.imageId);
@@ -476,7 +465,7 @@ async function runMove(
 ): Promise<void> {
   await changeMachine(operation, input, outline, at, onceUp);
   const isLastDirector = at === outline.moves.findLastIndex(({ join }) => join?.startsWith('director-'));
-  if (outline.missingBorders?.directorsDown && isLastDirector && retirePatch('border-falls-back'))
+  if (outline.missingBorders?.directorsDown && isLastDirector)
     await registerDeferredBorders(operation, createManifestEditor(operation, input), input);
 }
 
@@ -492,8 +481,7 @@ async function changeMachine(
   const move = await readPlanItem(operation, 'UpdateZone', 'moves', at);
   const { join, remove, inSlot } = move;
   const fallsBack = at === outline.fallbackMove && replacesOnlyDirector(move) && input.onFailure !== 'keep';
-  if (join && remove && fallsBack && retirePatch('update-falls-back'))
-    return replaceOnlyDirector(operation, input, { join, remove }, onceUp);
+  if (join && remove && fallsBack) return replaceOnlyDirector(operation, input, { join, remove }, onceUp);
   if (join && remove?.role === 'border' && inSlot)
     return replaceBorder(operation, input, outline, { join, remove, inSlot });
   if (join && remove && inSlot) {

@@ -21,7 +21,6 @@ import { assertVolumesRecreatable } from '../../domain/zone/kubernetes/cluster-r
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { uncheckedDnsRecordsWarning, type LiveDnsRecords } from '../../domain/zone/dns/live-records.ts';
-import { retirePatch } from '../patches.ts';
 import { hashPlanAndRunForQuestionId } from '../runtime/approval.ts';
 import { readAwsResourcesCreatedByCluster } from '../runtime/cluster-resources.ts';
 import type { Operation } from '../runtime/operation.ts';
@@ -82,9 +81,7 @@ async function startNewZone(operation: Operation, input: Input, plan: UpgradePla
   const applied = await copyServices(operation, plan, bucket);
   if (plan.carryObjects && !plan.objectsFirst) await copyObjects(operation, plan, bucket);
   await checkHealthUntil(operation, { zone: to, facts }, 0);
-  retirePatch('upgrade-looks-again');
   await copyServices(operation, plan, bucket, applied);
-  retirePatch('upgrade-carries-schedules');
   await operation.mutate['zone.carryOver'](
     { from: zone, to },
     `copying the schedules, retention rules and zone watch of ${zone}`,
@@ -108,18 +105,20 @@ async function soakAndDestroyOldZone(
         (await whyUnhealthy(zone)) ?? `clients may already use ${to}; point them back at ${zone} first`,
     );
   const next = { zone: to, facts: input.facts };
-  retirePatch('strict-soak');
-  const soak = { services: plan.services, soakMs: plan.soakMs };
-  await checkHealthUntil(operation, { ...next, ...soak }, soakUntil, (until) =>
-    continueAsNewIfHistoryIsLong(operation, { plan, soakUntil: until }),
+  await checkHealthUntil(
+    operation,
+    { ...next, services: plan.services, soakMs: plan.soakMs },
+    soakUntil,
+    (until) => continueAsNewIfHistoryIsLong(operation, { plan, soakUntil: until }),
   );
   const destroyed = await confirmDestruction(operation, input, plan);
-  // Check again, because the user may have taken days to answer.
-  if (destroyed && retirePatch('upgrade-looks-again')) await checkHealthUntil(operation, next, 0);
-  if (destroyed)
+  if (destroyed) {
+    // Check again, because the user may have taken days to answer.
+    await checkHealthUntil(operation, next, 0);
     await operation.passCommitPoint(`the destruction of ${zone} has begun`, () =>
       runChildOperation(operation, destroy(input, zone)),
     );
+  }
   return { zone, to, names, destroyed };
 }
 
@@ -212,7 +211,6 @@ async function confirmDestruction(
   const lost =
     clusterResources === undefined ? 'unknown, because the zone is not responding' : clusterResources.kept;
   const checkNames = (): Promise<LiveDnsRecords> =>
-    retirePatch('upgrade-looks-at-names') &&
     operation.read['names.led']({ bucket, zone, names }, `checking which DNS names point at ${zone}`);
   const next =
     plan.userMovesClients &&
@@ -326,7 +324,7 @@ async function initialObjects(
   operation: Operation,
   { bucket, resources = [] }: ZoneFacts,
 ): Promise<readonly ObjectRef[]> {
-  if (resources.length === 0 || !retirePatch('soak-watches-resources')) return [];
+  if (resources.length === 0) return [];
   const digests = resources.map(({ digest }) => digest);
   return operation.read['resources.lasting']({ bucket, digests }, "reading the zone's initial resources");
 }

@@ -22,7 +22,6 @@ import {
   unhealthyInstanceKeys,
   type MachineStates,
 } from '../../domain/zone/state/witnesses.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 
 /** Exponential backoff after failed checks. It starts short, so that one failure does not stop monitoring for minutes. */
@@ -116,7 +115,7 @@ export class ZoneMonitor {
     return typeof this.cluster === 'object' ? this.cluster : undefined;
   }
 
-  /** The zone's first health problem, if any. Rewording it would break replay: see `publishZoneWatchStatusIfChanged`. */
+  /** The zone's first health problem, if any. */
   get unhealthy(): string | undefined {
     const { cluster } = this;
     return typeof cluster === 'string'
@@ -182,8 +181,7 @@ export class ZoneMonitor {
   #noteSilent({ silent }: ClusterHealth): void {
     const before = this.#silent;
     this.#silent = Object.values(silent).flat();
-    if (this.#silent.some((id) => !before.includes(id)) && retirePatch('silence-asks-ec2'))
-      this.#atEc2?.cancel();
+    if (this.#silent.some((id) => !before.includes(id))) this.#atEc2?.cancel();
   }
 
   async #watchCluster(seen: MachineStates): Promise<void> {

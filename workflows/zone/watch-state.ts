@@ -70,12 +70,7 @@ export const buildZoneWatchStatus = (
   ...(unhealthy === undefined ? {} : { unhealthy }),
 });
 
-/**
- * Publishes ZoneWatch's status, writing the memo only if it changed. A new run inherits the memo, not Current Details.
- *
- * The inherited memo may come from an older release. Rewording `because` or `unhealthy` therefore adds a command to the
- * replay of such a run, and needs `isPatched()`.
- */
+/** Publishes ZoneWatch's status, writing the memo only if it changed. A new run inherits the memo, not Current Details. */
 export function publishZoneWatchStatusIfChanged(watched: ZoneWatchStatus): void {
   if (JSON.stringify(workflowInfo().memo?.['watch']) !== JSON.stringify(watched))
     upsertMemo({ watch: watched });

@@ -7,7 +7,6 @@
  */
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
-import { retirePatch } from '../patches.ts';
 import { incompleteRollbackFailure } from '../runtime/ending.ts';
 import { runOperation } from '../runtime/run-operation.ts';
 import { sweepForLeftoverResources } from '../runtime/undo.ts';
@@ -24,7 +23,6 @@ export const wipeZone = (raw: unknown): Promise<WipeZoneResult> =>
     async apply(operation, { zone, environment }, found) {
       const lost = { zone, environment };
       operation.commit(`the remaining resources of ${zone} are being deleted`);
-      retirePatch('wipe-deletes-schedules');
       await operation.mutate['schedules.remove']({ zone }, `deleting the schedules of ${zone}`);
       await operation.waitFor['zone.wiped'](lost, {
         what: `all resources tagged for ${zone} to be deleted`,

@@ -28,7 +28,6 @@ import { findSuspectsWithFacts } from '../../domain/zone/automation/lasting-fact
 import { isOutage } from '../../domain/zone/state/down-machines.ts';
 import { dataOfNode, type NodeData } from '../../domain/zone/state/node-data.ts';
 import type { DownMachine, MachineStates } from '../../domain/zone/state/witnesses.ts';
-import { retirePatch } from '../patches.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
 import { handleResets } from '../runtime/revival-guard.ts';
@@ -50,14 +49,12 @@ export const zoneWatch = async (raw: unknown, carried?: unknown): Promise<void> 
   // What the watch saw before a reset is no reason to act now.
   handleResets(() => continueAsNew(raw, carried));
   upsertSearchAttributes({ [SEARCH_ATTRIBUTES.zone]: [state.zone] });
-  retirePatch('two-witnesses');
-  retirePatch('watch-follows-state');
   const memory =
     carriedSchema.safeParse(carried).data ?? carriedSchema.parse({ restoredAt: state.restored?.at });
   return new Watch(state, { ...memory, done: state.done }).run();
 };
 
-/** ZoneWatch lives as long as its zone, so it auto-upgrades to each release. Changes to its commands need `isPatched()`. */
+/** ZoneWatch lives as long as its zone, so it moves to each new worker version. A new release resets it to the start of its run. */
 setWorkflowOptions({ versioningBehavior: 'AUTO_UPGRADE' }, zoneWatch);
 
 /** The data on a node is looked up again after this long, and so is the maintenance window. */

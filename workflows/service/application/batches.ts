@@ -3,7 +3,6 @@ import type { TrialSizes } from '../../../activities/application/running-release
 import type { DeploymentChange, Release } from '../../../domain/applications/release.ts';
 import { batchSizesOf } from '../../../domain/plans/application/batches.ts';
 import type { ReleasePlan } from '../../../domain/plans/application/plan.ts';
-import { retirePatch } from '../../patches.ts';
 
 export class ReleaseBatches {
   readonly #release: Release;
@@ -18,7 +17,6 @@ export class ReleaseBatches {
       )
       .filter(([, { length }]) => length > 1);
     this.#release = release;
-    if (sizes.length > 0) retirePatch('deployments-start-in-batches');
     this.#sizes = new Map(sizes);
   }
 

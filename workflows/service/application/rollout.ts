@@ -1,5 +1,4 @@
 /** Takes all Deployments of a release to their new version together, and all back if one of them fails. */
-import { retirePatch } from '../../patches.ts';
 import { ApplicationFailure, isCancellation, TemporalFailure } from '@temporalio/workflow';
 import type { TrialSizes } from '../../../activities/application/running-release.ts';
 import type { LivePlan, Release } from '../../../domain/applications/release.ts';
@@ -51,7 +50,6 @@ export class DeploymentRollout implements Workload {
   #hasHandedOver = false;
 
   constructor(operation: Operation, plan: ReleasePlan, live: LivePlan, release: Release) {
-    retirePatch('commit-requires-every-check');
     this.#operation = operation;
     this.#plan = plan;
     this.#live = live;

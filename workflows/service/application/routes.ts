@@ -1,5 +1,4 @@
 /** Decides when the routes of an application are checked, and which failures the plan has excused. */
-import { retirePatch } from '../../patches.ts';
 import type { ReleaseWatch } from '../../../activities/service/soak.ts';
 import type { LivePlan, Release } from '../../../domain/applications/release.ts';
 import {
@@ -51,7 +50,7 @@ export class ReleaseRoutes {
     this.#plan = plan;
     this.#live = live;
     this.#checks = routeChecksOf(plan, live).find(({ listed }) => !listed.some(({ skipped }) => skipped));
-    const guard = live.guard && retirePatch('guards-routes') ? routeGuardOf(plan, live) : undefined;
+    const guard = live.guard ? routeGuardOf(plan, live) : undefined;
     this.#whyUnguarded =
       typeof guard === 'string' ? `their requests were not judged, because ${guard}` : undefined;
     if (typeof guard !== 'object') return;
