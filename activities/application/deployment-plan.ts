@@ -119,7 +119,7 @@ export async function planDeployment(
   const rollout = keepsTemplate
     ? ({ method: isUnchanged ? 'none' : 'apply', trialSize: 0 } as const)
     : await rolloutOf(cluster, question, wanted, { elsewhere, isRunning: same !== undefined });
-  if (!keepsTemplate && live?.spec.paused && !resumesRollout) lines.push('spec.paused: true → nothing');
+  if (!keepsTemplate && live?.spec.paused && !resumesRollout) lines.push('spec.paused: true → (not set)');
   const change: DeploymentChange = {
     ...rollout,
     service: target.service,

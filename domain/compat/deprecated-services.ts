@@ -1,8 +1,6 @@
 /** What 0.1.0 allowed in `services.yml`. It is still accepted; `docs/reference/deprecations.md` lists it. */
 import { isMachineName } from '../discovery/names.ts';
 import { InvalidInput } from '../errors.ts';
-import { defaultSoakSeconds } from '../plans/service/rollout-settings.ts';
-import type { RollOptions } from '../services/spec/roll-options.ts';
 import { serviceSchema, type ServiceSpec } from '../services/spec/service.ts';
 import { unitPort } from '../services/kubernetes/unit.ts';
 import { refusedDockerOptionNotes, translateDockerOptions } from '../services/spec/docker-options.ts';
@@ -110,30 +108,4 @@ export function assertNoMachineImpersonation(
     throw refuse(
       `another service name, or a border with a newer image: the current border would resolve ${service}.zone.local to both the service and machines`,
     );
-}
-
-/**
- * Computes a plan, or the variant of it that matches the approved hash:
- *
- * - without `options.soakSeconds`. `--plan --json` prints the option's default, as 0.1.0 did, next to the hash of the
- *   plan without it, and programs pass both back. Otherwise the options are hashed as given, because a CLI and workers
- *   of different releases must compute the same hash.
- * - as the CLI of 0.2.0 computes it, which ignores `docker_options` and the `type` of public endpoints.
- *
- * @param specsOf the services that a plan changes
- */
-export function computePlanMatchingApproval<Plan extends { readonly hash: string }>(
-  { options, approvedPlan }: { readonly options: RollOptions; readonly approvedPlan?: string | undefined },
-  planWith: (options: RollOptions, asEarlierRelease: boolean) => Plan,
-  specsOf: (plan: Plan) => readonly ServiceSpec[],
-): Plan {
-  const plan = planWith(options, false);
-  if (approvedPlan === undefined || approvedPlan === plan.hash) return plan;
-  const { soakSeconds, ...others } = options;
-  const hasDefaultSoak = specsOf(plan).every(({ strategy }) => defaultSoakSeconds(strategy) === soakSeconds);
-  const variants = [
-    planWith(options, true),
-    ...(hasDefaultSoak ? [planWith(others, false), planWith(others, true)] : []),
-  ];
-  return variants.find(({ hash }) => hash === approvedPlan) ?? plan;
 }

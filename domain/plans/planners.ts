@@ -10,11 +10,9 @@ import type { InputOf } from '../operations.ts';
 import { planDrill, type KnownZone } from './recovery/drill.ts';
 import { assertNamesZone, planRecovery } from './recovery/recover.ts';
 import type { RecoverySource, RecoverySourceName } from '../recovery/source.ts';
-import { summarizeApplyPlan, planApply, withApprovedHash } from './service/apply.ts';
+import { summarizeApplyPlan, planApply } from './service/apply.ts';
 import { buildChangeRequest, planServiceChangeOrThrow, type DesiredService } from './service/change.ts';
 import { assertServicesAllowSettings } from './service/needed-settings.ts';
-import { planLikeTheClient } from '../compat/unfinished-rolls.ts';
-import { computePlanMatchingApproval } from '../compat/deprecated-services.ts';
 import type { ZoneState } from '../services/state/zone-state.ts';
 import type { RunningService } from '../services/state/record.ts';
 import type { ServicesSpec } from '../services/spec/spec.ts';
@@ -47,7 +45,6 @@ import { waveSections } from './zone/replacement-waves.ts';
 import { planScaleUp, type JoinsPlan } from './node/join-batch.ts';
 import { planReplacementJoins } from './node/spot-nodes.ts';
 import { isReleased, planServiceRelease } from './application/plan.ts';
-import { planForApproval, controlPlaneSeenBy } from '../compat/older-clients.ts';
 import { planProbeBeforeBake, planProbeBeforeZone, type RenderProbeUserData } from './zone/proxy-probe.ts';
 
 interface BakeInfo {
@@ -95,13 +92,13 @@ export interface PlannerDependencies {
 
 /** The input for planning a rolling update. The caller first queries the zone for what is `running`. */
 type RollInput = DesiredService &
-  Pick<InputOf<'RollingServiceUpdate'>, 'zone' | 'approvedPlan'> & {
+  Pick<InputOf<'RollingServiceUpdate'>, 'zone'> & {
     readonly running: RunningService | undefined;
   };
-type JoinInput = JoinRequest & Pick<InputOf<'NodeJoin'>, 'zone' | 'interrupted' | 'scaleUp' | 'approvedPlan'>;
+type JoinInput = JoinRequest & Pick<InputOf<'NodeJoin'>, 'zone' | 'interrupted' | 'scaleUp'>;
 type ApplyInput = Pick<
   InputOf<'ApplyServices'>,
-  'zone' | 'services' | 'options' | 'prune' | 'only' | 'inheritedCounts' | 'approvedPlan'
+  'zone' | 'services' | 'options' | 'prune' | 'only' | 'inheritedCounts'
 > & {
   readonly running: Readonly<Record<string, RunningService>>;
 };
@@ -137,10 +134,10 @@ export const planners = {
   },
 
   CreateZone: async (
-    { spec, facts, approvedPlan, probeZoneProxy }: InputOf<'CreateZone'>,
+    { spec, facts, probeZoneProxy }: InputOf<'CreateZone'>,
     { userData }: PlannerDependencies,
   ) => {
-    const plan = planForApproval({ approvedPlan }, (client) => planZone(spec, facts, userData.node, client));
+    const plan = planZone(spec, facts, userData.node);
     return {
       ...plan,
       ...(needsWorkerNodeBatches(spec) ? splitIntoWorkerNodeBatches(plan) : {}),
@@ -162,7 +159,7 @@ export const planners = {
     { userData, sources }: PlannerDependencies,
   ): Promise<StoredUpdatePlan> => {
     const manifest = await sources.manifest(zone);
-    const plan = planForApproval(request, (client) => planUpdate(manifest, request, userData.node, client));
+    const plan = planUpdate(manifest, request, userData.node);
     await assertServicesAllowSettings(manifest, request.spec, () => sources.ground(zone));
     if (plan.kubernetes !== undefined) await assertImageFitsUpdate(manifest, request, sources.imageTags);
     const whole = {
@@ -178,7 +175,7 @@ export const planners = {
     { userData, sources }: PlannerDependencies,
   ) => {
     const manifest = await sources.manifest(zone);
-    return planForApproval(request, (client) => planMigration(manifest, request, userData.node, client));
+    return planMigration(manifest, request, userData.node);
   },
 
   UpgradeZone: async (
@@ -188,9 +185,7 @@ export const planners = {
     const [manifest, zoneState] = [await sources.manifest(zone), await sources.ground(zone)];
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await sources.recordSets(hostedZoneId);
-    return planForApproval(request, (client) =>
-      planUpgrade({ manifest, ground: zoneState, sets }, request, userData.node, client),
-    );
+    return planUpgrade({ manifest, ground: zoneState, sets }, request, userData.node);
   },
 
   NodeJoin: async (
@@ -201,7 +196,7 @@ export const planners = {
     if (request.scaleUp) return planScaleUp(manifest, request, request.scaleUp, userData.node);
     if (request.interrupted)
       return planReplacementJoins(manifest, request.interrupted, userData.node, request.provenSettings);
-    return planForApproval(request, (client) => planJoin(manifest, request, userData.node, client));
+    return planJoin(manifest, request, userData.node);
   },
 
   NodeRemove: async (
@@ -219,7 +214,7 @@ export const planners = {
     { userData, sources }: PlannerDependencies,
   ) => {
     const manifest = await sources.manifest(zone);
-    return planForApproval(request, (client) => planNodeReplace(manifest, request, userData.node, client));
+    return planNodeReplace(manifest, request, userData.node);
   },
 
   MaintainEtcd: async (input: InputOf<'MaintainEtcd'>, { sources }: PlannerDependencies) =>
@@ -240,7 +235,7 @@ export const planners = {
   },
 
   EtcdRestore: async (
-    { zone, backup, recover, onlyIfLost, avoid, approvedPlan }: InputOf<'EtcdRestore'>,
+    { zone, backup, recover, onlyIfLost, avoid }: InputOf<'EtcdRestore'>,
     { userData, sources }: PlannerDependencies,
   ) => {
     const { seen, ...found } = await sources.backup(zone, backup);
@@ -251,17 +246,11 @@ export const planners = {
       ? undefined
       : withNamedOutages(await sources.controlPlane(manifest), manifest, avoid);
     if (observed && onlyIfLost !== undefined) assertDirectorLost(zone, onlyIfLost, observed);
-    const planWith = (provenBorders: boolean) =>
-      planForApproval({ approvedPlan }, (client) => {
-        const state = observed && controlPlaneSeenBy(client, { ...observed, provenBorders });
-        return planRestore(manifest, found, userData.node, state, client);
-      });
-    const plan = planWith(true);
-    return { ...((approvedPlan ?? plan.hash) === plan.hash ? plan : planWith(false)), seen };
+    return { ...planRestore(manifest, found, userData.node, observed), seen };
   },
 
   RecoverZone: async (
-    { zone, spec, facts, sourceZone, backup, mapRegistry, approvedPlan }: InputOf<'RecoverZone'>,
+    { zone, spec, facts, sourceZone, backup, mapRegistry }: InputOf<'RecoverZone'>,
     { userData, sources }: PlannerDependencies,
   ) => {
     assertNamesZone(zone, spec);
@@ -271,9 +260,7 @@ export const planners = {
       secrets: [signInSecretName(zone)],
     });
     const image = await sources.imageTags(facts.imageId);
-    return planForApproval({ approvedPlan }, (client) =>
-      planRecovery(source, { spec, facts, image, mapRegistry }, userData.node, client),
-    );
+    return planRecovery(source, { spec, facts, image, mapRegistry }, userData.node);
   },
 
   RecoveryDrill: async (
@@ -282,29 +269,14 @@ export const planners = {
   ) => {
     const source = await sources.recoverySource({ zone, backup });
     const [zones, image] = [await sources.zones(), await sources.imageTags(source.manifest.imageId)];
-    return planForApproval(request, (client) =>
-      planDrill({ source, zones, image }, request, userData.node, client),
-    );
+    return planDrill({ source, zones, image }, request, userData.node);
   },
 
   RollingServiceUpdate: async ({ running, ...request }: RollInput, { sources }: PlannerDependencies) => {
     const zoneState = await sources.ground(request.zone);
     if (isReleased(request.spec, zoneState.recorded[request.service]))
       return planServiceRelease(zoneState, request);
-    return planLikeTheClient(
-      request,
-      { ground: zoneState, running: running ? { [request.service]: running } : {} },
-      (state) =>
-        computePlanMatchingApproval(
-          request,
-          (options, asEarlierRelease) =>
-            planServiceChangeOrThrow({
-              ...buildChangeRequest(state.ground, { ...request, options }, state.running[request.service]),
-              asEarlierRelease,
-            }),
-          ({ spec }) => [spec],
-        ),
-    );
+    return planServiceChangeOrThrow(buildChangeRequest(zoneState, request, running));
   },
 
   ApplyServices: async (
@@ -312,17 +284,7 @@ export const planners = {
     { sources }: PlannerDependencies,
   ) => {
     const [zoneState, services] = [await sources.ground(zone), await sources.services(digest)];
-    const plan = planLikeTheClient(request, { ground: zoneState, running: request.running }, (state) =>
-      computePlanMatchingApproval(
-        request,
-        (options, asEarlierRelease) =>
-          withApprovedHash(
-            planApply({ services, ...request, ...state, options, asEarlierRelease }),
-            request.approvedPlan,
-          ),
-        ({ rolls, adjustments }) => [...rolls, ...adjustments].map(({ spec }) => spec),
-      ),
-    );
+    const plan = planApply({ ...request, services, ground: zoneState });
     return { ...plan, outline: summarizeApplyPlan(plan) };
   },
 } as const;

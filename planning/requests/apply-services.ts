@@ -3,7 +3,6 @@ import {
   formatServicesApplyPlan,
   changedServices,
   hasChangesToApply,
-  hashOfChanges,
 } from '../../domain/plans/service/apply.ts';
 import { withAws } from '../../connections/aws.ts';
 import { withOAuth2ClientVersions } from '../../domain/services/state/registrations.ts';
@@ -181,8 +180,7 @@ async function requestApply(
   const names = only ?? Object.keys({ ...zoneState.recorded, ...services });
   const { ground, running } = await withRunningServices(sources, zoneState, names);
   const known = { ground: async () => ground, services: async () => services };
-  const { outline, ...whole } = await computePlan(context, 'ApplyServices', { ...input, running }, known);
-  const plan = { ...whole, hash: hashOfChanges(whole) };
+  const { outline, ...plan } = await computePlan(context, 'ApplyServices', { ...input, running }, known);
   const compared = await compareWithZone(sources, plan, bundles);
   const [{ hash }, releases] = [compared, plan.releases ?? []];
   const lives = compared.releases.flatMap(({ live }) => live ?? []);

@@ -1,4 +1,3 @@
-import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { parse } from '../../domain/input/parse.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import { labelsText, type LabelPlan } from '../../domain/plans/node/label.ts';
@@ -42,6 +41,6 @@ function planText({ machine, domain, labels, before, services, hash }: LabelPlan
   return [
     `label ${machine} of ${domain}, plan ${hash.slice(0, 12)}`,
     formatTable(['label', 'current', 'new'], rows),
-    ...Object.entries(services).map(([service, what]) => `${service} ${rewordForDisplay(what)}`),
+    ...Object.entries(services).map(([service, what]) => `${service} ${what}`),
   ].join('\n');
 }

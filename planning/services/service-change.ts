@@ -1,5 +1,4 @@
 /** Shared by `service roll`, `restart`, `scale` and `rollback`: plans the change of one service to a given spec. */
-import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import {
   serviceChangeText,
   queuedChangeHash,
@@ -75,7 +74,7 @@ export async function prepareServiceChange(
     type: 'RollingServiceUpdate',
     id: `roll-${zone}-${service}`,
     question: `Change ${service} of ${domain}?`,
-    plan: [lines[0], ...notes.map((line) => `note: ${rewordForDisplay(line)}`), ...lines.slice(1)].join('\n'),
+    plan: [lines[0], ...notes.map((line) => `note: ${line}`), ...lines.slice(1)].join('\n'),
     document: { plan, notes, checks, hash },
     hash,
     input: { ...input, ...(applications && { applications }) },

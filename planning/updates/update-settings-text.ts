@@ -23,7 +23,6 @@ import { signInSecretName } from '../../domain/zone/spec/sign-in.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { differenceText, valueDifferences } from '../../domain/services/spec/difference.ts';
-import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { poolScales } from '../../domain/zone/spec/pool-size.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -33,9 +32,7 @@ type Fields = Readonly<Record<string, unknown>>;
  * `settingChangeLines`, because they can hold webhook URLs and a chart's values.
  */
 export const specChangeLines = (before: ZoneSpec, after: ZoneSpec): string[] =>
-  valueDifferences(comparedKeys(before), comparedKeys(after)).map((one) =>
-    rewordForDisplay(differenceText(one)),
-  );
+  valueDifferences(comparedKeys(before), comparedKeys(after)).map(differenceText);
 
 const comparedKeys = ({ workers, kubernetes, ...spec }: ZoneSpec): Fields => ({
   ...spec,

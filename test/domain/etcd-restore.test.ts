@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { suite, test } from 'node:test';
 import type { Backup } from '../../domain/etcd/catalogue.ts';
 import { machineConfigSchema } from '../../domain/machine-config.ts';
 import { dependenciesOf, dependencyLayers } from '../../domain/plan.ts';
-import { zoneManifestSchema, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
+import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { planRestore, etcdRevisionBumpForRestore } from '../../domain/plans/etcd/restore.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { backup, CREATED, SHA256 } from './backup-fixture.ts';
@@ -57,16 +56,6 @@ suite('restore plan', () => {
     assert.equal(planRestore(zone, backup(), nodeUserData).hash, plan.hash);
     const other = backup({ snapshot: { ...backup().snapshot!, versionId: 'v2' } });
     assert.notEqual(planRestore(zone, other, nodeUserData).hash, plan.hash);
-  });
-
-  test('has the hash that 0.2.0 computes for a zone that it stored', () => {
-    const file = '../fixtures/releases/0.2.0/stored/store/zones/zone03/manifest.json';
-    const stored = zoneManifestSchema.parse(JSON.parse(readFileSync(new URL(file, import.meta.url), 'utf8')));
-    const own = backup({}, { domain: stored.domain, zoneCreatedAt: stored.createdAt });
-    assert.equal(
-      planRestore(stored, own, nodeUserData, undefined, '0.3.0').hash,
-      'f261c5540906077c6b0e2db846a45a1bb1e7a4ba58ce044c67edd381151671bf',
-    );
   });
 
   test('never reuses etcd revisions, even after repeated restores from older backups', () => {

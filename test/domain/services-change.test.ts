@@ -182,7 +182,7 @@ test('specifications are compared value by value, and containers are matched by 
   assert.deepEqual(specDifferenceLines(specOf(), after).toSorted(), [
     'containers.main.image: "web:1" → "web:2"',
     'drain_seconds: 60 → 5',
-    'min_available: nothing → 2',
+    'min_available: (not set) → 2',
     'num_instances: 5 → 3',
   ]);
   assert.deepEqual(specDifferenceLines(specOf(), specOf()), []);

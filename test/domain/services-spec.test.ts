@@ -87,10 +87,7 @@ test('each attribute that has no effect or a surprising one gets a note', () => 
   const { myservice } = read(STATIC);
   const notes = serviceSpecWarnings('myservice', myservice!);
   assert.equal(notes.length, 1);
-  assert.match(
-    notes.join('\n'),
-    /"myservice" is https.* and is not published: the zone's file has no "https"/,
-  );
+  assert.match(notes.join('\n'), /"myservice" is not published: .* the zone file has no "https"/);
   const other = serviceSpecWarnings('myservice', read(CONTAINERS)['myservice']!).join('\n');
   assert.match(other, /image "redis" has neither tag nor digest/);
   assert.doesNotMatch(other, /myapp/);

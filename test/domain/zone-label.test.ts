@@ -45,7 +45,7 @@ test('invalid and reserved labels are refused', () => {
 test("a group label changes the node's groups in the manifest, and the plan lists the affected services", () => {
   const plan = planLabels(manifest, web({}), { machine, labels: { [FRONTENDS]: 'true' } });
   assert.deepEqual(plan.before, { [FRONTENDS]: null });
-  assert.match(plan.services['web'] ?? '', /may run here from its next change on/);
+  assert.match(plan.services['web'] ?? '', /can be placed on this node at its next roll/);
   const labelled = withManifestEntry(manifest, plan.admission, manifest.updatedAt);
   const groupsOf = (one: typeof manifest) =>
     zoneStateOf(one, undefined).workers.find((worker) => worker.machine === machine)?.groups;
@@ -55,7 +55,10 @@ test("a group label changes the node's groups in the manifest, and the plan list
     machine,
     labels: { [FRONTENDS]: null },
   });
-  assert.match(services['web'] ?? '', /runs here until its next change, which moves it within "frontends"/);
+  assert.match(
+    services['web'] ?? '',
+    /stays on this node until its next roll, which moves it to another node of group "frontends"/,
+  );
   assert.deepEqual(
     admission,
     manifest.made.find(({ step }) => step === admission.step),

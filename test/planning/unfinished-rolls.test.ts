@@ -104,14 +104,6 @@ test('a roll with limited surge stops the rejected version first', async () => {
   assert.deepEqual(moves[0], { stop: [generations[1]] });
 });
 
-test('the plan of an older client, which stops the oldest version first, stays valid', async () => {
-  await record({ ...good, generations });
-  const request = await plan({ restart: true });
-  assert.deepEqual(request.document.plan.moves[0], { stop: [generations[0]] });
-  await record(kept);
-  assert.equal((await planOfOperation(request, kept)).hash, request.hash);
-});
-
 test('a rollback goes to the previous revision, and has a canary only on request', async () => {
   await record(good);
   const [plain, checked] = [

@@ -500,10 +500,10 @@ suite('the objects of an application', { concurrency: 4 }, () => {
     const objects = [deployment('taken'), ports(81), object('ServiceAccount', 'taken')];
     const { text } = await app.plan(objects);
     for (const line of [
-      /annotations.role: "admin" → nothing/,
+      /annotations.role: "admin" → \(not set\)/,
       /ports.p0.port: 80 → 81/,
-      /ports.p1: .* → nothing/,
-      /app.env: .*OLD.* → nothing/,
+      /ports.p1: .* → \(not set\)/,
+      /app.env: .*OLD.* → \(not set\)/,
     ])
       assert.match(text, line);
     assert.doesNotMatch(text, /labels.by|clusterIP|dnsPolicy/);

@@ -191,10 +191,7 @@ async function planChanges(
       await compareWithCluster(operation, await readPlanItem(operation, 'ApplyServices', 'releases', at)),
     );
   const plan = { outline, done: 0, rolled: [], ...(lives.length > 0 && { lives }) };
-  const whole = hashWithLivePlans(outline.hash, lives);
-  const hash =
-    input.approvedPlan === whole ? whole : hashWithLivePlans(outline.hashOfChanges ?? outline.hash, lives);
-  return { plan, hash };
+  return { plan, hash: hashWithLivePlans(outline.hash, lives) };
 }
 
 /** @throws {ApplicationFailure} `Declined` if the plan deletes anything that the user has not approved */

@@ -21,7 +21,6 @@ import { certificatesStep, type RenderUserData } from '../../zone/steps/machine-
 import { planJoin, type JoinPlan } from '../node/join.ts';
 import { hasResourcesToTakeOver, planSameAddressReplacement } from '../node/replace-in-slot.ts';
 import { isComplete, type SameAddressReplacement } from '../zone/update-core.ts';
-import type { ClientRelease } from '../../compat/older-clients.ts';
 
 export interface RecoveryPlan {
   /** The old directors. All of them are deleted once the restored zone works. */
@@ -61,9 +60,8 @@ export const freeDirectorSlot = ({ spec }: ZoneManifest, taken: readonly string[
 /** @returns the plan, and the director that the backup is restored on */
 export function planRecovery(
   manifest: ZoneManifest,
-  { directors, borders, outages = [], bordersFirst, provenBorders }: ControlPlaneState,
+  { directors, borders, outages = [] }: ControlPlaneState,
   userDataOf: RenderUserData,
-  client: ClientRelease,
 ): { readonly recovery: RecoveryPlan; readonly machine: MachinePlan } {
   const isReachable = (name: string): boolean => !outages.includes(availabilityZoneIndex(name));
   const slots = Array.from({ length: maxDirectors(manifest.spec) }, (_, slot) => `director-${slot}`);
@@ -83,25 +81,16 @@ export function planRecovery(
   const joins = joining
     .filter(isReachable)
     .map((name, at) =>
-      planJoin(
-        restored,
-        { role: 'director', machine: name, joiningFirst: joining.slice(0, at) },
-        userDataOf,
-        client,
-      ),
+      planJoin(restored, { role: 'director', machine: name, joiningFirst: joining.slice(0, at) }, userDataOf),
     );
   const dead = borders.filter((border) => !isWorking(manifest, border));
   const replacements = dead.flatMap((border) => {
-    const proven = provenBorders
-      ? provenSettingsFor(manifest, { role: 'border', replaces: border.machine })
-      : undefined;
+    const proven = provenSettingsFor(manifest, { role: 'border', replaces: border.machine });
     const then = { ...(proven?.manifest ?? manifest), made: restored.made };
-    return replacementOf(manifest, then, border, userDataOf, client, proven?.settingsOf);
+    return replacementOf(manifest, then, border, userDataOf, proven?.settingsOf);
   });
   const first =
-    dead.length < borders.length
-      ? replacements.filter(() => bordersFirst)
-      : bordersToReplaceFirst(manifest, replacements, isReachable);
+    dead.length < borders.length ? [] : bordersToReplaceFirst(manifest, replacements, isReachable);
   const optional = [
     ...joining.filter((name) => !isReachable(name)).map((name) => ({ machine: name })),
     ...dead.filter((border) =>
@@ -176,19 +165,13 @@ function replacementOf(
   restored: ZoneManifest,
   { machine, instanceId }: ObservedMachine,
   userDataOf: RenderUserData,
-  client: ClientRelease,
   settingsOf: string | undefined,
 ): SameAddressReplacement[] {
   const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
   if (!hasResourcesToTakeOver(parts)) return [];
   const request = { machine, instanceId, force: false };
-  const { hash: _, ...replacement } = planSameAddressReplacement(
-    restored,
-    parts,
-    request,
-    userDataOf,
-    client,
-    { settingsOf },
-  );
+  const { hash: _, ...replacement } = planSameAddressReplacement(restored, parts, request, userDataOf, {
+    settingsOf,
+  });
   return [replacement];
 }

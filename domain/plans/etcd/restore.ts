@@ -32,7 +32,6 @@ import { assertSnapshotFits } from './restore-checks.ts';
 import { freeDirectorSlot, needsRecovery, planRecovery, type RecoveryPlan } from './restore-recovery.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
 import { requireExistingResources } from '../../zone/state/used-by.ts';
-import type { ClientRelease } from '../../compat/older-clients.ts';
 
 /** The backup to restore a zone's etcd from, and the director to restore it on. Plain JSON. */
 export interface RestorePlan {
@@ -105,7 +104,6 @@ export function planRestore(
   backup: Backup,
   userDataOf: RenderUserData,
   observed?: ControlPlaneState,
-  client?: ClientRelease,
 ): RestorePlan {
   const about = zoneOverview(manifest);
   assertZoneActive(about);
@@ -114,7 +112,7 @@ export function planRestore(
   const { zone, environment, domain } = about;
   const directors =
     observed !== undefined && needsRecovery(manifest, observed)
-      ? planDirectorsOfRecovery(manifest, observed, userDataOf, client)
+      ? planDirectorsOfRecovery(manifest, observed, userDataOf)
       : planSwap(manifest);
   assertSnapshotFits({ zone, backup: backup.backup }, snapshot.bytes, directors.machine);
   const steps = directorSteps(about, directors, snapshot, userDataOf);
@@ -136,7 +134,7 @@ export function planRestore(
     zoneCreatedAt: about.createdAt,
     snapshot: { key, versionId, sha256, bytes, nonce, lastRevision },
   };
-  return { ...plan, hash: hashPlan({ restore: plan }, client) };
+  return { ...plan, hash: hashPlan({ restore: plan }) };
 }
 
 type Directors = Pick<RestorePlan, 'old' | 'machine' | 'recovery'>;
@@ -160,11 +158,10 @@ function planDirectorsOfRecovery(
   manifest: ZoneManifest,
   observed: ControlPlaneState,
   userDataOf: RenderUserData,
-  client: ClientRelease,
 ): Directors {
   const { machine = '', instanceId = '' } =
     observed.directors.find((one) => one.instanceId !== undefined) ?? {};
-  return { old: { machine, instanceId }, ...planRecovery(manifest, observed, userDataOf, client) };
+  return { old: { machine, instanceId }, ...planRecovery(manifest, observed, userDataOf) };
 }
 
 /** The old directors that must be stopped before the new one starts etcd. */

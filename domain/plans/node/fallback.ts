@@ -39,7 +39,7 @@ export function planLaunchInSlot(
 ): JoinPlan {
   const parts = selectManifestEntries(manifest, selectorForMachineResources(machine));
   const old = { machine, instanceId: instanceIdOfMachine(manifest, machine), force: false };
-  return planSameAddressReplacement(manifest, parts, old, userDataOf, undefined, { settingsOf }).join;
+  return planSameAddressReplacement(manifest, parts, old, userDataOf, { settingsOf }).join;
 }
 
 /**

@@ -34,7 +34,6 @@ import { withKubernetesNodeStep } from '../../zone/steps/node-step.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
 import { softwareOfJoiningMachine } from '../../zone/state/kubernetes-versions.ts';
 import { requireExistingResources } from '../../zone/state/used-by.ts';
-import type { ClientRelease } from '../../compat/older-clients.ts';
 
 export interface JoinRequest {
   readonly role: JoiningRole;
@@ -137,11 +136,7 @@ export const withSettingsOf = (step: PlannedStep, settingsOf: string | undefined
  * @param parts manifest entries, including at least those in `needs`
  * @throws {ZonewrightError} `Conflict` if the zone lacks a needed resource
  */
-export function buildFinalJoinPlan(
-  join: JoinSteps,
-  parts: readonly ManifestEntry[],
-  client: ClientRelease,
-): JoinPlan {
+export function buildFinalJoinPlan(join: JoinSteps, parts: readonly ManifestEntry[]): JoinPlan {
   const { layout, machine, steps, needs } = withoutUnfinishedMachines(join, parts);
   const { zone, domain, spec, facts } = layout;
   const uses = requireExistingResources(steps, needs, parts, `Cannot join ${machine.name} to zone "${zone}"`);
@@ -154,7 +149,7 @@ export function buildFinalJoinPlan(
     steps,
     uses,
   };
-  return { ...plan, hash: hashPlan({ join: plan }, client) };
+  return { ...plan, hash: hashPlan({ join: plan }) };
 }
 
 /**
@@ -178,18 +173,13 @@ function withoutUnfinishedMachines(join: JoinSteps, parts: readonly ManifestEntr
 }
 
 /** Plans the join of one machine. */
-export function planJoin(
-  manifest: ZoneManifest,
-  request: JoinRequest,
-  userDataOf: RenderUserData,
-  client?: ClientRelease,
-): JoinPlan {
+export function planJoin(manifest: ZoneManifest, request: JoinRequest, userDataOf: RenderUserData): JoinPlan {
   if (request.host) mustAcceptHost(manifest, request.role, request.host);
   const proven = request.provenSettings && !request.host ? provenSettingsFor(manifest, request) : undefined;
   const about = zoneOverview(proven?.manifest ?? manifest);
   const machines = [...about.machines, ...(request.joiningFirst ?? [])];
   const wanted = proven ? { ...request, settingsOf: proven.settingsOf } : request;
-  return buildFinalJoinPlan(joinSteps({ ...about, machines }, wanted, userDataOf), manifest.made, client);
+  return buildFinalJoinPlan(joinSteps({ ...about, machines }, wanted, userDataOf), manifest.made);
 }
 
 const withAddress = (layout: ZoneLayout, machine: MachinePlan, steps: readonly PlannedStep[]) => [

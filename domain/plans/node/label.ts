@@ -80,10 +80,7 @@ export function planLabels(
   return { ...plan, hash: hashPlan({ label: plan }) };
 }
 
-/**
- * Describes how a change of a node's scheduling groups affects each service. No service moves before its next rollout.
- * The texts are hashed with the plan, so reword them only in `rewordForDisplay`.
- */
+/** Describes how a change of a node's scheduling groups affects each service. No service moves before its next rollout. */
 function affectedServices(
   recorded: Placements,
   machine: string,
@@ -96,9 +93,17 @@ function affectedServices(
     const [was, is] = [before.includes(group), after.includes(group)];
     if (was === is) return [];
     if (placement.anyNode) return [[service, `${is ? 'may start' : 'starts no more'} instances here`]];
-    if (is) return [[service, `may run here from its next change on, as group "${group}" does`]];
+    if (is)
+      return [
+        [service, `can be placed on this node at its next roll, because the node joins group "${group}"`],
+      ];
     return machine in nodes
-      ? [[service, `runs here until its next change, which moves it within "${group}"`]]
+      ? [
+          [
+            service,
+            `stays on this node until its next roll, which moves it to another node of group "${group}"`,
+          ],
+        ]
       : [];
   });
   return Object.fromEntries(effects) as Record<string, string>;

@@ -10,7 +10,6 @@ import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { planInNextAvailabilityZone, planWithoutJoin, successorOf } from './repair.ts';
 import { hasResourcesToTakeOver } from './replace-in-slot.ts';
 import { planMachineReplacement, type ReplacePlan, type ReplaceRequest } from './replace.ts';
-import type { ClientRelease } from '../../compat/older-clients.ts';
 
 export type FailedDirector = Pick<ReplaceRequest, 'machine' | 'instanceId'>;
 
@@ -59,7 +58,6 @@ export function planNodeReplace(
     readonly repair?: AutomaticRepair | undefined;
   },
   userDataOf: RenderUserData,
-  client?: ClientRelease,
 ): NodeReplacePlan {
   const parts = selectManifestEntries(manifest, selectorForMachineResources(request.machine));
   const getsNewName = repair && request.machine.startsWith('worker-') && !hasResourcesToTakeOver(parts);
@@ -69,7 +67,7 @@ export function planNodeReplace(
     return planInNextAvailabilityZone(manifest, request, repair.shortages ?? 0, userDataOf);
   const first = getsNewName
     ? planWithoutJoin(manifest, request, userDataOf)
-    : planMachineReplacement(manifest, request, userDataOf, client);
+    : planMachineReplacement(manifest, request, userDataOf);
   // The approval of a restart must not fit a replacement, which deletes the machine's disk.
   if (restart) {
     const hash = sha256Hex(canonicalJson({ restart: first.remove.hash }));
@@ -81,7 +79,6 @@ export function planNodeReplace(
       manifest,
       { ...one, force: false, provenSettings: request.provenSettings },
       userDataOf,
-      client,
     ),
   );
   const all = [first, ...others];

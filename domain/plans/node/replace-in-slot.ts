@@ -7,7 +7,6 @@ import { parseMachineName } from '../../zone/layout/machine-names.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { zoneOverview, type ManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import { planMachineRemoval, type RemovePlan, type RemoveRequest } from './remove.ts';
-import type { ClientRelease } from '../../compat/older-clients.ts';
 
 /**
  * Resource kinds that are recreated when a machine is replaced. Its Elastic IP, data volume and etcd member are reused.
@@ -47,7 +46,6 @@ export function planSameAddressReplacement(
   parts: readonly ManifestEntry[],
   request: Omit<RemoveRequest, 'last'>,
   userDataOf: RenderUserData,
-  client: ClientRelease,
   like: Pick<JoinRequest, 'pool' | 'labels' | 'settingsOf'> = {},
 ): SameAddressReplacementPlan {
   const about = zoneOverview(manifest);
@@ -55,7 +53,7 @@ export function planSameAddressReplacement(
   const others = about.machines.filter((name) => name !== machine);
   const role = parseMachineName(machine)?.role ?? 'director';
   const all = joinSteps({ ...about, machines: others }, { role, machine, ...like }, userDataOf);
-  const join = buildFinalJoinPlan({ ...all, ...recreationSteps(all.steps) }, manifest.made, client);
+  const join = buildFinalJoinPlan({ ...all, ...recreationSteps(all.steps) }, manifest.made);
   const going = parts.filter(({ kind }) => REPLACED_KINDS.includes(kind));
   const remove = planMachineRemoval(about, parts, { ...request, last: true }, going);
   const count = (of: MachineRole) =>

@@ -25,7 +25,6 @@ import {
 } from './replace-in-slot.ts';
 import { choosesAvailabilityZones } from '../../zone/layout/pool-slots.ts';
 import { provenSettingsFor } from '../../zone/layout/proven-settings.ts';
-import type { ClientRelease } from '../../compat/older-clients.ts';
 import {
   closestPools,
   NO_POOL,
@@ -74,7 +73,6 @@ export function planMachineReplacement(
   recorded: ZoneManifest,
   { joining, pool, machine, provenSettings, ...request }: ReplaceRequest,
   userDataOf: RenderUserData,
-  client?: ClientRelease,
 ): ReplacePlan {
   const role = parseMachineName(machine)?.role;
   if (role === undefined || (role === 'worker' && isExternalHostId(request.instanceId))) {
@@ -90,14 +88,7 @@ export function planMachineReplacement(
   if (role === 'worker' && hasResourcesToTakeOver(parts))
     assertDataVolumeReusable(manifest, machine, joining ?? machine, like.pool);
   if (hasResourcesToTakeOver(parts) && (joining ?? machine) === machine) {
-    const plan = planSameAddressReplacement(
-      manifest,
-      parts,
-      { machine, ...request },
-      userDataOf,
-      client,
-      like,
-    );
+    const plan = planSameAddressReplacement(manifest, parts, { machine, ...request }, userDataOf, like);
     const mayFallBack = !provenSettings && (replacesOnlyBorder(plan) || replacesOnlyDirector(plan));
     const fallback = mayFallBack && planProvenRelaunch(recorded, machine, userDataOf);
     return fallback ? { ...plan, fallback } : plan;
@@ -110,7 +101,7 @@ export function planMachineReplacement(
     ? { ...manifest, made: manifest.made.filter((part) => !parts.includes(part)) }
     : manifest;
   const next = joining ?? (role === 'worker' ? replacementName(about, machine, like.pool) : undefined);
-  const join = planJoin(then, { role, machine: next, ...like }, userDataOf, client);
+  const join = planJoin(then, { role, machine: next, ...like }, userDataOf);
   const machines = [...about.machines, join.machine.name];
   const remove = planMachineRemoval({ ...about, machines }, parts, { ...request, machine, last: false });
   const hash = sha256Hex(canonicalJson({ replace: [join.hash, remove.hash] }));

@@ -16,7 +16,6 @@ import type { Tags } from '../../zone/state/releases.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { planRecovery, type RecoveryOutline, type RecoveryPlan } from './recover.ts';
 import { refuseBackup, type RecoverySource } from '../../recovery/source.ts';
-import type { ClientRelease } from '../../compat/older-clients.ts';
 import type { RegistryMap } from '../../registry-map.ts';
 import { withLiveSizes } from '../../zone/layout/pool-changes.ts';
 
@@ -61,7 +60,6 @@ export function planDrill(
   { source, zones, image }: DrillState,
   { bucket, into, mapRegistry }: DrillRequest,
   userDataOf: RenderUserData,
-  client?: ClientRelease,
 ): RecoveryPlan<DrillOutline> {
   const { manifest } = source;
   const { zone, imageId } = manifest;
@@ -74,7 +72,7 @@ export function planDrill(
   const { resources: _resources, genesis: _genesis, ...inherited } = manifest.facts;
   const facts = { ...inherited, imageId, drill: { of: zone } };
   const { services, ...others } = drillServices(source.services, manifest.spec);
-  const plan = planRecovery({ ...source, services }, { spec, facts, image, mapRegistry }, userDataOf, client);
+  const plan = planRecovery({ ...source, services }, { spec, facts, image, mapRegistry }, userDataOf);
   return { ...plan, outline: { ...plan.outline, spec, facts, ...others } };
 }
 

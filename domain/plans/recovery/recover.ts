@@ -16,7 +16,6 @@ import { zonewrightVersionOfImage, type Tags } from '../../zone/state/releases.t
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import type { RecoverySource } from '../../recovery/source.ts';
 import type { ReleasedService } from '../application/plan.ts';
-import type { ClientRelease } from '../../compat/older-clients.ts';
 import type { RegistryMap } from '../../registry-map.ts';
 import { mapImagesOfServices } from '../../recovery/service-images.ts';
 
@@ -77,10 +76,9 @@ export function planRecovery(
   source: RecoverySource,
   { spec, facts, image, mapRegistry = [] }: NewZone,
   userDataOf: RenderUserData,
-  client?: ClientRelease,
 ): RecoveryPlan {
   const { backup, set } = source;
-  const creation = planZone(spec, facts, userDataOf, client);
+  const creation = planZone(spec, facts, userDataOf);
   const manifest = plannedManifest(creation, spec, facts);
   requireObjectSource(manifest, backup, set);
   assertImageCanRestore(facts.imageId, image, mapRegistry);
@@ -107,7 +105,7 @@ export function planRecovery(
   };
   // The date is left out, because the catalogue corrects it when a later backup shows that a clock was wrong.
   const approved = { ...outline, backupStartedAt: null, snapshot: backup.snapshot?.sha256, specs: services };
-  return { outline: { ...outline, hash: hashPlan({ recovery: approved }, client) }, services };
+  return { outline: { ...outline, hash: hashPlan({ recovery: approved }) }, services };
 }
 
 /** The child operations address the zone by its name, and create it from its specification. */

@@ -1,4 +1,3 @@
-import { rewordForDisplay } from '../../compat/display-text.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import {
   buildChangeRequest,
@@ -72,24 +71,18 @@ export interface ApplyOutline {
   readonly releases?: readonly string[];
   readonly left?: readonly string[];
   readonly hash: string;
-  /** Absent in the plans of 0.5.0 and earlier. */
-  readonly hashOfChanges?: string;
 }
 
 /**
  * The hash that a user approves. It leaves out the services that the apply only reports as not in the file, because other
- * teams change them at any time. Clients up to 0.5.0 approve the hash of the whole plan.
+ * teams change them at any time.
  */
-export const hashOfChanges = ({ hash: _whole, left: _left, ...plan }: ApplyPlan): string =>
+const hashOfChanges = ({ left: _left, ...plan }: Omit<ApplyPlan, 'hash'>): string =>
   sha256Hex(canonicalJson({ ...plan, gone: plan.prune ? plan.gone : [] }));
-
-/** Gives a plan the hash of its changes, if that is the approved hash. */
-export const withApprovedHash = (plan: ApplyPlan, approved: string | undefined): ApplyPlan =>
-  approved === hashOfChanges(plan) ? { ...plan, hash: approved } : plan;
 
 /** True if both are plans of an apply, and differ at most in services that it leaves alone. */
 export function appliesSameChanges(stored: string, fresh: object): boolean {
-  const hashOf = (plan: object) => (plan as { outline?: ApplyOutline }).outline?.hashOfChanges;
+  const hashOf = (plan: object) => (plan as { outline?: ApplyOutline }).outline?.hash;
   return hashOf(fresh) !== undefined && hashOf(fresh) === hashOf(JSON.parse(stored) as object);
 }
 
@@ -103,7 +96,6 @@ export const summarizeApplyPlan = (plan: ApplyPlan): ApplyOutline => {
     unchanged,
     gone: names(gone),
     hash,
-    hashOfChanges: hashOfChanges(plan),
     ...(left && { left }),
     ...(releases && { releases: releases.map(({ request }) => request.application) }),
     ...(fromManifests.length > 0 && { fromManifests }),
@@ -185,7 +177,7 @@ export function planApply(request: ApplyRequest): ApplyPlan {
       ]),
     ),
   };
-  return { ...plan, hash: sha256Hex(canonicalJson(plan)) };
+  return { ...plan, hash: hashOfChanges(plan) };
 }
 
 const hasServiceOf = (services: ServicesSpec, application: string | undefined): boolean =>
@@ -226,7 +218,7 @@ function assertClaimsFree({ ground, running }: ApplyRequest, changes: readonly C
   assertNamesAndPortsFree(ground.zone, claimsOf(withHostPort), planned);
 }
 
-/** The notes of each service that has any. They are part of the plan's hash: reword them only in `rewordForDisplay`. */
+/** The notes of each service that has any. */
 function notesOf(
   { ground, running, options, asEarlierRelease = false }: ApplyRequest,
   services: ServicesSpec,
@@ -239,13 +231,13 @@ function notesOf(
   const ports = new Map(closed);
   const all = Object.entries(services).map(([service, spec]) => {
     const port = ports.get(service);
-    const closedPortNote = `${service}: port ${port} is not among the border's publicPorts, so nobody outside reaches it`;
+    const closedPortNote = `${service}: port ${port} is not reachable from outside the zone: it is not in "border.publicPorts"`;
     const isPending =
       !asEarlierRelease &&
       !rolled.has(service) &&
       hasPendingEffects(buildChangeRequest(ground, { service, spec, options }, running[service]));
     const notes = [
-      ...serviceSpecWarnings(service, spec, asEarlierRelease),
+      ...serviceSpecWarnings(service, spec),
       ...(port === undefined ? [] : [closedPortNote]),
       ...(isPending ? [pendingEffectsNote(service)] : []),
     ];
@@ -294,7 +286,7 @@ export function formatServicesApplyPlan(
     ...(plan.left ?? []).map((service) => `${service}: is running but is not in the file; --prune stops it`),
     ...Object.values(notes)
       .flat()
-      .map((line) => `note: ${rewordForDisplay(line)}`),
+      .map((line) => `note: ${line}`),
   ];
   return [...lines, `plan ${releases.hash.slice(0, 12)}`].join('\n');
 }

@@ -34,7 +34,6 @@ import { withGenesisHost } from '../../zone/steps/host-steps.ts';
 import { assertSpecAllowsGenesis } from './genesis.ts';
 import { joinsAfterZoneIsActive, addNodeStepsForLateJoiners } from './waves.ts';
 import { outsideSteps } from '../../zone/steps/outside-steps.ts';
-import { withRulesKnownTo, type ClientRelease } from '../../compat/older-clients.ts';
 import { hasPublicDomain } from '../../zone/dns/public-domain.ts';
 import { hasScalingPool } from '../../zone/spec/pool-size.ts';
 
@@ -71,12 +70,7 @@ export interface ZonePlan {
  *
  * @param userDataOf renders a machine's user data: `nodeUserData` of `machine/`
  */
-export function planZone(
-  spec: ZoneSpec,
-  facts: ZoneFacts,
-  userDataOf: RenderUserData,
-  client?: ClientRelease,
-): ZonePlan {
+export function planZone(spec: ZoneSpec, facts: ZoneFacts, userDataOf: RenderUserData): ZonePlan {
   if (facts.genesis) assertSpecAllowsGenesis(spec, facts.genesis, 'the zone file');
   const layout = initialZoneLayout(spec, facts);
   const plan = {
@@ -91,7 +85,7 @@ export function planZone(
     machines: layout.machines,
     steps: withZoneTags(layout, [
       ...networkSteps(layout),
-      ...withRulesKnownTo(client, securityGroupSteps(layout)),
+      ...securityGroupSteps(layout),
       ...balancerSteps(layout),
       ...iamSteps(layout),
       ...certificateAuthoritySteps(layout),
@@ -106,7 +100,7 @@ export function planZone(
     ...(facts.resources === undefined ? {} : { resources: facts.resources }),
   };
   validateSteps(plan.steps);
-  return { ...plan, hash: hashPlan(plan, client) };
+  return { ...plan, hash: hashPlan(plan) };
 }
 
 /** Waits until the zone's domain is delegated. No machine boots before that. */

@@ -22,7 +22,6 @@ import { lacksBootstrap } from '../../compat/untagged-machines.ts';
 import { securityGroupSteps } from '../../zone/steps/security-groups.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
 import { borderReplacements, type SameAddressReplacement } from './update-core.ts';
-import { withRulesKnownTo, type ClientRelease } from '../../compat/older-clients.ts';
 
 export interface MigrateRequest {
   /** The image of the borders, and of every machine that joins later. */
@@ -69,7 +68,6 @@ export function planMigration(
   manifest: ZoneManifest,
   { imageId, temporal, schedules, directorsDown }: MigrateRequest,
   userDataOf: RenderUserData,
-  client?: ClientRelease,
 ): MigratePlan {
   assertZoneActive(manifest);
   const { zone, domain, spec, made } = manifest;
@@ -86,13 +84,11 @@ export function planMigration(
   );
   const rules = planResourceUpdates(
     made,
-    withRulesKnownTo(client, securityGroupSteps(layout)).filter(
-      ({ kind }) => kind === 'security-group-rules',
-    ),
+    securityGroupSteps(layout).filter(({ kind }) => kind === 'security-group-rules'),
   );
   const planned = authorities.map((step) => placeholderEntry(manifest, step));
   const next = { ...withSettings(manifest, { temporal }), imageId, made: [...made, ...planned] };
-  const borders = borderReplacements(next, userDataOf, client);
+  const borders = borderReplacements(next, userDataOf);
   const only = borders.find(replacesOnlyBorder)?.remove.machine;
   const replaced = borders.flatMap(({ remove }) => remove.parts.map(({ step }) => step));
   const register = directorsDown
@@ -121,7 +117,7 @@ export function planMigration(
     register,
     bootstrap,
     fallback: only === undefined ? undefined : planRelaunches(manifest, next, rules, only, userDataOf),
-    hash: hashPlan({ migrate }, client),
+    hash: hashPlan({ migrate }),
   };
 }
 

@@ -25,7 +25,6 @@ import {
   planSameAddressReplacement,
   type SameAddressReplacementPlan,
 } from '../node/replace-in-slot.ts';
-import type { ClientRelease } from '../../compat/older-clients.ts';
 
 /** One step of an update: a join, a removal, or both for a replacement. */
 export interface PlannedMachineChange {
@@ -54,10 +53,9 @@ export function planDirectorOrBorderChanges(
   next: ZoneManifest,
   role: Role,
   userDataOf: RenderUserData,
-  client: ClientRelease,
   leaving: readonly string[] = [],
 ) {
-  const planner = new MovePlanner(next, role, userDataOf, client);
+  const planner = new MovePlanner(next, role, userDataOf);
   const { count } = next.spec[role];
   const existing = planner.machines.toSorted(
     (a, b) => Number(leaving.includes(a)) - Number(leaving.includes(b)),
@@ -77,12 +75,8 @@ export function planDirectorOrBorderChanges(
 }
 
 /** Plans replacements for half-created borders, then for outdated ones. The number of borders does not change. */
-export function borderReplacements(
-  next: ZoneManifest,
-  userDataOf: RenderUserData,
-  client: ClientRelease,
-): SameAddressReplacement[] {
-  const planner = new MovePlanner(next, 'border', userDataOf, client);
+export function borderReplacements(next: ZoneManifest, userDataOf: RenderUserData): SameAddressReplacement[] {
+  const planner = new MovePlanner(next, 'border', userDataOf);
   const broken = planner.machines.filter((machine) => !isComplete(next, machine));
   const outdated = planner.machines.filter(
     (machine) => isComplete(next, machine) && !machineMatchesSpec(next, machine),
@@ -136,13 +130,11 @@ class MovePlanner {
   manifest: ZoneManifest;
   readonly #role: Role;
   readonly #userDataOf: RenderUserData;
-  readonly #client: ClientRelease;
 
-  constructor(manifest: ZoneManifest, role: Role, userDataOf: RenderUserData, client: ClientRelease) {
+  constructor(manifest: ZoneManifest, role: Role, userDataOf: RenderUserData) {
     this.manifest = manifest;
     this.#role = role;
     this.#userDataOf = userDataOf;
-    this.#client = client;
   }
 
   get machines(): string[] {
@@ -150,7 +142,7 @@ class MovePlanner {
   }
 
   join(): void {
-    const join = planJoin(this.manifest, { role: this.#role }, this.#userDataOf, this.#client);
+    const join = planJoin(this.manifest, { role: this.#role }, this.#userDataOf);
     this.moves.push({ join });
     this.#has(join);
   }
@@ -182,7 +174,6 @@ class MovePlanner {
       parts,
       this.#request(machine),
       this.#userDataOf,
-      this.#client,
     );
     this.moves.push(move);
     this.#has(move.join);

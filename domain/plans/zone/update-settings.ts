@@ -22,7 +22,6 @@ import { hasControllerRoles } from '../../zone/steps/tagged-steps.ts';
 import { planResourceUpdates, type ResourceUpdate } from '../../zone/state/amend.ts';
 import type { SettingsRequest } from '../../zone/spec/settings-request.ts';
 import type { PlannedMachineChange } from './update-core.ts';
-import { withRulesKnownTo, type ClientRelease } from '../../compat/older-clients.ts';
 
 type Request = SettingsRequest & Pick<ZoneManifest, 'spec' | 'imageId'>;
 
@@ -118,7 +117,6 @@ export function planSettingsUpdate(
   manifest: ZoneManifest,
   request: Request,
   rules: readonly ResourceUpdate[],
-  client: ClientRelease,
 ): SettingsPlan | undefined {
   const { zone, facts: before, settingsUpdate } = manifest;
   assertSettingsCanChange(manifest, request);
@@ -143,7 +141,7 @@ export function planSettingsUpdate(
   );
   const last = planResourceUpdates(made, [
     ...ofKind('role', iamSteps(layout)),
-    ...ofKind('security-group-rules', withRulesKnownTo(client, securityGroupSteps(layout))),
+    ...ofKind('security-group-rules', securityGroupSteps(layout)),
   ]);
   const dropsCertificates = spec.https === undefined && (manifest.spec.https ?? settingsUpdate) !== undefined;
   const purge = [

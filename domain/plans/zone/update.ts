@@ -79,7 +79,6 @@ import {
   poolSecurityGroupUpdates,
 } from './outside-access.ts';
 import { poolAllowsSlot } from '../../zone/layout/pool-slots.ts';
-import { withRulesKnownTo, type ClientRelease } from '../../compat/older-clients.ts';
 import { entriesWithPools, newPoolIndexes } from '../../zone/layout/pool-changes.ts';
 import { hasScalingPool } from '../../zone/spec/pool-size.ts';
 
@@ -91,15 +90,14 @@ import { hasScalingPool } from '../../zone/spec/pool-size.ts';
 export function planWorkerNodeChanges(
   next: ZoneManifest,
   userDataOf: RenderUserData,
-  client?: ClientRelease,
 ): PlannedMachineChange[] {
   const { leaving, lacking, pools } = compareWorkerNodesWithPools(next);
   const withData = leaving.filter((machine) =>
     hasResourcesToTakeOver(selectManifestEntries(next, selectorForMachineResources(machine))),
   );
-  const inSlots = withData.map((machine) => inSlot(next, machine, lacking, userDataOf, client));
+  const inSlots = withData.map((machine) => inSlot(next, machine, lacking, userDataOf));
   const others = leaving.filter((machine) => !withData.includes(machine));
-  return [...inSlots, ...surge(next, others, lacking, new Map(pools), userDataOf, client)];
+  return [...inSlots, ...surge(next, others, lacking, new Map(pools), userDataOf)];
 }
 
 /**
@@ -113,7 +111,6 @@ function inSlot(
   machine: string,
   lacking: number[],
   userDataOf: RenderUserData,
-  client: ClientRelease,
 ): PlannedMachineChange {
   const { zone, made } = next;
   const pools = lacking.filter(
@@ -139,7 +136,6 @@ function inSlot(
     selectManifestEntries(next, selectorForMachineResources(machine)),
     request,
     userDataOf,
-    client,
     like,
   );
   return move;
@@ -151,7 +147,6 @@ function surge(
   lacking: readonly number[],
   members: Map<string, number>,
   userDataOf: RenderUserData,
-  client: ClientRelease,
 ): PlannedMachineChange[] {
   const pairs = (hasScalingPool(next.spec) ? pairWithinPools : pairAcrossPools)(next, leaving, lacking);
   let free = unusedWorkerNodeNames(next.spec, workerNodeNames(next));
@@ -174,7 +169,7 @@ function surge(
     return {
       ...remove,
       ...(old !== undefined && { pool }),
-      join: planJoin(then, { role: 'worker', machine, pool, labels }, userDataOf, client),
+      join: planJoin(then, { role: 'worker', machine, pool, labels }, userDataOf),
     };
   });
 }
@@ -414,7 +409,6 @@ export function planUpdate(
   manifest: ZoneManifest,
   { spec: given, imageId, missing, window, leavingDirectors, ...request }: UpdateRequest,
   userDataOf: RenderUserData,
-  client?: ClientRelease,
 ): UpdatePlan {
   assertZoneActive(manifest);
   if (window !== undefined) parseWindow(window);
@@ -430,7 +424,7 @@ export function planUpdate(
   if (issues.length > 0) throw new InvalidInput(`the zone file of zone "${zone}"`, issues);
   assertUpdateLeavesGenesisHost(manifest, { spec, imageId });
   const next = manifestWithRequest(manifest, { ...request, spec, imageId });
-  const groups = withRulesKnownTo(client, securityGroupStepsDuringUpdate(next));
+  const groups = securityGroupStepsDuringUpdate(next);
   const rules = [
     ...planResourceUpdates(
       made,
@@ -439,7 +433,7 @@ export function planUpdate(
     ...balancerPortUpdates(made, spec),
     ...poolSecurityGroupUpdates(made, spec),
   ];
-  const settings = planSettingsUpdate(manifest, { ...request, spec, imageId }, rules, client);
+  const settings = planSettingsUpdate(manifest, { ...request, spec, imageId }, rules);
   const { labels, then } = planRelabelling(manifest, spec);
   const changes = diffTags(manifest.spec.tags, spec.tags);
   const tags = Object.keys(changes).length === 0 ? undefined : changes;
@@ -452,14 +446,10 @@ export function planUpdate(
   ];
   // Without `kubernetesUpgrade`, worker nodes get the new image: by their turn, every director has it.
   const upgraded = { ...next, made: withKey, kubernetesUpgrade: undefined };
-  const directors = planDirectorOrBorderChanges(upgraded, 'director', userDataOf, client, leavingDirectors);
-  const borders = planDirectorOrBorderChanges(directors.then, 'border', userDataOf, client);
+  const directors = planDirectorOrBorderChanges(upgraded, 'director', userDataOf, leavingDirectors);
+  const borders = planDirectorOrBorderChanges(directors.then, 'border', userDataOf);
   // The hash covers this order, which released clients compute.
-  const byRole = [
-    ...directors.moves,
-    ...borders.moves,
-    ...planWorkerNodeChanges(borders.then, userDataOf, client),
-  ];
+  const byRole = [...directors.moves, ...borders.moves, ...planWorkerNodeChanges(borders.then, userDataOf)];
   const { moves, missingBorders } = withMissingBordersFirst(manifest, byRole);
   assertBordersReconnectFirst(next, moves, labels.length > 0);
   const scaledNodes = scaledNodesOf(manifest);
@@ -469,10 +459,7 @@ export function planUpdate(
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);
   const backups = diffBackups(manifest.spec.backups, spec.backups, missing);
   const inPlace = { rules, outside, labels, tags, settings };
-  const hash = hashPlan(
-    { ...inPlace, ...approved, spec: given, imageId, encryption, missing, window },
-    client,
-  );
+  const hash = hashPlan({ ...inPlace, ...approved, spec: given, imageId, encryption, missing, window });
   const { encryptSecrets } = spec.kubernetes;
   const kubernetes = planKubernetesUpgrade(manifest, spec, moves);
   const waves = planReplacementWaves(zone, spec, moves);

@@ -13,7 +13,6 @@ import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import { minorVersionOf } from '../../zone/spec/versions.ts';
 import { dataVolumeStep } from '../../zone/steps/slot-steps.ts';
 import { applicationOf } from '../../services/spec/deployment.ts';
-import type { ClientRelease } from '../../compat/older-clients.ts';
 import { hasPublicDomain, NO_PUBLIC_DOMAIN } from '../../zone/dns/public-domain.ts';
 
 export interface UpgradeRequest {
@@ -69,11 +68,10 @@ export function planUpgrade(
   { manifest, ground: zoneState, sets }: UpgradeState,
   { spec, facts, names, soakMs, carryObjects }: UpgradeRequest,
   userDataOf: RenderUserData,
-  client?: ClientRelease,
 ): UpgradePlan {
   assertZoneActive(manifest);
   const { zone } = manifest;
-  const next = planZone(spec, facts, userDataOf, client);
+  const next = planZone(spec, facts, userDataOf);
   if (next.zone === zone)
     throw new ZonewrightError(
       'Conflict',
@@ -103,7 +101,7 @@ export function planUpgrade(
       'Conflict',
       `Cannot upgrade zone "${zone}": ${plan.names.join(', ')} point at it, and the new zone has ${NO_PUBLIC_DOMAIN}; remove that key, or first run "zonewright zone promote ${zone} --withdraw"`,
     );
-  return { ...plan, hash: hashPlan({ upgrade: plan }, client) };
+  return { ...plan, hash: hashPlan({ upgrade: plan }) };
 }
 
 /** @throws {ZonewrightError} `Conflict` if the zone has data volumes or hosts, which the new zone would not get */

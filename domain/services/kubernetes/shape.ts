@@ -248,36 +248,26 @@ function proxySettingsOf({ router = {} }: ServiceSpec, scheme: string): ProxySet
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }
 
-/**
- * Notes about attributes that have no effect or a surprising one. They are part of the plan's hash: reword them only in
- * `rewordForDisplay`.
- *
- * @param asEarlierRelease gives the notes of releases up to 0.2.0, for a plan that their CLI approved
- */
-export function serviceSpecWarnings(name: string, spec: ServiceSpec, asEarlierRelease = false): string[] {
+/** Notes about attributes that have no effect or a surprising one. */
+export function serviceSpecWarnings(name: string, spec: ServiceSpec): string[] {
   const notes: string[] = [];
   const noteIf = (is: boolean, what: string) => is && notes.push(`${name}: ${what}`);
-  noteIf(
-    asEarlierRelease && spec.public_endpoints.some(({ type }) => type !== undefined),
-    'type of public_endpoints changes nothing: routers always follow the instances',
-  );
   for (const { name: endpoint, scheme } of spec.public_endpoints)
     noteIf(
       scheme === undefined,
-      `public endpoint "${endpoint}" is https, by default or as it says, and is not published: the zone's file has no "https"; "scheme: http" publishes it in clear`,
+      `public endpoint "${endpoint}" is not published: its scheme is https (the default), but the zone file has no "https"; set "scheme: http" to publish it without TLS`,
     );
   for (const { image } of serviceContainersOf(spec))
     noteIf(
       !/[@:][^/]*$/.test(image),
-      `image "${image}" has neither tag nor digest: nodes may run different ones`,
+      `image "${image}" has neither tag nor digest, so nodes may run different versions of it`,
     );
   for (const { resources: { memory } = {} } of spec.containers)
     noteIf(
       memory !== undefined && quantityValue(memory) < 2 ** 20,
-      `memory "${memory}" is less than 1Mi, in which no container starts: a number without a suffix is bytes`,
+      `memory "${memory}" is less than 1Mi, too little to start a container; a number without a suffix means bytes`,
     );
   for (const note of variableReferenceNotes(spec)) noteIf(true, note);
-  if (asEarlierRelease) return notes;
   for (const note of templateNotes(spec)) noteIf(true, note);
   for (const note of refusedDockerOptionNotes(spec)) noteIf(true, note);
   noteIf(

@@ -1,5 +1,4 @@
 /** Compares two specifications of a service. */
-import { rewordForDisplay } from '../../compat/display-text.ts';
 import { isEqualJson } from '../../hash.ts';
 import { printableJson, printable } from '../../text/printable.ts';
 import type { ServiceSpec } from './service.ts';
@@ -51,10 +50,7 @@ function fieldsOf(value: unknown): Fields | undefined {
   return areNames ? Object.fromEntries(value.map((entry, at) => [names[at], entry])) : undefined;
 }
 
-/**
- * One line per difference: `containers.web.image: "web:1" → "web:2"`. Empty for a new service. The lines are part of
- * the plan's hash: reword them only in `rewordForDisplay`.
- */
+/** One line per difference: `containers.web.image: "web:1" → "web:2"`. Empty for a new service. */
 export const specDifferenceLines = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
   before === undefined
     ? []
@@ -64,9 +60,7 @@ export const specDifferenceLines = (before: ServiceSpec | undefined, after: Serv
 
 /** The differences as they are shown to users. Of a long value, they show the part that differs. */
 export const displayedSpecDifferences = (before: ServiceSpec | undefined, after: ServiceSpec): string[] =>
-  (before === undefined ? [] : specDifferences(before, after)).map((one) =>
-    rewordForDisplay(differenceText(one)),
-  );
+  (before === undefined ? [] : specDifferences(before, after)).map(differenceText);
 
 export const differenceText = ({ path, before, after }: SpecDifference): string =>
   `${printable(path)}: ${differingParts(fullText(before), fullText(after)).join(' → ')}`;
@@ -89,7 +83,7 @@ function differingParts(before: string, after: string): string[] {
   });
 }
 
-const fullText = (value: unknown): string => (value === undefined ? 'nothing' : printableJson(value));
+const fullText = (value: unknown): string => (value === undefined ? '(not set)' : printableJson(value));
 
 const MAX_VALUE_LENGTH = 100;
 

@@ -19,10 +19,6 @@ export interface ControlPlaneState {
   readonly borders: readonly ObservedMachine[];
   /** The indexes of the availability zones that appear to be down. Absent if there are none. */
   readonly outages?: readonly number[];
-  /** Replace every dead border before the restore, as a client of 0.3.0 plans it. */
-  readonly bordersFirst?: true;
-  /** Replace dead borders with settings that have worked. Clients before 0.7.0 plan the recorded ones. */
-  readonly provenBorders?: boolean;
 }
 
 /** The step id under which the manifest lists a director's etcd volume while a restore uses the director's slot. */
