@@ -25,9 +25,13 @@ USER node
 ENTRYPOINT ["node", "/app/clients/cli/main.ts"]
 CMD ["--help"]
 
-# Packages that the sandbox needs to create machines and networks. It obtains its other tools when it first starts.
-FROM workers AS sandbox
-USER root
+# The sandbox needs Python for its AWS emulator, and packages to create machines and networks. It obtains its other tools when it first starts.
+FROM python:3.15-slim-bookworm AS sandbox
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates debian-archive-keyring e2fsprogs gpg \
-    iproute2 kmod mmdebstrap nftables procps python3-venv systemd-container util-linux && rm -rf /var/lib/apt/lists/*
+    iproute2 kmod libatomic1 mmdebstrap nftables procps systemd-container util-linux && rm -rf /var/lib/apt/lists/*
+COPY --from=workers /usr/local /usr/local
+COPY --from=workers /app /app
+WORKDIR /app
+ENV NODE_ENV=production ZONEWRIGHT_CACHE=/app/.cache
+ENTRYPOINT ["node"]
 CMD ["clients/cli/main.ts", "sandbox", "up", "--foreground"]

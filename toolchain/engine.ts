@@ -117,7 +117,7 @@ async function tryEachSource(tool: Tool, context: BuildContext, options: ObtainO
           run: () => makePackage(candidate, context),
         }));
   const causes: string[] = [];
-  let needsInstallation = false;
+  let needsInstallation = attempts.length === 0;
   for (const { from, run } of attempts) {
     try {
       const folder = await run();
@@ -158,7 +158,6 @@ function mustRunHere(platform: Platform): void {
 /** Downloads or builds a package unless it is cached. @returns the package's folder in the cache */
 async function makePackage(candidate: ToolPackage, context: BuildContext): Promise<string> {
   if (candidate.crossPlatform !== true) mustRunHere(context.platform);
-  await candidate.prepare?.(context);
   const folder = await folderOf(candidate, context);
   writableCacheFolder(dirname(folder));
   context.report(PROGRESS_QUEUED, candidate.seconds);

@@ -1,6 +1,6 @@
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { findPython, installFromPipLockFile, ensurePython, readPipLockFile } from './python.ts';
+import { findPython, installFromPipLockFile, requirePython, readPipLockFile } from './python.ts';
 import type { Tool } from './tool.ts';
 
 export interface PythonServer {
@@ -34,7 +34,6 @@ export function pythonServer({ name, lock = name, version, command, main }: Pyth
           version,
           seconds: 25,
           from: 'PyPI',
-          prepare: async (context) => void (await ensurePython(context)),
           cacheKey: async (context) => {
             const python = await findPython(context);
             return [
@@ -44,7 +43,7 @@ export function pythonServer({ name, lock = name, version, command, main }: Pyth
             ];
           },
           make: async (folder, context) => {
-            const python = await ensurePython(context);
+            const python = await requirePython(context);
             await installFromPipLockFile(lock, join(folder, 'packages'), python, context);
             mkdirSync(join(folder, 'bin'));
             const file = join(folder, 'bin', command);

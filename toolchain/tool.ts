@@ -75,8 +75,6 @@ export interface ToolPackage {
   readonly seconds: number;
   /** True if it can be built for a platform other than the host's. */
   readonly crossPlatform?: boolean;
-  /** Installs what `cacheKey` needs. Called only just before the package is built. */
-  readonly prepare?: (context: BuildContext) => Promise<void>;
   /** The inputs that determine the contents, other than name, version and platform: lock files, flags, checksums. */
   cacheKey(context: BuildContext): Promise<readonly string[]>;
   /** Fills `folder`, which is renamed to `finalFolder` afterwards. */
@@ -107,7 +105,7 @@ export class ToolUnavailableError extends Error {
   override readonly name = 'ToolUnavailableError';
   readonly exitCode = 2;
   readonly tool: string;
-  /** True if it needs a system package that zonewright cannot install, for lack of root, apt or micromamba. */
+  /** True if it needs a program that zonewright cannot install: it has no source, or lacks root, apt or micromamba. */
   readonly needsInstallation: boolean;
 
   constructor(tool: Tool, causes: readonly string[], advice: string, needsInstallation = false) {

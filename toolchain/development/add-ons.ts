@@ -6,7 +6,7 @@ import { cpSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { goModuleCacheFolder } from '../go-module.ts';
 import { unpackDebianPackages, DEBIAN_SUITE } from '../debian-archive.ts';
-import { installFromPipLockFile, ensurePython, readPipLockFile } from '../python.ts';
+import { installFromPipLockFile, requirePython, readPipLockFile } from '../python.ts';
 import { writeContainerImagesTar } from './save-images.ts';
 import type { ToolPackage, Tool } from '../tool.ts';
 import { developmentGoPackage } from './go-module.ts';
@@ -67,7 +67,7 @@ const imagesAndCharts: ToolPackage = {
     await installFromPipLockFile(
       DASHBOARD_LOCK,
       join(root, 'packages'),
-      await ensurePython(context),
+      await requirePython(context),
       context,
       PYTHON,
     );

@@ -9,7 +9,7 @@ import { ChecksumError, type BuildContext, type Tool } from '../tool.ts';
 
 const MINIMUM = '3.10';
 
-/** Without a Maven on PATH, Debian's older one does the one job that it has here. */
+/** It must be on PATH, because Debian and conda-forge have only older versions. */
 export const maven: Tool = {
   name: 'maven',
   version: MINIMUM,
@@ -19,7 +19,7 @@ export const maven: Tool = {
     pattern: /Apache Maven (\d+\.\d+\.\d+)/,
     accepts: versionAtLeast(MINIMUM),
   },
-  source: { kind: 'apt', packages: ['maven'], file: '/usr/bin/mvn', seconds: 30 },
+  source: { kind: 'packages', packages: [], file: 'bin/mvn' },
 };
 
 const COPY = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies';
