@@ -1,10 +1,10 @@
 /**
  * Builds `dist/`, the content of the npm package: the source folders with every `.ts` file compiled to `.js` and every other
- * file copied with its mode, and the CLI's bundle. npm runs this as `prepare`, so it has to work on Node 20.
+ * file copied with its mode, and the CLI's bundle. npm runs this as `prepare`.
  */
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ROOT, runLauncher } from './launcher.mjs';
+import { requireSupportedNode, ROOT, runLauncher } from './launcher.mjs';
 import { hasPackages, installPackages } from './packages.mjs';
 
 const DIST = join(ROOT, 'dist');
@@ -51,7 +51,7 @@ function filesIn(folder) {
 function shippedFiles() {
   return [
     'bin/installation.ts',
-    // The shell script is shipped outside of `dist/`, as the package's `bin`.
+    // Only a checkout has this script. The package's command is `bin/cli.mjs`.
     ...CODE_FOLDERS.flatMap(filesIn).filter((path) => path !== 'clients/cli/zonewright'),
     ...filesIn('examples').filter((path) => !path.startsWith(`${TEAM_EXAMPLE}/`)),
     ...filesIn('schema').filter((path) => path.endsWith('.json')),
@@ -68,7 +68,7 @@ async function buildFile(path) {
   const { code } = await transform(readFileSync(source, 'utf8'), {
     loader: 'ts',
     sourcefile: path,
-    target: 'node22.19',
+    target: 'node26',
     charset: 'utf8',
     // Keeps the same imports as Node does when it strips types.
     tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
@@ -89,6 +89,7 @@ async function buildPriceList() {
 }
 
 await runLauncher(async () => {
+  requireSupportedNode();
   // `npm pack` and `npm install --global` run `prepare` without installing the dependencies first.
   if (!hasPackages()) installPackages();
   rmSync(DIST, { recursive: true, force: true });

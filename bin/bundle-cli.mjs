@@ -40,7 +40,7 @@ export async function bundleCli(entry, folder) {
     format: 'cjs',
     supported: { 'dynamic-import': false },
     platform: 'node',
-    target: 'node22.19',
+    target: 'node26',
     // Errors are recognised by the names of their classes, which the bundler may change.
     keepNames: true,
     // esbuild's comments contain local paths.

@@ -1,6 +1,12 @@
-/** The second step of the `zonewright` command: runs the command line on the Node that `find-node.mjs` chose. */
+#!/usr/bin/env node
+/** The `zonewright` command, in a checkout and in the installed package. It never installs npm packages. */
 import { refuseDemoOutsideLinux } from './container.mjs';
-import { launch, runLauncher } from './launcher.mjs';
+import { IS_CHECKOUT, launch, requireSupportedNode, runLauncher } from './launcher.mjs';
 
-await runLauncher(async () => refuseDemoOutsideLinux(process.argv.slice(2)));
-await launch(process.execPath, 'clients/cli/main.ts', process.argv.slice(2));
+const args = process.argv.slice(2);
+await runLauncher(async () => {
+  refuseDemoOutsideLinux(args);
+  requireSupportedNode();
+  if (IS_CHECKOUT) (await import('./packages.mjs')).requirePackages();
+});
+await launch('clients/cli/main.ts', args);

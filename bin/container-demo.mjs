@@ -13,7 +13,7 @@ import { IS_CHECKOUT, ROOT } from './launcher.mjs';
 
 /** The demo runs in a copy, because the mounted `node_modules` has the programs of another system. */
 const COPY = '/opt/zonewright';
-const CLI = join(COPY, 'clients/cli/zonewright');
+const CLI = join(COPY, 'bin/cli.mjs');
 /** Puts the CLI on the PATH of every process, including those of `docker compose exec`. */
 const LINK = '/usr/local/bin/zonewright';
 /** The demo's temporary files, which a killed container leaves behind. */

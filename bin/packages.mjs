@@ -35,6 +35,14 @@ export function matchesLockFile({ dev }) {
   });
 }
 
+/** Warns if the installed packages are outdated. @throws {LaunchError} if there are none */
+export function requirePackages() {
+  const remedy = `run "npm ci" in ${ROOT}`;
+  if (!hasPackages()) throw new LaunchError(`Cannot start: the npm packages are not installed; ${remedy}`);
+  if (!matchesLockFile({ dev: false }))
+    process.stderr.write(`warning: node_modules does not match package-lock.json; ${remedy}\n`);
+}
+
 /** Runs `npm ci` in the checkout, and reports its start and end on stderr. */
 export function installPackages() {
   // npm ci first empties node_modules, which through a symbolic link would delete another checkout's packages.
@@ -47,10 +55,15 @@ export function installPackages() {
   const began = Date.now();
   // Override settings inherited from the npm command that started this script, such as --global, --omit and --dry-run.
   const local = ['--global=false', '--location=project', '--dry-run=false', '--include=dev'];
-  const npm = spawnSync('npm', ['ci', ...local, '--no-audit', '--no-fund', '--loglevel=error'], {
-    cwd: ROOT,
-    stdio: ['ignore', 2, 2],
-  });
+  // No dependency needs its install script, and `prepare` only builds `dist/`, which a checkout does not run.
+  const npm = spawnSync(
+    'npm',
+    ['ci', ...local, '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'],
+    {
+      cwd: ROOT,
+      stdio: ['ignore', 2, 2],
+    },
+  );
   if (npm.error || npm.status !== 0) {
     const reason = npm.error?.message ?? `npm ended with ${npm.status}`;
     throw new LaunchError(`Cannot install npm packages (${reason}); run: npm ci`);

@@ -20,7 +20,7 @@ import {
   victoriaLogs,
   vlagent,
 } from './monitoring.ts';
-import { node, node24 } from './node.ts';
+import { node } from './node.ts';
 import { oauth2Proxy } from './oauth2-proxy.ts';
 import { lego } from './lego.ts';
 import { promtool } from './promtool.ts';
@@ -83,8 +83,6 @@ export interface ToolStatus {
 export interface ToolOptions extends ObtainOptions {
   /** Version of the Kubernetes programs. Default: `SANDBOX_KUBERNETES`. */
   readonly kubernetes?: string;
-  /** False if the system that will run the tool lacks `libatomic1`. It then gets Node 24. Default: true. */
-  readonly hasLibatomic?: boolean;
 }
 
 const lookup = (name: string): Tool | undefined => (TOOLS as Record<string, Tool>)[name];
@@ -96,8 +94,8 @@ const obtained = new Map<string, Promise<string>>();
  * @throws {ToolUnavailableError} with the cause for each source, and what the user can do
  */
 export function obtainToolByName(name: ToolName, options: ToolOptions = {}): Promise<string> {
-  const { pinned, platform, kubernetes = SANDBOX_KUBERNETES, hasLibatomic = true } = options;
-  const tool: Tool = { ...TOOLS, ...kubernetesTools(kubernetes), node: hasLibatomic ? node : node24 }[name];
+  const { pinned, platform, kubernetes = SANDBOX_KUBERNETES } = options;
+  const tool: Tool = { ...TOOLS, ...kubernetesTools(kubernetes) }[name];
   const key = JSON.stringify([name, tool.version, pinned, platform]);
   const known = obtained.get(key);
   if (known) return known;

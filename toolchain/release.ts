@@ -130,16 +130,12 @@ async function get<T>(
   context: BuildContext,
   read: (chunks: AsyncIterable<Uint8Array>) => Promise<T>,
 ): Promise<T> {
-  // undici provides proxy support, but does not load on Node 20, where the launcher runs this code to get a newer Node.
-  const undici = Number.parseInt(process.versions.node) >= 22 ? await import('undici') : undefined;
-  const dispatcher = undici && dispatcherOf(undici);
+  const undici = await import('undici');
+  const dispatcher = dispatcherOf(undici);
   const { signal } = context;
   const request = async (offset: number): Promise<{ body: Readable; start: number; bytes: number }> => {
     const headers = { 'accept-encoding': 'identity', ...(offset > 0 && { range: `bytes=${offset}-` }) };
-    const init = { headers, signal: signal ?? null };
-    const response = await (undici && dispatcher
-      ? undici.fetch(url, { ...init, dispatcher })
-      : fetch(url, init));
+    const response = await undici.fetch(url, { headers, signal: signal ?? null, dispatcher });
     const { status, body } = response;
     if (!response.ok || body === null) throw Object.assign(new Error(`status ${status}`), { status });
     return {
@@ -159,6 +155,6 @@ async function get<T>(
       cause: error,
     });
   } finally {
-    await dispatcher?.destroy();
+    await dispatcher.destroy();
   }
 }

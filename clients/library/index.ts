@@ -10,10 +10,9 @@ export const connect: typeof api.connect = async (options = {}) => (await loadCl
 export const loadPayloadCodec: typeof api.loadPayloadCodec = async (options = {}) =>
   (await loadClient()).openPayloadCodec(options);
 
-/** The CLI can switch to a newer Node, but a library runs on its caller's. So check before loading code that needs one. */
+/** Checks the version of Node first, because an older one cannot load the client. */
 async function loadClient(): Promise<typeof import('./client.ts')> {
-  const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-  if (!(major > 24 || (major === 24 && minor >= 2) || (major === 22 && minor >= 19))) {
+  if (Number.parseInt(process.versions.node) < 26) {
     throw new ZonewrightClientError('usage', `Cannot use the library on Node ${process.versions.node}`, {
       expectation: 'Node 26 or later',
     });

@@ -3,12 +3,11 @@ import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { existsSync, readFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
-import { modulePath, CODE_ROOT } from '../../bin/installation.ts';
+import { modulePath } from '../../bin/installation.ts';
 import { configHome } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { dataFolder } from './data-folder.ts';
 import type { ServeSettings } from './processes.ts';
-import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
 
 /** The variables that are copied into the unit. Every user can read a unit, so none of them may hold a secret. */
@@ -29,7 +28,6 @@ const COPIED_VARIABLES = [
   'TMPDIR',
   'ZONEWRIGHT_ETCD',
   'ZONEWRIGHT_ETCDUTL',
-  'ZONEWRIGHT_NODE',
   'ZONEWRIGHT_TEMPORAL',
   'XDG_CACHE_HOME',
   'ZONEWRIGHT_CACHE',
@@ -66,16 +64,6 @@ export function droppedVariableWarnings(settings: ServeSettings): string[] {
     .map((name) => `the unit leaves out ${name}, because every user can read a unit; set it in "${file}"`);
 }
 
-/** Uses the launcher if Node.js is in the tool cache: the cache may be deleted, and the launcher downloads Node.js again. */
-function cliCommand(): string[] {
-  const launcher = [CODE_ROOT, join(CODE_ROOT, '..')]
-    .map((root) => join(root, 'clients/cli/zonewright'))
-    .find((path) => existsSync(path));
-  return launcher !== undefined && process.execPath.startsWith(`${cacheRoot()}/`)
-    ? [launcher]
-    : [process.execPath, modulePath('clients/cli/main.ts')];
-}
-
 /** Without zones, `serve` usually runs beside etcd. Restoring a namespace needs most of this memory. */
 const LIMITS_BESIDE_ETCD = `# etcd and the kubelet come first.
 CPUWeight=20
@@ -106,7 +94,8 @@ export function renderSystemdUnit({
   notifyFile,
 }: ServeSettings): string {
   const command = [
-    ...cliCommand(),
+    process.execPath,
+    modulePath('clients/cli/main.ts'),
     'serve',
     `--health=${health}`,
     `--metrics=${metrics}`,

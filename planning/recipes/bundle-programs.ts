@@ -18,7 +18,7 @@ export async function bundlePrograms(
     bundle: true,
     write: false,
     platform: 'node',
-    target: 'node24',
+    target: 'node26',
     format: 'esm',
     // esbuild's comments contain local paths. Minifying removes them and makes the output reproducible.
     minifyWhitespace: true,

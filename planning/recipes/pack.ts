@@ -67,14 +67,16 @@ export async function packRecipe(folder: string, options: PackOptions): Promise<
   const { recipe: whole, kubernetes } = read;
   writableCacheFolder(join(cache, 'recipes'));
   const hashes = await FileHashes.open(cache);
-  const recipe = withoutRecipeCredentials(withExtras(whole, extras), join(folder, 'recipe.yaml'));
+  const recipe = withoutRecipeCredentials(
+    withNodeLibraries(withExtras(whole, extras)),
+    join(folder, 'recipe.yaml'),
+  );
   const lacks = IMAGE_FEATURES.filter(
     (extra) => !extras.includes(extra) && whole.files.some((file) => file.for === extra),
   );
-  const hasLibatomic = recipe.packages.includes('libatomic1');
   const sources = await collectRecipeFiles(
     read.layers.map((layer) => withExtras(layer, extras)),
-    { image: { architecture: recipe.architecture, kubernetes, hasLibatomic }, cache, hashes, resolveTool },
+    { image: { architecture: recipe.architecture, kubernetes }, cache, hashes, resolveTool },
   );
   await mustHaveZoneUnits(join(folder, 'recipe.yaml'), recipe, sources);
   const entries = await listEntries(recipe, sources, hashes);
@@ -126,6 +128,12 @@ const withExtras = <T extends Pick<Recipe, 'files'>>(recipe: T, extras: readonly
     extra === undefined || extras.includes(extra) ? [file] : [],
   ),
 });
+
+/** Node does not start without libatomic, which Debian's images lack. */
+function withNodeLibraries(recipe: Recipe): Recipe {
+  if (!recipe.files.some(({ tool }) => tool === 'node')) return recipe;
+  return { ...recipe, packages: [...new Set([...recipe.packages, 'libatomic1'])] };
+}
 
 async function listEntries(
   recipe: Recipe,

@@ -17,8 +17,6 @@ import { findRecipeArchiveIssues, assertUnixScripts, type ArchiveSource } from '
 export interface ImageTarget {
   readonly architecture: Recipe['architecture'];
   readonly kubernetes: string;
-  /** Node 26 needs it. Recipes written for releases before 0.7.0 do not install it, and their tests expect Node 24. */
-  readonly hasLibatomic: boolean;
 }
 
 /** Resolves the path of a tool's file or folder: for the given image, or else for the local machine. */

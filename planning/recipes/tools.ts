@@ -22,11 +22,7 @@ export const toolResolver = (output: { readonly progress: (line: string) => void
     }
     const { obtainToolByName, createProgressEstimator } = await loadToolchain();
     onProgress ??= createProgressEstimator((line) => output.progress(`tools: ${line}`));
-    const target = image && {
-      platform: imagePlatform(image.architecture),
-      kubernetes: image.kubernetes,
-      hasLibatomic: image.hasLibatomic,
-    };
+    const target = image && { platform: imagePlatform(image.architecture), kubernetes: image.kubernetes };
     return obtainToolByName(name as ToolName, { onProgress, pinned: true, ...target });
   };
   return Object.assign(pathOf, { names: toolNames });

@@ -9,14 +9,9 @@ const CONSOLE_BYTES = 64 * 1024;
 /** Returns the tail of the console log, or an empty string before the first boot. */
 export async function readConsole(disk: MachineDisk): Promise<string> {
   if (!existsSync(disk.console)) return '';
-  // Not `await using`: Node 22 cannot parse it.
-  const file = await open(disk.console);
-  try {
-    const { size } = await file.stat();
-    const start = Math.max(0, size - CONSOLE_BYTES);
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(size - start), 0, size - start, start);
-    return buffer.toString('utf8', 0, bytesRead);
-  } finally {
-    await file.close();
-  }
+  await using file = await open(disk.console);
+  const { size } = await file.stat();
+  const start = Math.max(0, size - CONSOLE_BYTES);
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(size - start), 0, size - start, start);
+  return buffer.toString('utf8', 0, bytesRead);
 }

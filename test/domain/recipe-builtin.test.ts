@@ -98,18 +98,16 @@ test("tools are resolved for the recipe's architecture, not the local one", asyn
   }
 });
 
-test('a recipe that does not install libatomic1 keeps Node 24, which starts without it', async () => {
-  const own =
-    'name: own\narchitecture: x86_64\ninstanceType: t3.small\nfiles: [{ to: /bin/node, tool: node }]';
+test('a recipe that packs Node installs libatomic1, which Node needs in order to start', async () => {
+  const own = 'name: own\narchitecture: x86_64\ninstanceType: t3.small';
+  const withNode = `${own}\nfiles: [{ to: /bin/node, tool: node }]`;
   for (const [recipe, expected] of [
-    [own, false],
-    [`${own}\npackages: [libatomic1]`, true],
-    ['extends: builtin:zone', true],
+    [own, []],
+    [`${withNode}\npackages: [jq]`, ['jq', 'libatomic1']],
+    [`${withNode}\npackages: [libatomic1, jq]`, ['libatomic1', 'jq']],
   ]) {
-    const asked = new Set();
-    const resolve = (name, image) => (asked.add(image.hasLibatomic), resolveTool(name, image));
-    await packRecipe(folderWith({ 'recipe.yaml': recipe }), { resolveTool: resolve, cache: folderWith({}) });
-    assert.deepEqual([...asked], [expected]);
+    const { read } = await unpacked(folderWith({ 'recipe.yaml': recipe }));
+    assert.deepEqual(JSON.parse(read('recipe.json')).packages, expected);
   }
 });
 

@@ -129,7 +129,7 @@ export class RolledCluster {
       for folder in ${NODE} ${cacheRoot()} $(realpath /opt/zonewright/node_modules/zod); do
         while [ $folder != / ]; do chmod a+x $folder 2>/dev/null || true; folder=$(dirname $folder); done
       done
-      ln -sf ${NODE} /opt/zonewright/clients/cli/zonewright /usr/local/bin`);
+      ln -sf ${NODE} /usr/local/bin; ln -sf /opt/zonewright/bin/cli.mjs /usr/local/bin/zonewright`);
     await this.asUser('cat > prod.yaml', await cp.good('cat /etc/kubernetes/admin.conf')).ended;
     const { stdout } = await this
       .asUser(`mkdir -p .cache/zonewright/tools; cp -r ${cacheRoot()}/tools/temporal .cache/zonewright/tools

@@ -1,6 +1,6 @@
-/** The launcher in `bin/` and the `zonewright` script, in a small imitation of a checkout with a fake npm. */
+/** The `zonewright` command and the npm scripts' launcher in `bin/`, in a small imitation of a checkout with a fake npm. */
 import assert from 'node:assert/strict';
-import { spawn, spawnSync, type SpawnSyncReturns } from 'node:child_process';
+import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
 import { once } from 'node:events';
 import {
   cpSync,
@@ -17,12 +17,10 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
-import { obtainNodeJsExecutable } from '../../toolchain/runtime-node.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const launcher = (await import(join(ROOT, 'bin/launcher.mjs'))) as {
   readonly cacheRoot: typeof cacheRoot;
-  readonly isSupported: (version: string) => boolean;
 };
 
 let clone: string;
@@ -57,27 +55,6 @@ function installByHand(): void {
   mkdirSync(inClone('node_modules'));
   symlinkSync(join(ROOT, 'node_modules/esbuild'), inClone('node_modules/esbuild'));
   cpSync(inClone('package-lock.json'), inClone('node_modules/.package-lock.json'));
-}
-
-/** A Node that reports the given version, and otherwise runs `body`. */
-const fakeNode = (version: string, body: string): string =>
-  script('other/node', `[ "$1" = --version ] && echo ${version} && exit\n${body}`);
-
-/**
- * Makes the real Node report version 20, and replaces the function that obtains another Node. The replacement takes
- * its name from the real function, because the type checker does not see the launcher's import.
- */
-function pretendNode20(obtainBody: string): void {
-  const preload = write('old.cjs', `Object.defineProperty(process, 'version', { value: 'v20.20.2' });`);
-  env['NODE_OPTIONS'] = `--require "${preload}" --no-experimental-strip-types`;
-  write(
-    'toolchain/runtime-node.ts',
-    `import { appendFileSync } from 'node:fs';
-     export async function ${obtainNodeJsExecutable.name}(): Promise<string> {
-       appendFileSync(import.meta.dirname + '/calls', 'call\\n');
-       ${obtainBody}
-     }`,
-  );
 }
 
 beforeEach(() => {
@@ -172,10 +149,9 @@ test('the command never runs npm: it refuses without packages, and warns about o
   assert.deepEqual(linesOf('npm-calls'), []);
 });
 
-test('the command works through relative and absolute links where readlink has no -f, and leaves stdin unread', () => {
+test('the command works through relative and absolute links, and leaves stdin unread', () => {
   installByHand();
   write('clients/cli/main.ts', 'process.stdin.pipe(process.stdout);');
-  script('path/readlink', `[ "$1" = -f ] && exit 1\nPATH='${process.env['PATH']}' exec readlink "$@"`);
   symlinkSync('../clients/cli/zonewright', inClone('path/relative'));
   symlinkSync(inClone('path/relative'), inClone('absolute'));
   const { stdout, stderr } = spawnSync(inClone('absolute'), {
@@ -187,95 +163,36 @@ test('the command works through relative and absolute links where readlink has n
   assert.deepEqual({ stdout, stderr }, { stdout: 'piped', stderr: '' });
 });
 
-test('ZONEWRIGHT_NODE takes precedence over the running Node, and the command leaves no wrapper process', () => {
-  installByHand();
-  env['ZONEWRIGHT_NODE'] = fakeNode('v24.21.0', 'echo "chosen $2 $PPID"');
-  assert.equal(zonewright('argument').stdout, `chosen argument ${process.pid}\n`);
-  assert.match(bootstrap('argument').stdout, /^chosen argument /);
-});
-
-test('a ZONEWRIGHT_NODE that is too old or missing is refused', () => {
-  installByHand();
-  for (const [node, reason] of [
-    [fakeNode('v22.18.0', 'exit 0'), 'it is v22.18.0'],
-    [inClone('missing'), 'it does not run'],
-  ]) {
-    env['ZONEWRIGHT_NODE'] = node;
-    const { status, stderr } = zonewright('0');
+test('an older Node prints one line that says what to install, and installs no packages', () => {
+  const preload = write('old.cjs', `Object.defineProperty(process.versions, 'node', { value: '25.9.0' });`);
+  env['NODE_OPTIONS'] = `--require "${preload}"`;
+  const build = spawnSync(process.execPath, [inClone('bin/build.mjs')], { encoding: 'utf8', env });
+  for (const { status, stderr } of [zonewright('0'), bootstrap('0'), build]) {
     assert.equal(status, 2);
-    assert.ok(
-      stderr.startsWith(`error: Cannot use ZONEWRIGHT_NODE "${node}": ${reason}; expected Node 26`),
-      stderr,
-    );
+    assert.match(stderr, /^error: Cannot run on Node 25\.9\.0; install Node 26 or later.*\n$/);
   }
+  assert.deepEqual(linesOf('npm-calls'), []);
 });
 
-test('on Node 20 another Node is obtained once, and again after it was deleted from the cache', () => {
+test('a checkout refuses a Node that cannot run TypeScript', () => {
   installByHand();
-  const template = fakeNode('v24.21.0', 'echo "obtained $2"');
-  const obtained = JSON.stringify(inClone('obtained-node'));
-  pretendNode20(
-    `(await import('node:fs')).copyFileSync(${JSON.stringify(template)}, ${obtained}); return ${obtained};`,
-  );
-  assert.equal(zonewright('first').stdout, 'obtained first\n');
-  assert.equal(bootstrap('second').stdout, 'obtained second\n');
-  assert.equal(linesOf('toolchain/calls').length, 1);
-  rmSync(inClone('obtained-node'));
-  assert.equal(zonewright('third').stdout, 'obtained third\n');
-  assert.equal(linesOf('toolchain/calls').length, 2);
-});
-
-test('if no Node can be obtained, the command prints the cause and a fix, without a stack trace', () => {
-  installByHand();
-  pretendNode20(`throw new Error('the download was refused');`);
+  env['NODE_OPTIONS'] = '--no-strip-types';
   const { status, stderr } = zonewright('0');
   assert.equal(status, 2);
-  assert.match(
-    stderr,
-    /^.*obtaining Node 26 …\nerror: Cannot obtain Node 26\n {2}expected: .*ZONEWRIGHT_NODE\n {2}because: the download was refused\n$/,
-  );
+  assert.match(stderr, /^error: Cannot run a checkout on a Node without TypeScript support; install .*\n$/);
 });
 
-test('an npm script starts no second process on a supported Node, and leaves PATH alone', () => {
-  write('clients/cli/main.ts', 'console.log(process.ppid, process.env.PATH);');
-  assert.equal(bootstrap().stdout, `${process.pid} ${env['PATH']}\n`);
-});
-
-test('an npm script passes signals on to another Node', async () => {
+test('neither the command nor an npm script starts a second process, or changes PATH', () => {
   installByHand();
-  env['ZONEWRIGHT_NODE'] = fakeNode('v24.21.0', `exec "${process.execPath}" "$@"`);
-  write(
-    'clients/cli/main.ts',
-    `process.on('SIGTERM', () => process.exit(5)); setInterval(() => {}, 1000); console.log('ready');`,
-  );
-  const child = spawn(process.execPath, [inClone('bin/bootstrap.mjs'), 'clients/cli/main.ts'], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-    env,
-  });
-  await once(child.stdout, 'data');
-  child.kill('SIGTERM');
-  const [code] = (await once(child, 'close')) as [number | null];
-  assert.equal(code, 5);
+  write('clients/cli/main.ts', 'console.log(process.ppid, process.env.PATH);');
+  for (const { stdout } of [zonewright(), bootstrap()])
+    assert.equal(stdout, `${process.pid} ${env['PATH']}\n`);
 });
 
-test('supported versions of Node are 22 from 22.19, and everything from 24.2', () => {
-  const versions = ['', 'v20.20.2', 'v22.18.0', 'v22.19.0', 'v23.11.1', 'v24.1.0', 'v24.2.0', 'v25.0.0'];
-  assert.deepEqual(versions.filter(launcher.isSupported), ['v22.19.0', 'v24.2.0', 'v25.0.0']);
-});
-
-test('an installed command starts Node only once, if and only if that Node is supported', () => {
-  rmSync(inClone('bin/installation.ts'));
-  const node = fakeNode('$VERSION', 'echo "${1##*/}" >&2; exit 1');
-  env['PATH'] = `${dirname(node)}:${env['PATH']}`;
-  for (const major of [20, 22, 23, 24, 25, 26])
-    for (const minor of [0, 1, 2, 10, 18, 19, 20]) {
-      const version = (env['VERSION'] = `v${major}.${minor}.1`);
-      assert.equal(
-        zonewright().stderr,
-        launcher.isSupported(version) ? 'cli.mjs\n' : 'find-node.mjs\n',
-        version,
-      );
-    }
+test('an npm script installs the packages without building dist/', () => {
+  script('path/npm', 'echo "$@" >> npm-calls');
+  assert.equal(bootstrap('0').status, 0);
+  assert.match(linesOf('npm-calls').join(), /^ci .*--ignore-scripts/);
 });
 
 test('the launcher and the toolchain agree on the cache folder', () => {

@@ -1,10 +1,10 @@
 /**
  * Installs the package as a user does, from a tarball and from a git URL, and runs the whole demo from each installation.
- * Needs root and the npm registry. It runs on the oldest Node on PATH, to exercise the launcher where that is Node 20.
+ * Needs root and the npm registry.
  */
 import assert from 'node:assert/strict';
-import { execFile, execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFile } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { after, before, test, type TestContext } from 'node:test';
@@ -18,10 +18,9 @@ const SOURCE = join(home, 'source');
 const PATH = process.env['PATH'] ?? '';
 const ENV: NodeJS.ProcessEnv = {
   ...WITHOUT_NPM_SCRIPT,
-  PATH: [
-    join(home, 'bin'),
-    ...PATH.split(delimiter).filter((folder) => !folder.includes('node_modules')),
-  ].join(delimiter),
+  PATH: PATH.split(delimiter)
+    .filter((folder) => !folder.includes('node_modules'))
+    .join(delimiter),
   ZONEWRIGHT_HOME: join(home, 'config'),
 };
 
@@ -35,15 +34,6 @@ interface DemoResult {
 async function run(cwd: string, program: string, ...args: string[]): Promise<string> {
   const { stdout } = await promisify(execFile)(program, args, { cwd, env: ENV, maxBuffer: 64 << 20 });
   return stdout;
-}
-
-function oldestNode(): string {
-  const majorOf = (node: string): number =>
-    parseInt(execFileSync(node, ['--version'], { encoding: 'utf8' }).slice(1));
-  const nodes = PATH.split(delimiter)
-    .map((folder) => join(folder, 'node'))
-    .filter((node) => existsSync(node) && majorOf(node) >= 20);
-  return nodes.toSorted((a, b) => majorOf(a) - majorOf(b))[0] ?? process.execPath;
 }
 
 function newFolder(t: TestContext, name: string): string {
@@ -68,8 +58,6 @@ async function assertDemoRuns(command: string, cwd: string): Promise<void> {
 }
 
 before(async () => {
-  mkdirSync(join(home, 'bin'));
-  symlinkSync(oldestNode(), join(home, 'bin/node'));
   copyCheckout(SOURCE);
   await run(SOURCE, 'git', 'init', '--quiet');
   await run(SOURCE, 'git', 'add', '.');

@@ -76,7 +76,6 @@ export async function toolVariables(release: Release): Promise<Record<string, st
     ...(await obtainAllTools(IMAGE_TOOLS, {
       pinned: true,
       kubernetes: KUBERNETES[release],
-      hasLibatomic: false,
     })),
   };
   return {

@@ -145,12 +145,6 @@ test(
   },
 );
 
-test('an image without libatomic1 gets a Node 24 that does not link to it', async () => {
-  const node = await obtainToolByName('node', { hasLibatomic: false });
-  assert.match(await runCommand(node, ['--version']), /^v24\./);
-  assert.doesNotMatch(await runCommand('ldd', [node]), /libatomic/);
-});
-
 test('the Node for images is the pinned version', async () => {
   assert.equal(await runCommand(await obtainToolByName('node'), ['--version']), `v${TOOLS.node.version}\n`);
 });

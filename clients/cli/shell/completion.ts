@@ -46,7 +46,7 @@ export function addCompletionCommand(program: CliCommand): void {
     );
 }
 
-/** Returns the command that the completion script runs. It bypasses the launcher, which might download Node first. */
+/** Returns the command that the completion script runs. It does not depend on the shell's PATH. */
 function completionCommandLine(shell: keyof typeof SHELLS): string {
   const cache = process.env['NODE_COMPILE_CACHE'];
   const program = [process.execPath, modulePath('clients/cli/main.ts'), 'completion', shell];

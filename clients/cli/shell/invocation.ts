@@ -37,7 +37,7 @@ export function commandName(shell: ShellEnvironment = currentShell(), root: stri
   if (onPath !== undefined && isOwn(onPath)) return 'zonewright';
   for (let folder = realpathSync(shell.cwd); ; folder = dirname(folder)) {
     if (folder === ownRoot || isOwn(join(folder, 'node_modules/.bin/zonewright'))) return 'npx zonewright';
-    if (folder === dirname(folder)) return quoteShellWord(join(ownRoot, 'clients/cli/zonewright'));
+    if (folder === dirname(folder)) return quoteShellWord(join(ownRoot, 'bin/cli.mjs'));
   }
 }
 

@@ -143,7 +143,7 @@ test('the closing hints list only commands that work, and warn if another contex
 test('commands are printed in a form that the user can run', (t) => {
   const folder = realpathSync(createTestUser(t).folder);
   const root = join(folder, 'app/node_modules/zonewright');
-  const launcher = join(root, 'clients/cli/zonewright');
+  const launcher = join(root, 'bin/cli.mjs');
   const localBin = join(folder, 'app/node_modules/.bin');
   const globalBin = join(folder, 'bin');
   const otherBin = join(folder, 'other');

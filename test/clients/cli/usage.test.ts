@@ -104,7 +104,7 @@ test('a stack trace is shown only with ZONEWRIGHT_DEBUG', async (t) => {
 test('the command works through a symbolic link, as npm installs it', (t) => {
   const { folder, env } = createTestUser(t);
   const link = join(folder, 'zonewright');
-  symlinkSync(join(import.meta.dirname, '../../../clients/cli/zonewright'), link);
+  symlinkSync(join(import.meta.dirname, '../../../bin/cli.mjs'), link);
   const output = execFileSync(link, ['sandbox', 'status', '--json'], {
     env: { ...process.env, ...env },
     encoding: 'utf8',

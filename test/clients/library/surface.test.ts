@@ -78,11 +78,11 @@ test('connect() rejects with the documented error for a bad option, context or T
 
 test('connect() names the supported versions of Node on an older one', async (t) => {
   const { node } = process.versions;
-  Object.defineProperty(process.versions, 'node', { value: '20.11.0' });
+  Object.defineProperty(process.versions, 'node', { value: '25.9.0' });
   t.after(() => Object.defineProperty(process.versions, 'node', { value: node }));
   await assert.rejects(library.connect(), {
     type: 'usage',
-    message: /Node 20\.11\.0/,
+    message: /Node 25\.9\.0/,
     expectation: /Node 26/,
   });
 });
