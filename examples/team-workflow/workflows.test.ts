@@ -7,9 +7,9 @@ import { bundleWorkflowCode, Worker } from '@temporalio/worker';
 import { TASK_QUEUE } from 'zonewright/workflow';
 
 const path = process.env['TEMPORAL_CLI'];
-const env = await TestWorkflowEnvironment.createLocal(
-  path ? { server: { executable: { type: 'existing-path', path } } } : {},
-);
+const env = await TestWorkflowEnvironment.createLocal({
+  server: { startupTimeout: '1 minute', ...(path && { executable: { type: 'existing-path', path } }) },
+});
 after(() => env.teardown());
 const bundle = (file: string) => bundleWorkflowCode({ workflowsPath: `${import.meta.dirname}/${file}` });
 const [workflows, stubs] = [await bundle('workflows.ts'), await bundle('stubs.ts')];

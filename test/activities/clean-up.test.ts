@@ -1,7 +1,7 @@
 /** Terminates a bake halfway and cleans up after it, with a real Temporal server and emulated AWS. */
 import { DescribeInstancesCommand, DescribeVpcsCommand } from '@aws-sdk/client-ec2';
 import type { WorkflowHandle } from '@temporalio/client';
-import { TestWorkflowEnvironment } from '@temporalio/testing';
+import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
@@ -14,7 +14,6 @@ import { operationFolder } from '../../domain/store/operation-text.ts';
 import { operations, type StartInput } from '../../domain/operations.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
-import { obtainToolByName } from '../../toolchain/index.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import type { CleanUpResult } from '../../domain/operations/environment.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
@@ -26,6 +25,7 @@ import { silenceSdkLogs } from '../workflows/sdk-logs.ts';
 import { startCloud, type Cloud } from './emulator.ts';
 import { handlerRunner, SETTINGS, uniqueOwner } from './run-handler.ts';
 import { untilValue } from '../waiting.ts';
+import { startTemporal } from '../temporal-server.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -45,8 +45,7 @@ suite('cleaning up after terminated operations', () => {
       '--search-attribute',
       `${name}=Keyword`,
     ]);
-    const executable = { type: 'existing-path', path: await obtainToolByName('temporal') } as const;
-    env = await TestWorkflowEnvironment.createLocal({ server: { executable, extraArgs } });
+    env = await startTemporal({ extraArgs });
     const settings = { ...SETTINGS, bucket, requestTimeoutMs: 1_000 };
     const activities = {
       ...createActivities(cloud.clients, settings),

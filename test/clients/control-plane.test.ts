@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { CreateAliasCommand, CreateKeyCommand } from '@aws-sdk/client-kms';
 import { GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
-import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import { DatabaseCopier } from '../../clients/control-plane/instance/database-copier.ts';
 import { programForDatabase } from '../../clients/serve/temporal-program.ts';
@@ -20,6 +19,7 @@ import { InstallationLock } from '../../clients/control-plane/state/lock.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import { startCloud } from '../activities/emulator.ts';
+import { startTemporal } from '../temporal-server.ts';
 
 const cloud = await startCloud();
 const scratch = mkdtempSync(join(tmpdir(), 'zonewright-control-plane-'));
@@ -36,12 +36,9 @@ const quiet = () => undefined;
 
 async function withTemporal(folder, body) {
   mkdirSync(folder, { recursive: true });
-  const temporal = await TestWorkflowEnvironment.createLocal({
-    server: {
-      executable: { type: 'existing-path', path: program },
-      dbFilename: join(folder, 'temporal.db'),
-      extraArgs: ['--sqlite-pragma=journal_mode=wal'],
-    },
+  const temporal = await startTemporal({
+    dbFilename: join(folder, 'temporal.db'),
+    extraArgs: ['--sqlite-pragma=journal_mode=wal'],
   });
   await body(temporal).finally(() => temporal.teardown());
 }

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { Client } from '@temporalio/client';
-import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { stringify } from 'yaml';
 import { Mover } from '../../clients/control-plane/instance/mover.ts';
 import { withNamespace } from '../../clients/control-plane/instance/namespace.ts';
@@ -21,14 +20,13 @@ import { scheduleOptions } from '../../domain/schedules.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { until } from '../waiting.ts';
 import { silenceSdkLogs } from '../workflows/sdk-logs.ts';
+import { startTemporal } from '../temporal-server.ts';
 
 silenceSdkLogs();
 const program = await obtainToolByName('temporal');
 const scratch = mkdtempSync(join(tmpdir(), 'zonewright-move-'));
 process.env['ZONEWRIGHT_HOME'] = scratch;
-const server = await TestWorkflowEnvironment.createLocal({
-  server: { executable: { type: 'existing-path', path: program } },
-});
+const server = await startTemporal();
 after(async () => {
   await server.teardown();
   rmSync(scratch, { recursive: true });

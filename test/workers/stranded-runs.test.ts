@@ -1,7 +1,6 @@
 /** Operations that the workflow code of 0.4.0 began continue on today's, on a real Temporal server with a fake cloud. */
 import { Context } from '@temporalio/activity';
 import { ApplicationFailure, type WorkflowHandle } from '@temporalio/client';
-import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -19,7 +18,6 @@ import { LOCK_MANAGER_MESSAGES } from '../../domain/lock/messages.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
-import { obtainToolByName } from '../../toolchain/index.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import {
   maintainWorkerVersion,
@@ -34,6 +32,7 @@ import { obtainCheckout } from '../system/old-checkout.ts';
 import { untilValue } from '../waiting.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
 import { silenceSdkLogs } from '../workflows/sdk-logs.ts';
+import { startTemporal } from '../temporal-server.ts';
 
 silenceSdkLogs();
 const checkout = await obtainCheckout('0.4.0');
@@ -57,8 +56,7 @@ const extraArgs = [
   '--dynamic-config-value=matching.longPollExpirationInterval="2s"',
   ...Object.values(SEARCH_ATTRIBUTES).map((name) => `--search-attribute=${name}=Keyword`),
 ];
-const executable = { type: 'existing-path', path: await obtainToolByName('temporal') } as const;
-const env = await TestWorkflowEnvironment.createLocal({ server: { executable, extraArgs } });
+const env = await startTemporal({ extraArgs });
 const { client, nativeConnection: connection } = env;
 /** A bundle runs only on the SDK that has built it. */
 const requireOld = createRequire(join(checkout, 'package.json'));

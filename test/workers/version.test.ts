@@ -1,6 +1,6 @@
 /** Workers of two releases running side by side on a real Temporal server. */
 import type { WorkflowHandle, WorkflowOptions } from '@temporalio/client';
-import { TestWorkflowEnvironment } from '@temporalio/testing';
+import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -17,7 +17,6 @@ import { canOperationBeQueried, isTaskQueuePolled } from '../../connections/poll
 import { deleteOldWorkerVersions } from '../../connections/version-changes.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
-import { obtainToolByName } from '../../toolchain/index.ts';
 import {
   pinnedDeploymentOptions,
   registerTemporalWorkerVersion,
@@ -28,6 +27,7 @@ import { createTestUser, useTemporal, zonewright, type CliResult } from '../clie
 import { silenceSdkLogs } from '../workflows/sdk-logs.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
 import { untilValue } from '../waiting.ts';
+import { startTemporal } from '../temporal-server.ts';
 
 const QUEUE = TASK_QUEUES.workflows;
 
@@ -76,8 +76,7 @@ suite('releases side by side', () => {
     settings.push(
       ...Object.values(SEARCH_ATTRIBUTES).flatMap((name) => ['--search-attribute', `${name}=Keyword`]),
     );
-    const executable = { type: 'existing-path' as const, path: await obtainToolByName('temporal') };
-    env = await TestWorkflowEnvironment.createLocal({ server: { executable, extraArgs: settings } });
+    env = await startTemporal({ extraArgs: settings });
   });
   after(async () => {
     for (const release of open) await release.stop();

@@ -2,7 +2,7 @@
 import { heartbeat } from '@temporalio/activity';
 import { Connection } from '@temporalio/client';
 import protos from '@temporalio/proto';
-import { TestWorkflowEnvironment } from '@temporalio/testing';
+import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { NativeConnection, Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
@@ -23,7 +23,6 @@ import type { MachineRole } from '../../domain/pki/facts.ts';
 import { zoneQueue } from '../../domain/queues.ts';
 import { fetchServerCertificate } from '../../connections/served-certificate.ts';
 import { TaskTokenSecrets } from '../../workers/zone-proxy/identity.ts';
-import { obtainToolByName } from '../../toolchain/index.ts';
 import { createZoneProxyCertificate, zoneProxyFiles } from '../../sandbox/zone-proxy-certificate.ts';
 import { BUCKET, CREDENTIALS, openTestStore, REGION, type TestStore } from '../machine/stand-ins.ts';
 import { until, deadlineMs } from '../waiting.ts';
@@ -31,6 +30,7 @@ import { silenceSdkLogs } from '../workflows/sdk-logs.ts';
 import { issueProxyCertificate } from './zone-proxy-certificate.ts';
 import { openZoneProxy } from '../../workers/zone-proxy/server.ts';
 import { byAddress } from '../connections/by-address.ts';
+import { startTemporal } from '../temporal-server.ts';
 
 const NAMESPACE = 'default';
 /** Temporal requires a deadline for long polls. */
@@ -61,8 +61,7 @@ suite('the zone proxy', { timeout: deadlineMs(120) }, () => {
 
   before(async () => {
     silenceSdkLogs();
-    const executable = { type: 'existing-path', path: await obtainToolByName('temporal') } as const;
-    env = await TestWorkflowEnvironment.createLocal({ server: { executable } });
+    env = await startTemporal();
     for (const zone of ['zone03', 'zone04', 'zone05'])
       authorities.set(zone, await createSelfSignedCa(authorityProfile('kubernetes', domainOf(zone)), 1));
     store = await openTestStore();

@@ -1,6 +1,6 @@
 import { Context } from '@temporalio/activity';
 import type { WorkflowHandle } from '@temporalio/client';
-import { TestWorkflowEnvironment } from '@temporalio/testing';
+import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
 import { DeterminismViolationError } from '@temporalio/workflow';
 import assert from 'node:assert/strict';
@@ -8,11 +8,11 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { obtainToolByName } from '../../toolchain/index.ts';
 import { silenceSdkLogs } from './sdk-logs.ts';
 import { toyBundle } from './toy-bundle.ts';
 import { endSignal, stopSignal, tellSignal, toldQuery, type ToyListener } from './toys-listener.ts';
 import { untilValue } from '../waiting.ts';
+import { startTemporal } from '../temporal-server.ts';
 
 const TASK_TIMED_OUT = 8;
 const TASK_FAILED = 9;
@@ -32,10 +32,7 @@ const noted = (): Promise<void> => Promise.resolve();
 
 before(async () => {
   silenceSdkLogs();
-  const path = await obtainToolByName('temporal');
-  env = await TestWorkflowEnvironment.createLocal({
-    server: { executable: { type: 'existing-path', path } },
-  });
+  env = await startTemporal();
   const activities = { hold, told: noted, untold: noted };
   notes = await Worker.create({ connection: env.nativeConnection, taskQueue: 'notes', activities });
   running = notes.run();

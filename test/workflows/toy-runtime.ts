@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { existsSync, rmSync } from 'node:fs';
 import { Context } from '@temporalio/activity';
 import {
   ApplicationFailure,
@@ -24,10 +23,10 @@ import { toyBundle } from './toy-bundle.ts';
 import { ToyCloud } from './toy-cloud.ts';
 import type { ToyInput } from './toys-row.ts';
 import { untilValue } from '../waiting.ts';
-import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { QUIET_CAUSE_WATCH } from './quiet-cause-watch.ts';
 import { silenceSdkLogs } from './sdk-logs.ts';
 import { unlessStalled } from './stalls.ts';
+import { startEphemeralServer, startTemporal } from '../temporal-server.ts';
 
 const KEYWORD = 2;
 
@@ -271,12 +270,8 @@ const withoutPings: ConnectionPlugin = {
 /** Starts a time-skipping server with zonewright's search attributes. */
 export async function skippingServer(): Promise<TestWorkflowEnvironment> {
   silenceSdkLogs();
-  const server = { executable: existing(await obtainToolByName('temporal-test-server')) };
-  const env = await startWithRetries(async () =>
-    TestWorkflowEnvironment.createTimeSkipping({
-      server: { ...server, port: await findFreeLocalPort() },
-      plugins: [withoutPings, closable],
-    }),
+  const env = await startEphemeralServer(await obtainToolByName('temporal-test-server'), (server) =>
+    TestWorkflowEnvironment.createTimeSkipping({ server, plugins: [withoutPings, closable] }),
   );
   const searchAttributes = Object.fromEntries(
     Object.values(SEARCH_ATTRIBUTES).map((name) => [name, KEYWORD]),
@@ -296,36 +291,8 @@ export async function realServer(
   database?: string,
 ): Promise<TestWorkflowEnvironment> {
   silenceSdkLogs();
-  const executable = existing(await obtainToolByName('temporal'));
   const attributes = Object.values(SEARCH_ATTRIBUTES).map((name) => `--search-attribute=${name}=Keyword`);
   const ui = uiPort === undefined ? {} : { ui: true, uiPort };
   const kept = database === undefined ? [] : ['--db-filename', database];
-  const server = { executable, ...ui, extraArgs: [...attributes, ...kept, ...options] };
-  const isNew = database !== undefined && !existsSync(database);
-  return startWithRetries(async () => {
-    // A start that was interrupted while creating the database leaves files that break the next attempt.
-    if (isNew) for (const part of ['', '-wal', '-shm']) rmSync(`${database}${part}`, { force: true });
-    return TestWorkflowEnvironment.createLocal({
-      server: { ...server, port: await findFreeLocalPort() },
-      plugins: [closable],
-    });
-  });
+  return startTemporal({ ...ui, extraArgs: [...attributes, ...kept, ...options] }, [closable]);
 }
-
-/**
- * Retries the start after any error. The SDK's deadlines for starting and connecting are too short on a busy machine, and
- * another test can take one of the server's ports before the server listens on it.
- */
-async function startWithRetries(
-  start: () => Promise<TestWorkflowEnvironment>,
-): Promise<TestWorkflowEnvironment> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await start();
-    } catch (error) {
-      if (attempt === 10) throw error;
-    }
-  }
-}
-
-const existing = (path: string) => ({ type: 'existing-path' as const, path });

@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test, type TestContext } from 'node:test';
-import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { programForDatabase } from '../../../clients/serve/temporal-program.ts';
 import { obtainToolByName } from '../../../toolchain/index.ts';
 import { temporal } from '../../../toolchain/temporal.ts';
 import { silenceSdkLogs } from '../../workflows/sdk-logs.ts';
+import { startTemporal } from '../../temporal-server.ts';
 
 silenceSdkLogs();
 const real = await obtainToolByName('temporal');
@@ -18,10 +18,7 @@ delete process.env['ZONEWRIGHT_TEMPORAL'];
 const root = mkdtempSync(join(tmpdir(), 'zonewright-database-'));
 after(() => rmSync(root, { recursive: true }));
 const template = join(root, 'template.db');
-const executable = { type: 'existing-path', path: real } as const;
-await (
-  await TestWorkflowEnvironment.createLocal({ server: { executable, dbFilename: template } })
-).teardown();
+await (await startTemporal({ dbFilename: template })).teardown();
 
 /** A data folder, and a program on PATH that reports the given version. */
 function setUp() {

@@ -5,22 +5,19 @@ import { after, before, test, type TestContext } from 'node:test';
 import { Metadata, status } from '@grpc/grpc-js';
 import { Client, Connection } from '@temporalio/client';
 import { msToTs } from '@temporalio/common/time';
-import { TestWorkflowEnvironment } from '@temporalio/testing';
+import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { setUpTemporalNamespace, temporalNamespaceIssues } from '../../../clients/setup/temporal.ts';
 import { SEARCH_ATTRIBUTES } from '../../../domain/operations/search-attributes.ts';
-import { obtainToolByName } from '../../../toolchain/index.ts';
 import { createTestUser, useTemporal } from './cli.ts';
 import { runWithEnv, type InProcessResult } from './in-process.ts';
+import { startTemporal } from '../../temporal-server.ts';
 
 const NAMES = Object.values(SEARCH_ATTRIBUTES);
 const TEXT = 1;
 let server: TestWorkflowEnvironment;
 
 before(async () => {
-  const path = await obtainToolByName('temporal');
-  server = await TestWorkflowEnvironment.createLocal({
-    server: { executable: { type: 'existing-path', path } },
-  });
+  server = await startTemporal();
 });
 after(() => server.teardown());
 
