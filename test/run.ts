@@ -10,15 +10,16 @@ import { resetAwsEnvironment } from './aws-environment.ts';
 import { readCheckout } from './runner/artifacts.ts';
 import { SMALL_SANDBOX_FILES } from './runner/batches.ts';
 import { provideCliBundle } from './runner/cli-bundle.ts';
-import { findTests, selectTests, STAGES, type TestFile } from './runner/files.ts';
+import { findTests, STAGES, type TestFile } from './runner/files.ts';
 import { parseOptions, type Options } from './runner/options.ts';
 import { addTotals, formatTotals, ZERO_TOTALS, planLines, stepLine, summaryLines } from './runner/report.ts';
-import { isQuick, obtainTools, skippedWithoutRoot } from './runner/requirements.ts';
+import { obtainTools, skippedWithoutRoot } from './runner/requirements.ts';
 import { runFiles } from './runner/run-files.ts';
 import { minutesOf, shardOf } from './runner/schedule.ts';
 import { withSharedSandbox } from './runner/shared-sandbox.ts';
+import { isQuick, leftOutLines, selectTests } from './runner/suites.ts';
 import { TestRun } from './runner/test-run.ts';
-import { GATE_PASSES } from './runner/gate-passes.ts';
+import { filesWithoutPass, GATE_PASSES } from './runner/gate-passes.ts';
 import { SLOWNESS } from './waiting.ts';
 
 const MINUTE = 60_000;
@@ -26,13 +27,17 @@ const MINUTE = 60_000;
 const PARALLEL_UNIT_TESTS = Math.min(availableParallelism() + 1, 8);
 const FAILURE = { passed: 0, failed: 1, skipped: 0 };
 const root = dirname(import.meta.dirname);
+const isRoot = process.getuid?.() === 0;
 const print = (text: string): void => console.log(text);
 
 async function main(options: Options): Promise<number> {
   const { suite, filters, shard } = options;
-  const selected = selectTests(findTests(root), suite, filters).filter(
-    (file) => suite !== 'quick' || isQuick(root, file),
-  );
+  const inSuite = selectTests(findTests(root), suite, filters);
+  const selected = options.changed ? filesWithoutPass(root, inSuite) : inSuite;
+  if (inSuite.length > 0 && selected.length === 0) {
+    print(`Every file has a pass that still counts\n${formatTotals(ZERO_TOTALS)}`);
+    return 0;
+  }
   const files = shardOf(selected, shard.index, shard.count);
   if (files.length === 0) {
     print(`No test matches ${JSON.stringify(filters)}\n${formatTotals(ZERO_TOTALS)}`);
@@ -47,21 +52,20 @@ async function main(options: Options): Promise<number> {
   if (suite === 'exhaustive') process.env['ZONEWRIGHT_EXHAUSTIVE'] = '1';
   resetAwsEnvironment();
   print(`seed ${run.record.seed}${suite === 'exhaustive' ? ', exhaustive: nothing is sampled' : ''}`);
-  const isRoot = process.getuid?.() === 0;
   run.skip(isRoot ? new Map() : skippedWithoutRoot(run.pending()));
   const batches = run.batches();
-  if (
-    suite !== 'quick' &&
-    !(await toolchainStep(
-      run,
-      batches.flatMap((batch) => batch.files),
-      isRoot,
-    ))
-  ) {
+  const chosen = batches.flatMap((batch) => batch.files);
+  const withTools = chosen.filter((file) => !isQuick(file));
+  // The quick files need no tool, so they run while the tools are downloaded.
+  const [hasTools] = await Promise.all([
+    withTools.length === 0 || toolchainStep(run, withTools),
+    runStages(run, chosen.filter(isQuick), options),
+  ]);
+  if (!hasTools) {
     print(formatTotals(FAILURE));
     return 1;
   }
-  if (suite !== 'quick') await provideCliBundle(root);
+  if (withTools.length > 0) await provideCliBundle(root);
   for (const batch of batches) {
     if (batch.reason !== undefined) print(`\n${batch.files.length} files ${batch.reason}`);
     await runStages(run, batch.files, options);
@@ -91,15 +95,13 @@ function finish(run: TestRun, { suite, filters }: Options): number {
   let totals = [...run.results.values()].reduce(addTotals, ZERO_TOTALS);
   printLeftOut(run.pending());
   print(summaryLines(run.results).join('\n'));
+  if (suite === 'test' && filters.length === 0) print(leftOutLines(findTests(root), isRoot).join('\n'));
   const { commit, earlierCommits = [], seed } = run.record;
-  if (run.record.hasUncommittedChanges && suite === 'gate')
+  const isGate = suite === 'gate' || suite === 'core';
+  if (run.record.hasUncommittedChanges && isGate)
     print(`${GATE_PASSES} records nothing, because the checkout has uncommitted changes`);
   if (earlierCommits.length > 0) print(`Some files passed on earlier commits: ${earlierCommits.join(', ')}`);
-  if (
-    (suite === 'gate' || suite === 'exhaustive') &&
-    filters.length === 0 &&
-    readCheckout(root).commit !== commit
-  ) {
+  if ((isGate || suite === 'exhaustive') && filters.length === 0 && readCheckout(root).commit !== commit) {
     print(`FAIL the gate must run on one commit, but the checkout has moved from ${commit}`);
     totals = addTotals(totals, FAILURE);
   }
@@ -110,7 +112,7 @@ function finish(run: TestRun, { suite, filters }: Options): number {
   return totals.failed > 0 || totals.passed === 0 ? 1 : 0;
 }
 
-async function toolchainStep(run: TestRun, files: readonly TestFile[], isRoot: boolean): Promise<boolean> {
+async function toolchainStep(run: TestRun, files: readonly TestFile[]): Promise<boolean> {
   const began = performance.now();
   try {
     run.skip(await obtainTools(root, files, { isRoot, print }));

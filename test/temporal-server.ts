@@ -4,7 +4,7 @@ import { findFreeLocalPort } from '../connections/free-port.ts';
 import { obtainToolByName } from '../toolchain/index.ts';
 import { deadlineMs } from './waiting.ts';
 
-type Options = LocalTestWorkflowEnvironmentOptions;
+type Options = Required<LocalTestWorkflowEnvironmentOptions>;
 
 export async function startTemporal(
   settings: Options['server'] = {},

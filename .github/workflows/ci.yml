@@ -65,7 +65,7 @@ jobs:
           key: tools-${{ matrix.shard }}-${{ hashFiles('toolchain/**') }}
           restore-keys: tools-${{ matrix.shard }}-
       # As root, so that the tests on sandbox machines run too.
-      - run: sudo --preserve-env=CI,ZONEWRIGHT_CACHE env "PATH=$PATH" npm test -- --shard ${{ matrix.shard }}/4
+      - run: sudo --preserve-env=CI,ZONEWRIGHT_CACHE env "PATH=$PATH" npm test -- --all --shard ${{ matrix.shard }}/4
       # The cache is saved without root.
       - run: sudo chown -R "$USER" "$ZONEWRIGHT_CACHE"
       - uses: actions/upload-artifact@v4

@@ -8,12 +8,18 @@ import type { TestContext } from 'node:test';
 
 const SCRIPT = join(import.meta.dirname, '../../.ci/run');
 
-/** Runs `.ci/run` in a project whose check and test are these shell commands. */
-function ci(t: TestContext, check: string, tests: string): { status: number | null; last: string } {
+/** Runs `.ci/run` in a project whose check, `npm test` and rest of the main suite are these shell commands. */
+function ci(
+  t: TestContext,
+  check: string,
+  tests: string,
+  rest = "echo '0 passed, 0 failed'",
+): { status: number | null; last: string } {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-ci-'));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   cpSync(SCRIPT, join(folder, '.ci/run'));
-  writeFileSync(join(folder, 'package.json'), JSON.stringify({ scripts: { check, test: tests } }));
+  writeFileSync(join(folder, 'test.sh'), `if [ "$*" = --rest ]; then ${rest}; else ${tests}; fi`);
+  writeFileSync(join(folder, 'package.json'), JSON.stringify({ scripts: { check, test: 'sh test.sh' } }));
   const { status, stdout } = spawnSync(join(folder, '.ci/run'), {
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -21,9 +27,14 @@ function ci(t: TestContext, check: string, tests: string): { status: number | nu
   return { status, last: stdout.trimEnd().split('\n').at(-1) ?? '' };
 }
 
-test('the last line of .ci/run adds up the totals of check and test', (t) => {
-  const { status, last } = ci(t, "echo '3 passed, 0 failed'", "echo noise; echo '39 passed, 0 failed'");
-  assert.equal(last, '42 passed, 0 failed');
+test('the last line of .ci/run adds up the totals of the checks, npm test and the rest of the main suite', (t) => {
+  const { status, last } = ci(
+    t,
+    "echo '3 passed, 0 failed'",
+    "echo noise; echo '39 passed, 0 failed'",
+    "echo '100 passed, 0 failed'",
+  );
+  assert.equal(last, '142 passed, 0 failed');
   assert.equal(status, 0);
 });
 

@@ -5,12 +5,13 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { execFileSync } from 'node:child_process';
-import { findTests, isStory, selectTests, type TestFile } from '../runner/files.ts';
+import { findTests, isStory, type TestFile } from '../runner/files.ts';
 import { parseOptions } from '../runner/options.ts';
 import { minutesOf, shardOf } from '../runner/schedule.ts';
+import { selectTests } from '../runner/suites.ts';
 import { TestRun } from '../runner/test-run.ts';
 import { sampleAt } from '../sampling.ts';
-import { gateProblem, readGatePasses } from '../runner/gate-passes.ts';
+import { filesWithoutPass, gateProblem, readGatePasses } from '../runner/gate-passes.ts';
 
 delete process.env['ZONEWRIGHT_SEED'];
 const PASS = { passed: 1, failed: 0, skipped: 0, ms: 1, failures: [], skips: [], output: '' };
@@ -118,24 +119,25 @@ test('only a complete pass of an unchanged checkout is recorded', (t) => {
     [pathOf('b')]: later,
     [pathOf('d')]: null,
   });
-  const problem = gateProblem(root, { previous: release, candidate: later }, files);
-  assert.deepEqual(problem.split('\n  ').slice(1), ['a', 'c', 'd', 'nodes'].map(pathOf));
+  const problem = gateProblem(root, files);
+  assert.deepEqual(problem.split('\n  ').slice(1), ['b', 'c', 'd', 'nodes'].map(pathOf));
 });
 
-test('a pass counts for a release only at or after its candidate', (t) => {
+test('a pass of the core counts until anything changes, and another pass until its inputs change', (t) => {
   const { root, files, write, start, commit } = project(t);
-  const previous = commit(2020);
-  const [first, , third] = files.map(({ path }, at) => {
-    write('domain/rule.ts', path);
-    const id = commit(2021 + at);
-    start().add(path, PASS);
-    return id;
-  });
-  const problemWith = (candidate) => gateProblem(root, { previous, candidate }, files);
-  assert.equal(problemWith(first), undefined);
-  assert.deepEqual(problemWith(third).split('\n  ').slice(1), [files[0].path, files[1].path]);
-  for (const candidate of [undefined, previous, 'main'])
-    assert.match(problemWith(candidate), /^RELEASE_CANDIDATE in /);
+  files[0] = { ...files[0], stage: 'shared zone' };
+  commit(2020);
+  for (const { path } of files) start().add(path, PASS);
+  write('docs/releases/1.0.0.md', 'Released on 2021-01-01.');
+  commit(2021);
+  assert.equal(gateProblem(root, files), undefined);
+  write('clients/other.ts', 'no test is about this file');
+  assert.equal(namesOf(filesWithoutPass(root, files)), 'a');
+  write('domain/rule.ts', 'changed');
+  commit(2022);
+  assert.equal(namesOf(filesWithoutPass(root, files)), 'a b');
+  write('test/gate-passes.json', JSON.stringify({ ...readGatePasses(root), [pathOf('c')]: 'f'.repeat(40) }));
+  assert.equal(namesOf(filesWithoutPass(root, files)), 'a b c', 'a commit that the clone lacks');
 });
 
 test('gate-passes.json has an entry for each gate file, and for no other file', () => {
@@ -191,4 +193,10 @@ test('a bad option is refused with its value', () => {
     ['--seed', 'x'],
   ] as const)
     assert.throws(() => parseOptions([option, value]), new RegExp(`${option} "${value}": expected`));
+});
+
+test('two suites cannot be combined', () => {
+  assert.throws(() => parseOptions(['--all', '--quick']), /--all cannot be combined with --quick/);
+  assert.throws(() => parseOptions(['--gate', '--rest']), /--rest is an option of "npm test"/);
+  assert.equal(parseOptions(['--gate', '--core']).suite, 'core');
 });

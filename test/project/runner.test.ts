@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { artifactPath, writeResults } from '../runner/artifacts.ts';
-import { findTests, selectTests, type Suite } from '../runner/files.ts';
+import { findTests } from '../runner/files.ts';
 import { GATE_FILES } from '../runner/gate-files.ts';
 import {
   failureLines,
@@ -19,12 +19,14 @@ import { runFile, skippedFile } from '../runner/run-file.ts';
 import type { FileResult } from '../runner/run-file.ts';
 import { runFiles } from '../runner/run-files.ts';
 import { runStep } from '../runner/step.ts';
+import { leftOutLines, selectTests, type Suite } from '../runner/suites.ts';
 import { deadlineMs } from '../waiting.ts';
 import { brokenImports } from '../runner/link.ts';
 import { gateDurationSentence, TESTING_PAGE } from '../runner/gate-duration.ts';
 
 const checkout = join(import.meta.dirname, '../..');
-const filesOf = (suite: Suite, ...filters: string[]) => selectTests(findTests(checkout), suite, filters);
+const filesOf = (suite: Suite, ...filters: string[]) =>
+  selectTests(findTests(checkout), suite, filters, true);
 const pathsOf = (suite: Suite, ...filters: string[]) => filesOf(suite, ...filters).map(({ path }) => path);
 
 let root: string;
@@ -114,6 +116,15 @@ test('a file that hangs is stopped at its time limit', async () => {
   assert.match(failureLines('x', result), /stopped at its time limit/);
 });
 
+test('a file that is slow, but keeps finishing tests, is not stopped', async () => {
+  const result = await run(
+    'slow',
+    'for (let n = 0; n < 30; n++) test(`${n}`, () => new Promise((done) => setTimeout(done, 200)));',
+    5_000,
+  );
+  assert.equal(counts(result), '30 0 0');
+});
+
 test('the child processes of a stopped file are killed too', async () => {
   const note = join(root, 'pid');
   const start = `const { spawn } = await import('node:child_process'); const { writeFileSync } = await import('node:fs');
@@ -136,7 +147,7 @@ test('the child processes of a stopped file are killed too', async () => {
   assert.ok(await ended());
 });
 
-test('a new file runs in npm test, in the stage of its folder', () => {
+test('a new file runs in the main suite, in the stage of its folder', () => {
   for (const path of [
     'system/b',
     'faults/c',
@@ -149,7 +160,7 @@ test('a new file runs in npm test, in the stage of its folder', () => {
     write(`test/${path}.test.ts`, '');
   write('test/domain/not-a-test.ts', '');
   assert.deepEqual(
-    selectTests(findTests(root), 'test').map(({ path, stage }) => `${stage}: ${path}`),
+    selectTests(findTests(root), 'all').map(({ path, stage }) => `${stage}: ${path}`),
     [
       'unit: test/domain/z.test.ts',
       'unit: test/sandbox/aws-e.test.ts',
@@ -161,8 +172,11 @@ test('a new file runs in npm test, in the stage of its folder', () => {
   );
 });
 
-test('npm test and the gate together run every file once, and every file listed for the gate exists', () => {
-  assert.deepEqual([...pathsOf('test'), ...pathsOf('gate')].toSorted(), pathsOf('exhaustive').toSorted());
+test('npm test, its rest and the gate together run every file once, and every file listed for the gate exists', () => {
+  assert.deepEqual(
+    [...pathsOf('test'), ...pathsOf('rest'), ...pathsOf('gate')].toSorted(),
+    pathsOf('exhaustive').toSorted(),
+  );
   assert.deepEqual(pathsOf('gate'), Object.values(GATE_FILES).flatMap(Object.keys));
 });
 
@@ -181,22 +195,46 @@ test('npm test runs the demo, replay, and the decisions of all six workflows', (
   );
 });
 
-test('--all adds the unit tests of the gate, and a file that is named runs in any suite', () => {
+test('without root, npm test runs the light demo instead, and names the workflows that it leaves out', () => {
+  const files = findTests(checkout);
+  const asUser = selectTests(files, 'test', [], false);
   assert.deepEqual(
-    pathsOf('all').toSorted(),
-    [...pathsOf('test'), ...Object.keys(GATE_FILES.unit)].toSorted(),
+    asUser.map(({ path }) => path),
+    [...pathsOf('quick'), 'test/system/light-demo.test.ts'],
   );
+  assert.equal(skippedWithoutRoot(asUser).size, 0);
+  assert.match(leftOutLines(files, false).join(' '), /BakeAmi, CreateZone, NodeJoin and NodeRemove ran only/);
+  assert.doesNotMatch(leftOutLines(files, true).join(' '), /BakeAmi/);
+});
+
+test('no quick file needs a tool', () => {
+  const withTools = filesOf('quick').filter((file) => toolsOf(checkout, file).length > 0);
+  assert.deepEqual(withTools, []);
+});
+
+test('--all is npm test and its rest, and a file that is named runs in any suite', () => {
+  assert.deepEqual(pathsOf('all').toSorted(), [...pathsOf('test'), ...pathsOf('rest')].toSorted());
   assert.deepEqual(pathsOf('test', 'zone/zero-loss'), ['test/zone/zero-loss.test.ts']);
   assert.deepEqual(pathsOf('gate', 'project/runner.test'), ['test/project/runner.test.ts']);
   assert.deepEqual(pathsOf('test', 'nothing-like-it'), []);
 });
 
-test('a file needs the tools of its fixtures, and npm test none that only the gate uses', () => {
+test('a file needs the tools of its fixtures, and a suite none that only a later suite uses', () => {
   const tools = (suite: Suite, ...filters: string[]) =>
     new Set<string>(filesOf(suite, ...filters).flatMap((file) => toolsOf(checkout, file)));
   assert.deepEqual([...tools('test', 'domain/plan.test')], []);
   assert.deepEqual([...tools('test', 'sandbox/aws-s3')].toSorted(), ['moto', 'versitygw']);
-  const [inTest, inGate] = [tools('test'), tools('gate')];
+  assert.deepEqual([...tools('test')].toSorted(), [
+    'base-root',
+    'coredns',
+    'debian-packages',
+    'moto',
+    'temporal',
+    'unbound',
+    'versitygw',
+  ]);
+  const inTest = tools('all');
+  const inGate = tools('gate');
   for (const name of ['add-ons', 'oauth2-proxy', 'official-containerd', 'victoria-logs', 'zlint'])
     assert.deepEqual([name, inTest.has(name), inGate.has(name)], [name, false, true]);
 });

@@ -8,6 +8,3 @@ export const RELEASE_COMMITS = {
   '0.6.0': 'd8863e79a88b3a2ec6f7cf5dee0809eefabcca22',
   '0.7.0': '70b38730f0dc4e534754aad39ef7a614e83615ce',
 } as const;
-
-/** The commit from which passes of the gate count for the next release. Name it once the release's features are complete. */
-export const RELEASE_CANDIDATE: string | undefined = undefined;

@@ -21,28 +21,23 @@ import { recordStoredSamples } from './record-stored.ts';
 import { fileSamples, inputSamples, outputSamples, type Samples } from './samples.ts';
 import { SECTIONS } from './sections.ts';
 import { ROOT } from './surface.ts';
-import { RELEASE_CANDIDATE, RELEASE_COMMITS } from './commits.ts';
-import { findTests, selectTests } from '../runner/files.ts';
+import { findTests } from '../runner/files.ts';
 import { gateProblem } from '../runner/gate-passes.ts';
+import { selectTests } from '../runner/suites.ts';
 
 /**
  * Records what today's code produces into `folder`. A recording that fails leaves nothing there.
  *
  * @param histories folder of the release's recorded histories, from which inputs and stored documents are taken
- * @throws {Error} if `folder` exists, if `histories` does not, or if a gate file has not passed since the release candidate
+ * @throws {Error} if `folder` exists, if `histories` does not, or if a gate file has not passed on today's code
  */
-export async function recordRelease(
-  folder: string,
-  histories: string,
-  candidate = RELEASE_CANDIDATE,
-): Promise<void> {
+export async function recordRelease(folder: string, histories: string): Promise<void> {
   const action = `Cannot record "${relative(ROOT, folder)}"`;
   if (existsSync(folder))
     throw new Error(`${action}: a release is never recorded over; raise the version in package.json`);
   if (!existsSync(histories))
     throw new Error(`${action}: it has no histories yet; run "node test/workflows/replay/record.ts" first`);
-  const previous = Object.values(RELEASE_COMMITS).at(-1);
-  const problem = gateProblem(ROOT, { previous, candidate }, selectTests(findTests(ROOT), 'gate'));
+  const problem = gateProblem(ROOT, selectTests(findTests(ROOT), 'gate'));
   if (problem !== undefined) throw new Error(`${action}: ${problem}`);
   const samples: Samples = {
     ...inputSamples(histories),

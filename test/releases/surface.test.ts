@@ -108,15 +108,6 @@ test('a release cannot be recorded before its histories', async (t) => {
   assert.deepEqual(readdirSync(folder), []);
 });
 
-test('a release cannot be recorded with the candidate of an earlier release', async (t) => {
-  const { folder } = createTestUser(t);
-  await assert.rejects(
-    recordRelease(join(folder, 'samples'), folder, RELEASE_COMMITS['0.5.0']),
-    /expected the full id of a commit after the previous release/,
-  );
-  assert.deepEqual(readdirSync(folder), []);
-});
-
 test('the commit of every earlier release is known', () => {
   const earlier = (versions) => versions.filter((one) => one !== ZONEWRIGHT_VERSION);
   assert.deepEqual(

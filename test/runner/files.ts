@@ -1,4 +1,4 @@
-/** Finds test files, and decides which suite and which stage each of them belongs to. */
+/** Finds test files, and decides in which stage each of them runs. */
 import { globSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import { GATE_FILES } from './gate-files.ts';
@@ -12,14 +12,11 @@ export type Stage = keyof typeof GATE_FILES;
 
 export const isStory = (stage: Stage): boolean => stage.startsWith('story: ');
 
-/** `test` is `npm test`, `quick` a part of it, `all` adds the gate's unit tests to it, and `exhaustive` is every file without sampling. */
-export type Suite = 'quick' | 'test' | 'all' | 'gate' | 'exhaustive';
-
 export interface TestFile {
   /** Relative to the checkout, with forward slashes. */
   readonly path: string;
   readonly stage: Stage;
-  /** Estimated minutes of a file that is listed for the gate. Absent for the files of `npm test`. */
+  /** Estimated minutes of a file that is listed for the gate. Absent for the files of the main suite. */
   readonly gateMinutes?: number;
 }
 
@@ -49,32 +46,6 @@ export function findTests(root: string): TestFile[] {
     .map((path): TestFile => ({ path, stage: STAGE_BY_PATH[rank(path)]?.[1] ?? 'unit' }));
   const files = [...unlisted, ...LISTED.filter(({ path }) => paths.includes(path))];
   return STAGES.flatMap((stage) => files.filter((file) => file.stage === stage));
-}
-
-/** The files of a suite. With `filters`, the files whose path contains one of them or whose story has that name, whichever suite they belong to. */
-export function selectTests(
-  files: readonly TestFile[],
-  suite: Suite,
-  filters: readonly string[] = [],
-): TestFile[] {
-  if (filters.length > 0)
-    return files.filter(({ path, stage }) =>
-      filters.some((filter) => path.includes(filter) || (isStory(stage) && stage === filter)),
-    );
-  return files.filter(({ stage, gateMinutes }) => {
-    const isGateFile = gateMinutes !== undefined;
-    switch (suite) {
-      case 'quick':
-      case 'test':
-        return !isGateFile;
-      case 'all':
-        return !isGateFile || stage === 'unit';
-      case 'gate':
-        return isGateFile;
-      case 'exhaustive':
-        return true;
-    }
-  });
 }
 
 export const absolute = (root: string, file: TestFile): string => join(root, file.path);

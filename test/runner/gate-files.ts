@@ -1,5 +1,5 @@
 /**
- * The files that `npm run gate` runs, by stage. Every other test file runs in `npm test`.
+ * The files that `npm run gate` runs, by stage. Every other test file belongs to the main suite.
  *
  * The numbers are measured minutes on two cores with tools cached, for a sampled run. They feed `--plan`,
  * `--shard` and `--budget`; `test-results/gate.json` has the times of a real run to correct them with.

@@ -2,8 +2,10 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestFile } from './files.ts';
-import { commitsAfter } from './git.ts';
+import { changedSince, timeOfCommit } from './git.ts';
+import { inputsOf } from './inputs.ts';
 import type { FileResult } from './run-file.ts';
+import { isCore } from './suites.ts';
 
 export const GATE_PASSES = 'test/gate-passes.json';
 
@@ -21,21 +23,30 @@ export function noteGateResult(root: string, file: string, commit: string, resul
   writeFileSync(join(root, GATE_PASSES), `${JSON.stringify(Object.fromEntries(sorted), undefined, 2)}\n`);
 }
 
+/** These files record a release, so they change after its tests have run. */
+const isRecordOfRelease = (path: string): boolean =>
+  path === GATE_PASSES || path === 'CHANGELOG.md' || path.startsWith('docs/releases/');
+
 /**
- * Returns why the gate does not allow a release, if it does not. Each file must have passed at or after the release candidate.
- *
- * @param commits those of the previous release and of the candidate
+ * The gate files that have no pass which counts for the working tree. The pass of a core file counts until anything
+ * changes, and the pass of another file until its inputs change.
  */
-export function gateProblem(
-  root: string,
-  { previous, candidate }: { readonly previous: string; readonly candidate?: string },
-  files: readonly TestFile[],
-): string | undefined {
-  if (!commitsAfter(root, previous).includes(candidate))
-    return `RELEASE_CANDIDATE in test/releases/commits.ts is ${JSON.stringify(candidate)}; expected the full id of a commit after the previous release`;
-  const [passes, counted] = [readGatePasses(root), [candidate, ...commitsAfter(root, candidate)]];
-  const untested = files.map(({ path }) => path).filter((path) => !counted.includes(passes[path]));
+export function filesWithoutPass(root: string, files: readonly TestFile[]): TestFile[] {
+  const passes = readGatePasses(root);
+  const knownCommits = [...new Set(Object.values(passes))].filter((one) => one && timeOfCommit(root, one));
+  const changes = new Map(knownCommits.map((commit) => [commit, changedSince(root, commit)]));
+  return files.filter((file) => {
+    const changed = changes.get(passes[file.path]);
+    if (changed === undefined) return true;
+    if (isCore(file)) return ![...changed].every(isRecordOfRelease);
+    return inputsOf(root, file.path).some((input) => changed.has(input));
+  });
+}
+
+/** Returns why the gate does not allow a release, if it does not. */
+export function gateProblem(root: string, files: readonly TestFile[]): string | undefined {
+  const untested = filesWithoutPass(root, files).map(({ path }) => path);
   if (untested.length === 0) return undefined;
-  const headline = `${untested.length} gate files have not passed since the release candidate; run them with "npm run gate":`;
+  const headline = `${untested.length} gate files have not passed on today's code; run them with "npm run gate -- --changed":`;
   return [headline, ...untested].join('\n  ');
 }

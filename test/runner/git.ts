@@ -29,7 +29,3 @@ export function timeOfCommit(root: string, commit: string): string | undefined {
   const time = git(root, 'show', '--no-patch', '--format=%cI', commit);
   return time && new Date(time).toISOString();
 }
-
-/** The commits that lead from `commit` to the last commit, without `commit` itself. */
-export const commitsAfter = (root: string, commit: string): string[] =>
-  git(root, 'rev-list', '--ancestry-path', `${commit}..HEAD`)?.split('\n') ?? [];

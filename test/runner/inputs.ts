@@ -21,6 +21,14 @@ export function readWithFixtures(root: string, file: string): Map<string, string
   return texts;
 }
 
+/** What a machine is made of, and the sandbox that runs it. */
+const IMAGE_AND_SANDBOX = '{machine,sandbox,examples/images,agents/join}/**/*.*';
+/** The inputs that neither a test's imports nor its name reveal. */
+const FURTHER_INPUTS: Readonly<Record<string, string>> = {
+  'test/system/real-kernel.test.ts': IMAGE_AND_SANDBOX,
+  'test/system/stock-host.test.ts': IMAGE_AND_SANDBOX,
+};
+
 const wordsOf = (path: string): string[] => path.split(/\W/).map((word) => word.replace(/s$/, ''));
 const productFiles = new Map<string, string[]>();
 
@@ -34,7 +42,8 @@ export function inputsOf(root: string, file: string): string[] {
   productFiles.set(root, all);
   const subject = wordsOf(basename(file, '.test.ts'));
   const named = all.filter((path) => subject.every((word) => wordsOf(path).includes(word)));
-  return [...new Set([file, ...imported, ...named])].toSorted();
+  const further = globSync(FURTHER_INPUTS[file] ?? [], { cwd: root });
+  return [...new Set([file, ...imported, ...named, ...further])].toSorted();
 }
 
 export const hashInputs = (root: string, file: string): string =>

@@ -1,6 +1,6 @@
 /** The command line of `npm test` and `npm run gate`. */
 import { parseArgs } from 'node:util';
-import type { Suite } from './files.ts';
+import type { Suite } from './suites.ts';
 
 const FLAG = { type: 'boolean', default: false } as const;
 const TEXT = { type: 'string' } as const;
@@ -14,7 +14,10 @@ export function parseOptions(args: string[]) {
     options: {
       gate: FLAG,
       exhaustive: FLAG,
+      core: FLAG,
       all: FLAG,
+      rest: FLAG,
+      changed: FLAG,
       quick: FLAG,
       plan: FLAG,
       resume: FLAG,
@@ -24,9 +27,8 @@ export function parseOptions(args: string[]) {
     },
     allowPositionals: true,
   });
-  const { plan, resume, seed = process.env['ZONEWRIGHT_SEED'] } = values;
-  const suite: Suite =
-    (['exhaustive', 'gate', 'all', 'quick'] as const).find((name) => values[name]) ?? 'test';
+  const { plan, resume, changed, seed = process.env['ZONEWRIGHT_SEED'] } = values;
+  const suite = suiteOf(values);
   const [index = 0, count = 0] =
     /^(\d{1,3})\/(\d{1,3})$/
       .exec(values.shard ?? '1/1')
@@ -37,7 +39,6 @@ export function parseOptions(args: string[]) {
     throw new Error(`--shard "${values.shard}": expected I/N with I from 1 to N, such as 2/4`);
   if (!(budget > 0)) throw new Error(`--budget "${values.budget}": expected a number of minutes above 0`);
   if (!/^\d{1,12}$/.test(seed ?? '0')) throw new Error(`--seed "${seed}": expected a whole number`);
-  if (values.quick && suite !== 'quick') throw new Error(`--quick cannot be combined with --${suite}`);
   // Each selection has its own results, so that running one file does not end a run that is to be resumed.
   const name = [suite, filters.length > 0 ? 'selected' : [], count > 1 ? `${index}-of-${count}` : []].flat();
   return {
@@ -45,9 +46,19 @@ export function parseOptions(args: string[]) {
     filters,
     plan,
     resume,
+    changed,
     seed,
     budget,
     shard: { index, count },
     resultsName: `${name.join('-')}.json`,
   };
+}
+
+function suiteOf(flags: Partial<Record<Suite, boolean>>): Suite {
+  const named = (['exhaustive', 'core', 'all', 'rest', 'quick'] as const).filter((name) => flags[name]);
+  if (named.length > 1) throw new Error(`--${named[0]} cannot be combined with --${named[1]}`);
+  const [suite = flags.gate ? 'gate' : 'test'] = named;
+  if (flags.gate && ['all', 'rest', 'quick'].includes(suite))
+    throw new Error(`--${suite} is an option of "npm test", not of "npm run gate"`);
+  return suite;
 }

@@ -68,15 +68,6 @@ export function toolsOf(root: string, file: TestFile): ToolName[] {
   return [...tools];
 }
 
-/** Folders of mostly pure tests. */
-const QUICK_FOLDERS = /^test\/(connections(?!\/payloads)|domain|workflows\/(decisions|replay))\//;
-
-/** Whether `--quick` runs the file: it takes seconds, and needs no program but Node. */
-export const isQuick = (root: string, file: TestFile): boolean =>
-  QUICK_FOLDERS.test(file.path) &&
-  toolsOf(root, file).length === 0 &&
-  [...readWithFixtures(root, file.path).values()].every((text) => !text.includes('node:child_process'));
-
 /** The files that a user other than root cannot run, each with the reason. */
 export const skippedWithoutRoot = (files: readonly TestFile[]): Map<string, string> =>
   new Map(files.filter(needsRoot).map(({ path }) => [path, 'needs root']));

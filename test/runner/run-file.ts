@@ -50,7 +50,7 @@ interface Outcome {
 
 /**
  * Runs the file and reports it as failed when a test fails, when its process crashes, when it has no tests,
- * or when it takes longer than `limitMs` (it is then terminated).
+ * or when no test finishes for `limitMs` (it is then terminated).
  *
  * @param onProgress called with a line for each finished test and each diagnostic message
  */
@@ -120,6 +120,7 @@ async function runProcess(
   stream.on('test:pass', (data) => outcomes.push({ data, failed: false }));
   stream.on('test:fail', (data) => outcomes.push({ data, failed: true }));
   stream.on('test:complete', ({ name, nesting, skip, details: { error, duration_ms: ms } }) => {
+    if (!limit.signal.aborted) timer.refresh();
     const why = error ? `: ${String(error.cause).slice(0, 1_500)}` : '';
     if (nesting > 0 && !skip)
       onProgress?.(`  ${error ? 'failed' : 'passed'} in ${Math.round(ms / 1_000)} s: ${name}${why}`);

@@ -11,7 +11,7 @@ export interface RunOptions {
   readonly root: string;
   /** Files that run at the same time. */
   readonly concurrency: number;
-  /** A file that takes longer is stopped and counts as failed. A batch gets twice as long. */
+  /** A file in which no test finishes for this long is stopped, and counts as failed. */
   readonly limitMs: number;
   readonly print: (text: string) => void;
   /** Called as each test finishes, to show progress in gate files, which take many minutes. */
@@ -42,7 +42,7 @@ export async function runFiles(files: readonly TestFile[], options: RunOptions):
       const seed = options.seedOf?.(started[0].path);
       const paths = started.map((file) => absolute(options.root, file));
       const reached =
-        paths.length > 1 ? await runBatch({ paths, fixture: batch.fixture }, 2 * options.limitMs, seed) : [];
+        paths.length > 1 ? await runBatch({ paths, fixture: batch.fixture }, options.limitMs, seed) : [];
       for (const [at, file] of started.entries()) {
         results.set(file, { result: reached[at] ?? (await alone(file, seed)), seed });
         await report(file, results.get(file), options);

@@ -4,7 +4,7 @@ import { isStory, type TestFile } from './files.ts';
 /** The estimates were measured with this many unit tests at once. A shard must not depend on the computer that runs it. */
 const PARALLEL_UNIT_TESTS = 3;
 
-/** The slowest files of `npm test`, with their minutes on two cores. They keep its shards about equally long. */
+/** The slowest files of the main suite, with their minutes on two cores. They keep its shards about equally long. */
 const SLOW_FILES: Readonly<Record<string, number>> = {
   'test/system/demo.test.ts': 6,
   'test/services/bad-releases.test.ts': 3,
