@@ -26,7 +26,7 @@ export function addSandboxCommands(program: CliCommand): void {
     )
     .option(
       '--speed <times>',
-      "speed up the emulated AWS and the Temporal workers' timers by this factor, from 1 to 100",
+      "shorten the emulated AWS's delays, and the Temporal workers' waits for them, by this factor, from 1 to 100",
       speed,
     )
     .option('--foreground', 'keep running until interrupted, then stop the sandbox')
