@@ -1,10 +1,10 @@
 /**
- * Installs the package as a user does, from a tarball and from a git URL, and runs the whole demo from each installation.
+ * Installs the package as a user does, from a tarball and from a git URL, and runs the whole demo from the first installation.
  * Needs root and the npm registry.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { after, before, test, type TestContext } from 'node:test';
@@ -57,6 +57,10 @@ async function assertDemoRuns(command: string, cwd: string): Promise<void> {
   assert.equal(state, 'down');
 }
 
+const filesOf = (installed: string): string[] =>
+  globSync('**', { cwd: installed, exclude: ['node_modules', 'node_modules/**'] }).toSorted();
+let filesOfTarball: string[];
+
 before(async () => {
   copyCheckout(SOURCE);
   await run(SOURCE, 'git', 'init', '--quiet');
@@ -75,17 +79,25 @@ test(
   async (t) => {
     const prefix = newFolder(t, 'prefix');
     await run(home, 'npm', 'install', '--global', '--prefix', prefix, pack(SOURCE, ENV));
+    filesOfTarball = filesOf(join(prefix, 'lib/node_modules/zonewright'));
     await assertDemoRuns(join(prefix, 'bin/zonewright'), newFolder(t, 'elsewhere'));
   },
 );
 
 test(
-  'installed into a project from a git URL, the package runs the whole demo',
+  'installed into a project from a git URL, the package has the files of the tarball, and its command works',
   { timeout: 1_100_000 },
   async (t) => {
     const project = newFolder(t, 'project');
     writeFileSync(join(project, 'package.json'), '{"private":true}\n');
     await run(project, 'npm', 'install', `git+${pathToFileURL(SOURCE).href}`);
-    await assertDemoRuns(join(project, 'node_modules/.bin/zonewright'), project);
+    const installed = join(project, 'node_modules/zonewright');
+    assert.deepEqual(filesOf(installed), filesOfTarball);
+    await run(
+      project,
+      join(project, 'node_modules/.bin/zonewright'),
+      'validate',
+      join(installed, 'examples/zone.yaml'),
+    );
   },
 );

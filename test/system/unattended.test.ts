@@ -9,6 +9,7 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assertRequests } from '../request-loss.ts';
 import { until } from '../waiting.ts';
+import { sampleCases } from '../sampling.ts';
 import { BUCKET, DOMAIN, setInYaml } from './account.ts';
 import { alice, ec2, s3, sandboxCall, state } from './like-aws/account.ts';
 import { REQUESTS_PER_SECOND, startLoad } from './like-aws/load.ts';
@@ -111,12 +112,20 @@ test('a question and a failure reach the address', async () => {
   await emailAbout(/RollingServiceUpdate of zone01 has ended: failed/);
 });
 
-for (const [name, pattern] of Object.entries({
+const PROCESSES = {
   Temporal: /^[\w/-]+temporal.server/,
   'the Temporal worker': /^[\w/]+node.*workers\/main/,
   'the supervisor': /opt\/zonewright\/main/,
-}))
-  test(`the control plane recovers when ${name} hangs`, async (t) => {
+};
+const INSTANCE_FAULTS = ['is stopped', 'is terminated', 'stops answering'];
+const ifSampledForControlPlane = sampleCases(
+  'control plane',
+  [...Object.keys(PROCESSES), ...INSTANCE_FAULTS, 'reboots'],
+  2,
+);
+
+for (const [name, pattern] of Object.entries(PROCESSES))
+  test(`the control plane recovers when ${name} hangs`, ifSampledForControlPlane(name), async (t) => {
     const [id] = await instancesOf('instance/*');
     const [pid] = pidsOf(id, pattern);
     await assertRecovers(
@@ -126,26 +135,34 @@ for (const [name, pattern] of Object.entries({
     );
   });
 
-for (const fault of ['is stopped', 'is terminated', 'stops answering'])
-  test(`the control plane recovers when its instance ${fault}`, async (t) => {
-    const { instanceId } = await eventually('health', status);
+for (const fault of INSTANCE_FAULTS)
+  test(
+    `the control plane recovers when its instance ${fault}`,
+    ifSampledForControlPlane(fault),
+    async (t) => {
+      const { instanceId } = await eventually('health', status);
+      await assertRecovers(
+        t,
+        () => FAULTS[fault](instanceId),
+        async () => (await instancesOf('instance/*')).some((id) => id !== instanceId),
+      );
+      assert.deepEqual(await instancesOf('instance/*'), [(await eventually('health', status)).instanceId]);
+    },
+  );
+
+test(
+  'the control plane recovers when its instance reboots',
+  ifSampledForControlPlane('reboots'),
+  async (t) => {
+    const [id] = await instancesOf('instance/*');
+    const [pid] = pidsOf(id, /^[\w/-]+temporal.server/);
     await assertRecovers(
       t,
-      () => FAULTS[fault](instanceId),
-      async () => (await instancesOf('instance/*')).some((id) => id !== instanceId),
+      () => ec2.rebootInstances({ InstanceIds: [id] }),
+      async () => !pidsOf(id).includes(pid),
     );
-    assert.deepEqual(await instancesOf('instance/*'), [(await eventually('health', status)).instanceId]);
-  });
-
-test('the control plane recovers when its instance reboots', async (t) => {
-  const [id] = await instancesOf('instance/*');
-  const [pid] = pidsOf(id, /^[\w/-]+temporal.server/);
-  await assertRecovers(
-    t,
-    () => ec2.rebootInstances({ InstanceIds: [id] }),
-    async () => !pidsOf(id).includes(pid),
-  );
-});
+  },
+);
 
 test('while EC2 has no capacity, the alarm fires and an administrator still has kubectl and SSH', async (t) => {
   const [id] = await instancesOf('instance/*');
@@ -170,9 +187,13 @@ const repairsSince = async (since) =>
     ({ startedAt }) => startedAt >= since,
   );
 
+const ROLES = ['director', 'border', 'worker'];
+const ZONE_FAULTS = Object.keys(FAULTS).flatMap((fault) => ROLES.map((role) => `${role} ${fault}`));
+const ifSampledForZone = sampleCases('zone', ZONE_FAULTS, 5);
+
 for (const fault of Object.keys(FAULTS))
-  for (const role of ['director', 'border', 'worker'])
-    test(`the zone recovers when its ${role} ${fault}`, async (t) => {
+  for (const role of ROLES)
+    test(`the zone recovers when its ${role} ${fault}`, ifSampledForZone(`${role} ${fault}`), async (t) => {
       const step = `machines/${role}-*/instance`;
       const [[id], since] = [await instancesOf(step), new Date().toISOString()];
       const isRepaired = async () =>

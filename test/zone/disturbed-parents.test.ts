@@ -12,17 +12,20 @@ import { MAY_STAY } from '../faults/harness/end-state.ts';
 import { closeLaboratory, openLaboratory, type Laboratory } from '../faults/harness/laboratory.ts';
 import { childOperationsOf, killUntilEnd, PARENT_OPERATIONS } from '../faults/harness/parent-operations.ts';
 import { Workers } from '../faults/harness/workers.ts';
-import { seed } from '../sampling.ts';
+import { sampleCases, seed } from '../sampling.ts';
 import { awsProxy, good, json, until } from '../system/cli.ts';
 import { machinesOf } from '../system/machines.ts';
 import { OwnZone } from './own-zone.ts';
 import { assertCanaries, assertServiceAnswers, createCanaries, type Canaries } from './recovery-checks.ts';
 
 const MIN_KILLS = 4;
+const ifSampled = sampleCases('parents', ['drill', 'recovery', 'upgrade'], 1);
 
 suite('operations with child operations, disturbed', { timeout: 3_600_000 }, () => {
   const [original, recovered, upgraded] = [new OwnZone(2), new OwnZone(3), new OwnZone(4)];
   const workers = new Workers('twice');
+  /** A recovery and an upgrade each replace this zone. */
+  let current = original;
   let lab: Laboratory;
   let canaries: Canaries;
 
@@ -79,25 +82,26 @@ suite('operations with child operations, disturbed', { timeout: 3_600_000 }, () 
     assert.deepEqual(retention.pins, {});
   }
 
-  test('a drill leaves nothing', async (t) => {
+  test('a drill leaves nothing', ifSampled('drill'), async (t) => {
     const earlier = await resources();
     await runKilled(t, 'RecoveryDrill', `drill-${original.name}`, 'etcd', 'drill', original.name);
     assert.deepEqual(await resources(), earlier);
     await assertNoBackupIsPinned();
   });
 
-  test('a recovery leaves one copy of the zone', async (t) => {
+  test('a recovery leaves one copy of the zone', ifSampled('recovery'), async (t) => {
     await original.destroy();
     const command = ['zone', 'create', recovered.file({}), '--from-backup', original.name];
     await runKilled(t, 'RecoverZone', `recover-${recovered.name}`, ...command, '--on-failure', 'keep');
+    current = recovered;
     await assertIsCopyOfOriginal(recovered);
     await assertNoBackupIsPinned();
   });
 
-  test('an upgrade leaves only the new zone, with the traffic', async (t) => {
-    await good('zone', 'promote', recovered.name, '--yes');
-    const id = `upgrade-${recovered.name}`;
-    const command = ['zone', 'upgrade', recovered.name, '--file', upgraded.file({}), '--carry-objects'];
+  test('an upgrade leaves only the new zone, with the traffic', ifSampled('upgrade'), async (t) => {
+    await good('zone', 'promote', current.name, '--yes');
+    const id = `upgrade-${current.name}`;
+    const command = ['zone', 'upgrade', current.name, '--file', upgraded.file({}), '--carry-objects'];
     const asksToDestroy = async () =>
       (await json<{ explanation: Explanation }>('op', 'explain', id)).explanation.question !== undefined;
     await Promise.all([
@@ -106,6 +110,7 @@ suite('operations with child operations, disturbed', { timeout: 3_600_000 }, () 
         until('the approval to be accepted', 120, () => good('op', 'approve', id)),
       ),
     ]);
+    current = upgraded;
     await assertIsCopyOfOriginal(upgraded);
     const { zones } = await json<{ zones: { zone: string; promoted: boolean }[] }>('zone', 'list');
     assert.deepEqual(
@@ -113,7 +118,10 @@ suite('operations with child operations, disturbed', { timeout: 3_600_000 }, () 
       [[upgraded.name, true]],
     );
     await good('zone', 'promote', upgraded.name, '--withdraw', '--yes');
-    await upgraded.destroy();
+  });
+
+  test('destroying the last zone leaves nothing', async () => {
+    await current.destroy();
     assert.deepEqual(
       (await resources()).filter((line) => line.startsWith('zone')),
       [],

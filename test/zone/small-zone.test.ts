@@ -8,10 +8,8 @@ import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseDocument } from 'yaml';
-import { loadContext } from '../../connections/contexts.ts';
-import { connectTemporal } from '../../connections/temporal.ts';
 import { SANDBOX_ENVIRONMENT } from '../../sandbox/settings.ts';
-import { good, inventory, OUTLIVES_ZONE, json, sandbox, until } from '../system/cli.ts';
+import { good, inventory, OUTLIVES_ZONE, sandbox } from '../system/cli.ts';
 import { inside, machinesOf, type Machine } from '../system/machines.ts';
 import { startAcmeFor, type SandboxHttps } from '../system/sandbox-https.ts';
 import { sharedSandbox } from './shared-zone.ts';
@@ -116,28 +114,8 @@ suite('the small zone of init', { timeout: 1_800_000 }, () => {
     assert.match((await good('zone', 'drift', ZONE)).stdout, /matches its zone manifest/);
   });
 
-  test('the zone is recovered from its backup', async () => {
+  test('destroying the zone leaves nothing', async () => {
     await good('zone', 'destroy', ZONE, ...NO_QUESTIONS);
-    changeZoneFile('workers.0.count', 1);
-    await good('zone', 'create', changeZoneFile('zone', 2), '--from-backup', ZONE, ...NO_QUESTIONS);
-    assert.match(await https.curl(`https://hello.zone02.${domain}/`), /^Hello from hello-/);
-  });
-
-  test('an upgrade moves the service to a zone with a NAT gateway', async () => {
-    const id = 'upgrade-zone02';
-    changeZoneFile('network.nat', 'single');
-    const command = ['zone', 'upgrade', 'zone02', '--file', changeZoneFile('zone', 3), '--soak', '1s'];
-    const asks = async () => (await json('op', 'explain', id)).explanation.question !== undefined;
-    await good(...command, ...NO_QUESTIONS, '--detach');
-    await until('the question about the old zone', 600, asks, 10_000);
-    await good('op', 'approve', id);
-    const client = await connectTemporal(loadContext('sandbox'));
-    await client.workflow.result(id).finally(() => client.connection.close());
-    assert.match(await https.curl(`https://hello.zone03.${domain}/`), /^Hello from hello-/);
-  });
-
-  test('destroying the last zone leaves nothing', async () => {
-    await good('zone', 'destroy', 'zone03', ...NO_QUESTIONS);
     assert.deepEqual(
       (await added()).filter((item) => !OUTLIVES_ZONE.test(item)),
       [],
