@@ -10,6 +10,8 @@ interface Layer {
 }
 
 const S3_CLIENT = 'connections/backups/s3-client.ts';
+/** Plumbing that every layer with I/O may use. */
+const PLUMBING = 'connections/{atomic-write,retry,tcp}.ts';
 
 /** The product's folders from top to bottom. A layer imports only layers below it. */
 export const LAYERS: Readonly<Record<string, Layer>> = {
@@ -30,7 +32,9 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
       'bin',
     ],
   },
-  sandbox: { imports: ['connections/{pagination,x509}.ts', 'machine', 'toolchain', 'domain', 'bin'] },
+  sandbox: {
+    imports: [PLUMBING, 'connections/{pagination,x509}.ts', 'machine', 'toolchain', 'domain', 'bin'],
+  },
   workflows: {
     imports: ['domain'],
     types: ['activities'],
@@ -39,14 +43,15 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
   planning: { imports: ['connections', 'machine', 'toolchain', 'domain', 'bin'] },
   activities: {
     imports: [
+      PLUMBING,
       'connections/{backups,state}/*',
       'connections/{ec2-readers,free-port,pagination,tls-server-name,x509}.ts',
       'machine',
       'domain',
     ],
   },
-  agents: { imports: [S3_CLIENT, 'domain'], types: ['machine'] },
-  toolchain: { imports: ['connections/{tls-server-name,transfers}.ts', 'domain'] },
+  agents: { imports: [PLUMBING, S3_CLIENT, 'domain'], types: ['machine'] },
+  toolchain: { imports: [PLUMBING, 'connections/{tls-server-name,transfers}.ts', 'domain'] },
   connections: { imports: ['domain'] },
   machine: { imports: ['domain'], packages: ['node:fs', 'zod', 'yaml'] },
   domain: { imports: [], packages: ['zod', 'yaml', 'ipaddr.js', 'shlex', '@aws-crypto/sha256-js'] },

@@ -1,9 +1,10 @@
 /** The files that tell this machine how to reach attached clusters: `<home>/attached/<context>/<cluster>.json`. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { attachmentSchema, type Attachment } from '../domain/attached-cluster.ts';
 import { parseStoredJsonText } from '../domain/store/formats.ts';
 import { configHome } from './contexts.ts';
+import { writeAtomically } from './atomic-write.ts';
 
 const folderOf = (context: string): string => resolve(configHome(), 'attached', context);
 const fileOf = (context: string, name: string): string => join(folderOf(context), `${name}.json`);
@@ -25,8 +26,7 @@ export function readAttachment(context: string, name: string): Attachment | unde
 export function writeAttachment(context: string, name: string, attachment: Attachment): void {
   const file = fileOf(context, name);
   mkdirSync(folderOf(context), { recursive: true, mode: 0o700 });
-  writeFileSync(`${file}.${process.pid}`, `${JSON.stringify(attachment, undefined, 2)}\n`, { mode: 0o600 });
-  renameSync(`${file}.${process.pid}`, file);
+  writeAtomically(file, `${JSON.stringify(attachment, undefined, 2)}\n`, { mode: 0o600 });
 }
 
 export function removeAttachment(context: string, name: string): void {

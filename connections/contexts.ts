@@ -6,7 +6,7 @@
  * Precedence: `ZONEWRIGHT_CONTEXT`, then `zonewright context use`, then a running sandbox.
  */
 import type { AwsCredentialIdentityProvider } from '@smithy/types';
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import {
@@ -25,6 +25,7 @@ import { withoutCredentials } from '../domain/text/url-credentials.ts';
 import { printWarning } from './deprecation.ts';
 import { ClientError } from './errors.ts';
 import { readFileUpToLimit } from './read-limited.ts';
+import { writeAtomically } from './atomic-write.ts';
 
 export interface ZonewrightContext extends ContextFile {
   readonly name: string;
@@ -90,9 +91,7 @@ function readCurrent(): string | undefined {
 export function useContext(name: string): void {
   loadContext(name);
   mkdirSync(configHome(), { recursive: true });
-  const tempFile = `${currentFile()}.${process.pid}`;
-  writeFileSync(tempFile, `${name}\n`);
-  renameSync(tempFile, currentFile());
+  writeAtomically(currentFile(), `${name}\n`);
 }
 
 /**

@@ -1,18 +1,13 @@
 /** The zone proxy's own certificate authority (`zoneProxy.caKeyFile`): creates it, and issues and renews the proxy's certificate. */
-import {
-  createPrivateKey,
-  createPublicKey,
-  generateKeyPairSync,
-  randomBytes,
-  X509Certificate,
-} from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { createPrivateKey, createPublicKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname } from 'node:path';
 import { DAY, HOUR } from '../domain/durations.ts';
 import { ClientError } from './errors.ts';
 import * as x509 from './x509.ts';
 import { splitHostPort } from '../domain/network/host-port.ts';
+import { writeAtomically } from './atomic-write.ts';
 
 const CA_DAYS = 7_300;
 const CERTIFICATE_DAYS = 90;
@@ -47,7 +42,7 @@ export function createProxyCa(now: number = Date.now()): ProxyCa {
 export function ensureProxyCertificate(files: ProxyCertificateFiles, now: number = Date.now()): void {
   const ca = ensureCa(files, now);
   const { host } = splitHostPort(files.address);
-  if (!existsSync(files.keyFile)) writeAtomically(files.keyFile, generateKey(), 0o600);
+  if (!existsSync(files.keyFile)) savePem(files.keyFile, generateKey(), 0o600);
   const keyPem = readFileSync(files.keyFile, 'utf8');
   const current = readCertificate(files.certFile);
   const isUsable =
@@ -56,7 +51,7 @@ export function ensureProxyCertificate(files: ProxyCertificateFiles, now: number
     (isIP(host) ? current.checkIP(host) : current.checkHost(host)) !== undefined &&
     current.checkPrivateKey(createPrivateKey(keyPem)) &&
     current.verify(createPublicKey(ca.keyPem));
-  if (!isUsable) writeAtomically(files.certFile, signServerCertificate(host, keyPem, ca, now), 0o644);
+  if (!isUsable) savePem(files.certFile, signServerCertificate(host, keyPem, ca, now), 0o644);
 }
 
 function ensureCa({ caFile, caKeyFile }: ProxyCertificateFiles, now: number): ProxyCa {
@@ -66,7 +61,7 @@ function ensureCa({ caFile, caKeyFile }: ProxyCertificateFiles, now: number): Pr
       throw new ClientError('usage', `Cannot use the CA "${caFile}": its key "${caKeyFile}" is missing`, {
         expectation,
       });
-    writeAtomically(caKeyFile, generateKey(), 0o600);
+    savePem(caKeyFile, generateKey(), 0o600);
   }
   const keyPem = readFileSync(caKeyFile, 'utf8');
   const current = readCertificate(caFile);
@@ -79,7 +74,7 @@ function ensureCa({ caFile, caKeyFile }: ProxyCertificateFiles, now: number): Pr
       expectation: 'no "zoneProxy.caKeyFile" if another CA issues the certificate of the zone proxy',
     });
   if (current === undefined || needsRenewal(current, now))
-    writeAtomically(caFile, signCaCertificate(keyPem, now), 0o644);
+    savePem(caFile, signCaCertificate(keyPem, now), 0o644);
   return { keyPem, certificatePem: readFileSync(caFile, 'utf8') };
 }
 
@@ -135,12 +130,10 @@ function signServerCertificate(host: string, keyPem: string, ca: ProxyCa, now: n
   return x509.signCertificate(contents, createPrivateKey(ca.keyPem));
 }
 
-function writeAtomically(path: string, text: string, mode: number): void {
-  const temporary = `${path}.${randomBytes(6).toString('hex')}`;
+function savePem(path: string, text: string, mode: number): void {
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-    writeFileSync(temporary, text, { mode, flag: 'wx', flush: true });
-    renameSync(temporary, path);
+    writeAtomically(path, text, { mode });
   } catch (cause) {
     throw new ClientError('usage', `Cannot write "${path}" for the zone proxy`, { cause });
   }

@@ -1,7 +1,8 @@
 /** The files in which a running sandbox records its state, inside its state folder (`home`). */
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ContextFile, sandboxHomeFromEnv } from '../domain/context.ts';
+import { writeAtomically } from '../connections/atomic-write.ts';
 import type { SimulatedAwsProfileName } from './aws/proxy/profiles.ts';
 import { SandboxError } from './errors.ts';
 import type { SandboxAddresses } from './network/model.ts';
@@ -94,7 +95,5 @@ export function writePrivateJson(
   path: string,
   contents: SandboxState | SandboxProxySettings | ContextFile,
 ): void {
-  const draft = `${path}.${process.pid}.draft`;
-  writeFileSync(draft, `${JSON.stringify(contents, null, 2)}\n`, { mode: 0o600 });
-  renameSync(draft, path);
+  writeAtomically(path, `${JSON.stringify(contents, null, 2)}\n`, { mode: 0o600 });
 }

@@ -1,10 +1,11 @@
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { CODE_ROOT, installedDependencies, modulePath, listModulesIn } from '../bin/installation.ts';
 import { cacheRoot, writableCacheFolder } from '../toolchain/cache-folder.ts';
+import { writeAtomically } from '../connections/atomic-write.ts';
 import { withPortableModuleNames } from './module-names.ts';
 
 /** Path of the workflow interceptor that every bundle needs. Without it, a query can leave an operation stuck for good. */
@@ -74,9 +75,7 @@ async function build(interceptors: readonly string[]): Promise<string> {
       withPortableModuleNames({ ...config, devtool: 'inline-nosources-source-map' }),
     logger: { ...quiet, error: (message: string) => process.stderr.write(`${message}\n`) },
   });
-  const draft = `${codePath}.${process.pid}`;
-  writeFileSync(draft, code);
-  renameSync(draft, codePath);
+  writeAtomically(codePath, code);
   return codePath;
 }
 

@@ -1,6 +1,4 @@
-import { randomBytes } from 'node:crypto';
 import {
-  chmodSync,
   chownSync,
   existsSync,
   mkdirSync,
@@ -12,6 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { writeAtomically } from '../../connections/atomic-write.ts';
 
 export interface MachineFile {
   readonly path: string;
@@ -52,11 +51,7 @@ export class MachineFiles {
       if ((now & 0o777) === mode && nowUid === uid && nowGid === gid) return false;
     }
     mkdirSync(dirname(target), { recursive: true });
-    const partial = `${target}.${randomBytes(4).toString('hex')}.partial`;
-    writeFileSync(partial, text, { mode: 0o600, flush: true });
-    chownSync(partial, uid, gid);
-    chmodSync(partial, mode);
-    renameSync(partial, target);
+    writeAtomically(target, text, { mode, owner: { uid, gid } });
     return true;
   }
 

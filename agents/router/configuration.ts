@@ -1,6 +1,7 @@
-import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs';
+import { readFileSync, renameSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { haproxyConfigDigest } from '../../domain/discovery/haproxy.ts';
+import { writeAtomically } from '../../connections/atomic-write.ts';
 import type { HaproxyProcess, HaproxyState } from './haproxy-process.ts';
 import { updateHaproxyServers, haproxyServersMatchConfig } from './servers.ts';
 
@@ -93,7 +94,7 @@ export class RouterConfiguration {
 
   async #validateAndWrite(config: string): Promise<void> {
     const candidate = `${this.#file}.new`;
-    writeDurably(candidate, config);
+    this.#write(config, candidate);
     await this.#haproxy.check(candidate);
     renameSync(candidate, this.#file);
   }
@@ -111,19 +112,8 @@ export class RouterConfiguration {
     return newPorts.filter((_, at) => !free[at]);
   }
 
-  #write(config: string): void {
-    writeDurably(`${this.#file}.new`, config);
-    renameSync(`${this.#file}.new`, this.#file);
-  }
-}
-
-function writeDurably(path: string, text: string): void {
-  const file = openSync(path, 'w', 0o640);
-  try {
-    writeSync(file, text);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
+  #write(config: string, file = this.#file): void {
+    writeAtomically(file, config, { mode: 0o640 });
   }
 }
 

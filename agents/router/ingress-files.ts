@@ -1,6 +1,6 @@
 /** Keeps the files that HAProxy needs for Ingresses: the lookup files, and the certificates from Secrets. */
 import { hash } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Etcd3 } from 'etcd3';
 import type { RouterHttps } from '../../domain/discovery/haproxy-http.ts';
@@ -14,6 +14,7 @@ import type { RouterSettings } from '../../domain/discovery/haproxy.ts';
 import { ingressCertificates } from '../../domain/discovery/ingress-table.ts';
 import { INGRESS_CERTIFICATES_PREFIX } from '../../domain/discovery/keys.ts';
 import { IngressTableReader, type StoredIngressTable } from '../discovery/ingress-reader.ts';
+import { writeAtomically } from '../../connections/atomic-write.ts';
 
 export interface IngressOptions {
   readonly folder: string;
@@ -50,7 +51,7 @@ export class IngressFiles {
     for (const [host, digest] of ingressCertificates(table)) {
       const path = join(this.#options.folder, `${digest}.pem`);
       const pem = existsSync(path) ? null : await client.get(INGRESS_CERTIFICATES_PREFIX + digest).string();
-      if (pem !== null) writeAtomically(path, pem);
+      if (pem !== null) writeAtomically(path, pem, { mode: 0o640 });
       // A certificate that is gone has just been renewed, and the next table names the new certificate.
       const file = existsSync(path) ? path : this.#certificates.get(host);
       if (file !== undefined) certificates.set(host, file);
@@ -118,12 +119,7 @@ export class IngressFiles {
 
   #save(name: string, text: string): string {
     const path = join(this.#options.folder, `${name}-${hash('sha256', text).slice(0, 24)}`);
-    if (!existsSync(path)) writeAtomically(path, text);
+    if (!existsSync(path)) writeAtomically(path, text, { mode: 0o640 });
     return path;
   }
-}
-
-function writeAtomically(path: string, text: string): void {
-  writeFileSync(`${path}.new`, text, { mode: 0o640, flush: true });
-  renameSync(`${path}.new`, path);
 }

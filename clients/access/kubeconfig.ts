@@ -1,5 +1,5 @@
 /** Adds a zone to a user's kubeconfig, preserving its other entries. */
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
@@ -11,6 +11,7 @@ import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { ZoneCredentials } from './credentials.ts';
 import { hasPublicDomain } from '../../domain/zone/dns/public-domain.ts';
 import { balancerDnsName } from '../../domain/zone/layout/endpoints.ts';
+import { writeAtomically } from '../../connections/atomic-write.ts';
 
 const named = z.array(z.looseObject({ name: z.string() })).nullish();
 const schema = z.looseObject({ clusters: named, users: named, contexts: named });
@@ -79,7 +80,5 @@ export function readKubeconfig(path: string): Kubeconfig {
 /** Writes a kubeconfig atomically with mode 0600, regardless of the file's previous mode. */
 export function writeKubeconfig(path: string, config: object): void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-  const draft = `${path}.${process.pid}`;
-  writeFileSync(draft, stringify(config), { mode: 0o600 });
-  renameSync(draft, path);
+  writeAtomically(path, stringify(config), { mode: 0o600 });
 }

@@ -1,5 +1,5 @@
 /** Writes a user's context from the settings that a control plane has published in its bucket. */
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { parse as parseYaml, stringify } from 'yaml';
 import { withAws } from '../../connections/aws.ts';
@@ -20,6 +20,7 @@ import {
   loginSettingsSchema,
   type LoginSettings,
 } from '../../domain/users/login-settings.ts';
+import { writeAtomically } from '../../connections/atomic-write.ts';
 
 const HEADER =
   '# Written by "zonewright context login --bucket", which replaces this file when it runs again.\n';
@@ -110,8 +111,7 @@ function contextDocument(settings: LoginSettings, local: ZonewrightContext, caFi
 function replaceFile(path: string, text: string): void {
   try {
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(`${path}.${process.pid}`, text);
-    renameSync(`${path}.${process.pid}`, path);
+    writeAtomically(path, text);
   } catch (cause) {
     throw new ClientError('usage', `Cannot write "${path}"`, { cause });
   }

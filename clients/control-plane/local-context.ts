@@ -1,5 +1,5 @@
 /** Points the administrator's context at the control plane, and back. Comments and other keys stay. */
-import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join, dirname } from 'node:path';
 import { contextPath, type ZonewrightContext } from '../../connections/contexts.ts';
 import { contextSchema } from '../../domain/context.ts';
@@ -12,6 +12,7 @@ import { valueAt } from '../../domain/input/edit-yaml.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { editFile, type FileChange } from '../project/edit-file.ts';
 import { dataFolder } from '../serve/data-folder.ts';
+import { writeAtomically } from '../../connections/atomic-write.ts';
 import { TEMPORAL_UI, zoneProxyAt } from './state/addresses.ts';
 
 const formerFile = (name: string): string => join(dataFolder(name), 'context-before-control-plane.yaml');
@@ -31,7 +32,7 @@ export function connectedContext(
   const save = (name: string, text = ''): string => {
     const path = join(dataFolder(context.name), 'control-plane', name);
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-    replaceFile(path, text, 0o600);
+    writeAtomically(path, text, { mode: 0o600 });
     return path;
   };
   const caFile = save('ca.crt', ca.certificatePem);
@@ -85,11 +86,4 @@ export function disconnectContextFile({ name, temporal }: ZonewrightContext): vo
   const former = parseYaml(readFileSync(formerFile(name)), formerFile(name), contextSchema);
   const paths = [['temporal'], ['zoneProxy'], ['aws', 'roles']];
   editFile(contextPath(name), ...paths.map((path): FileChange => [path, valueAt(former, path)]));
-}
-
-/** Another command may be reading the file. */
-function replaceFile(path: string, text: string, mode: number): void {
-  const draft = `${path}.${process.pid}`;
-  writeFileSync(draft, text, { mode });
-  renameSync(draft, path);
 }

@@ -1,7 +1,6 @@
 /** Saves a backup as a plain snapshot. It needs only the bucket, because the cluster and Temporal may both be gone. */
-import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { rename, stat, writeFile } from 'node:fs/promises';
+import { stat, writeFile } from 'node:fs/promises';
 import type { S3Client } from '@aws-sdk/client-s3';
 import { withAws } from '../../connections/aws.ts';
 import { downloadBackup, type SnapshotDownload } from '../../connections/backups/download.ts';
@@ -13,6 +12,7 @@ import { findZoneOfBackups, chooseBackupToRead } from '../../planning/etcd/backu
 import { readAttachment } from '../../connections/attachments.ts';
 import { contextOfStoreOptions } from '../../connections/store-options.ts';
 import { progressBar } from '../../domain/transfers.ts';
+import { draftOf } from '../../connections/atomic-write.ts';
 
 export interface DownloadOptions extends StoreOptions {
   readonly keyFile?: string | undefined;
@@ -76,16 +76,16 @@ export async function downloadBackupToFile(request: DownloadRequest): Promise<Do
 
 /** The file gets its name only after it has been verified. */
 async function downloadAtomically(s3: S3Client, { file, ...download }: SnapshotDownload): Promise<void> {
-  const partial = `${file}.${randomBytes(4).toString('hex')}.part`;
-  await writeFile(partial, '', { flag: 'wx', mode: 0o600 }).catch((cause: unknown) => {
+  using draft = draftOf(file);
+  await writeFile(draft.path, '', { flag: 'wx', mode: 0o600 }).catch((cause: unknown) => {
     throw new ClientError('usage', `Cannot write "${file}"`, { cause });
   });
   const interrupted = new AbortController();
   const stop = (): void => interrupted.abort();
   process.once('SIGINT', stop).once('SIGTERM', stop);
   try {
-    await downloadBackup(s3, { ...download, file: partial }, interrupted.signal);
-    await rename(partial, file);
+    await downloadBackup(s3, { ...download, file: draft.path }, interrupted.signal);
+    draft.commit();
   } catch (error) {
     throw interrupted.signal.aborted
       ? new ZonewrightError('Aborted', `The download of "${file}" was interrupted`)

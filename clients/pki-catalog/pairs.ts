@@ -1,12 +1,12 @@
 /** Where the two halves of a CA, certificate or key pair are kept: in PEM files, or in Deckhand documents. */
-import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
 import { ClientError } from '../../connections/errors.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { CatalogEntry } from '../../domain/pki-catalog/entries.ts';
 import type { SiteDocument } from '../../planning/services/read-catalogs.ts';
+import { draftOf, writeDraft } from '../../connections/atomic-write.ts';
 
 /** `public` is a certificate, or the public key of a key pair. */
 export interface Pair<T = string> {
@@ -122,18 +122,22 @@ export function deckhandFile(
 
 /** Writes the files that differ. All are written under other names first, so that a full disk leaves no half pair. */
 export function writeFiles(files: readonly OutputFile[]): void {
-  const suffix = `.${randomBytes(6).toString('hex')}.partial`;
   const changed = files.filter(({ path, text }) => readIfPresent(path) !== text);
   let current = '';
   try {
-    for (const { path, text, mode } of changed) {
+    using cleanUp = new DisposableStack();
+    const drafts = changed.map(({ path, text, mode }) => {
       current = path;
       mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-      writeFileSync(path + suffix, text, { mode, flag: 'wx', flush: true });
+      const draft = cleanUp.use(draftOf(path));
+      writeDraft(draft, text, { mode });
+      return { path, draft };
+    });
+    for (const { path, draft } of drafts) {
+      current = path;
+      draft.commit();
     }
-    for (const { path } of changed) renameSync(path + suffix, (current = path));
   } catch (cause) {
-    for (const { path } of changed) if (existsSync(path + suffix)) rmSync(path + suffix);
     throw new ClientError('usage', `Cannot write "${current}"`, { cause });
   }
 }

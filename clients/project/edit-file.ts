@@ -2,12 +2,9 @@
 import {
   accessSync,
   appendFileSync,
-  chmodSync,
   constants,
   readFileSync,
   realpathSync,
-  renameSync,
-  rmSync,
   statSync,
   truncateSync,
   writeFileSync,
@@ -15,6 +12,7 @@ import {
 import { ClientError } from '../../connections/errors.ts';
 import { setInYaml } from '../../domain/input/edit-yaml.ts';
 import { encodingOf } from '../../domain/input/yaml.ts';
+import { writeAtomically } from '../../connections/atomic-write.ts';
 
 /** The value `undefined` removes the key. */
 export type FileChange = readonly [path: readonly string[], value: unknown];
@@ -41,16 +39,13 @@ export function editFile(file: string, ...changes: readonly FileChange[]): void 
 
 /** Another command may be reading the file, and a full disk must not leave half of it. */
 function replaceFile(path: string, bytes: Buffer): void {
-  const [{ mode, uid, gid, nlink }, draft] = [statSync(path), `${path}.${process.pid}`];
+  const { mode, uid, gid, nlink } = statSync(path);
   // A new file would have another owner or group, or lose its other names.
   const keepsFile = uid !== (process.getuid?.() ?? uid) || gid !== (process.getgid?.() ?? gid) || nlink > 1;
   if (keepsFile && isWritable(path)) return overwrite(path, bytes);
   try {
-    writeFileSync(draft, bytes, { mode });
-    chmodSync(draft, mode);
-    renameSync(draft, path);
+    writeAtomically(path, bytes, { mode });
   } catch (error) {
-    rmSync(draft, { force: true });
     // The folder is read-only, or the file is mounted into a container.
     if (!['EACCES', 'EBUSY', 'EROFS'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
     overwrite(path, bytes);

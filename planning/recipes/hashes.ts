@@ -1,8 +1,9 @@
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { createReadStream, type BigIntStats } from 'node:fs';
-import { mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { writeAtomically } from '../../connections/atomic-write.ts';
 
 /**
  * A cache of files' SHA-256 hashes, keyed by path, inode and ctime. Unlike mtime, ctime cannot be set by builds or
@@ -48,9 +49,7 @@ export class FileHashes {
   async save(): Promise<void> {
     if (!this.#changed) return;
     await mkdir(dirname(this.#store), { recursive: true });
-    const partial = `${this.#store}.${randomUUID()}.partial`;
-    await writeFile(partial, JSON.stringify(Object.fromEntries(this.#known)));
-    await rename(partial, this.#store);
+    writeAtomically(this.#store, JSON.stringify(Object.fromEntries(this.#known)));
   }
 }
 

@@ -1,6 +1,6 @@
-import { createHash, randomUUID, type Hash } from 'node:crypto';
+import { createHash, type Hash } from 'node:crypto';
 import { constants, createReadStream, createWriteStream } from 'node:fs';
-import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { Readable, Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -27,6 +27,7 @@ import type { ArchiveSource } from './validate.ts';
 import { readRecipe, type ReadRecipeOptions } from './read-recipe.ts';
 import { collectRecipeFiles, type ToolResolver } from './sources.ts';
 import { takesTokenIssuer } from '../../domain/machines/aws-roles.ts';
+import { draftOf, writeAtomically } from '../../connections/atomic-write.ts';
 
 export interface PackOptions {
   readonly resolveTool: ToolResolver;
@@ -177,17 +178,12 @@ async function readPacked(archivePath: string, hashes: FileHashes): Promise<Pack
 
 async function packTo(archivePath: string, entries: readonly ArchiveEntryWithContent[]): Promise<Packed> {
   await mkdir(join(archivePath, '..'), { recursive: true });
-  const partial = `${archivePath}.${randomUUID()}.partial`;
-  try {
-    const { sha256, bytes } = await writeArchive(entries, partial);
-    await rename(partial, archivePath);
-    const packed: Packed = { archiveSha256: sha256, bytes };
-    await writeFile(`${partial}.json`, JSON.stringify(packed));
-    await rename(`${partial}.json`, sidecarOf(archivePath));
-    return packed;
-  } finally {
-    await rm(partial, { force: true });
-  }
+  using draft = draftOf(archivePath);
+  const { sha256, bytes } = await writeArchive(entries, draft.path);
+  draft.commit();
+  const packed: Packed = { archiveSha256: sha256, bytes };
+  writeAtomically(sidecarOf(archivePath), JSON.stringify(packed));
+  return packed;
 }
 
 export interface ArchiveEntryWithContent extends ArchiveEntry {

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { constants, createWriteStream, existsSync } from 'node:fs';
-import { access, mkdir, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
+import { access, mkdir, readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, join, sep } from 'node:path';
 import { Readable, Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -10,6 +10,7 @@ import { validateAll } from '../input/validate-all.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import type { Recipe, RecipeFile, RecipeSources } from '../../domain/recipe.ts';
 import { withBasicAuth } from '../input/basic-auth.ts';
+import { draftOf } from '../../connections/atomic-write.ts';
 import type { FileHashes } from './hashes.ts';
 import { findRecipeArchiveIssues, assertUnixScripts, type ArchiveSource } from './validate.ts';
 
@@ -248,19 +249,15 @@ export async function fetchRemoteFile(
   const path = join(folder, sha256);
   if (existsSync(path) && (await hashes.of(path)) === sha256) return path;
   await mkdir(folder, { recursive: true });
-  const partial = `${path}.${randomUUID()}.partial`;
-  try {
-    const found = await download(url, partial, where);
-    if (found !== sha256) {
-      throw new InvalidInput('recipe', [
-        { path: `${where}.sha256`, value: sha256, expected: `the checksum of ${url}, which is ${found}` },
-      ]);
-    }
-    await rename(partial, path);
-    return path;
-  } finally {
-    await rm(partial, { force: true });
+  using draft = draftOf(path);
+  const found = await download(url, draft.path, where);
+  if (found !== sha256) {
+    throw new InvalidInput('recipe', [
+      { path: `${where}.sha256`, value: sha256, expected: `the checksum of ${url}, which is ${found}` },
+    ]);
   }
+  draft.commit();
+  return path;
 }
 
 async function download(url: string, to: string, where: string): Promise<string> {

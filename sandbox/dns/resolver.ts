@@ -1,10 +1,11 @@
 /** Runs a recursive resolver that uses only the sandbox's root server. */
-import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Route53 } from '../aws/route53/service.ts';
 import type { HostedZone } from '../aws/route53/store.ts';
 import { internetLinkAddresses } from '../network/names.ts';
 import { ROOT_NAME_SERVER_ADDRESS } from '../network/model.ts';
+import { writeAtomically } from '../../connections/atomic-write.ts';
 import { NetnsServerProcess } from './child.ts';
 
 const HINTS = `. 60 IN NS a.root.sandbox-dns.\na.root.sandbox-dns. 60 IN A ${ROOT_NAME_SERVER_ADDRESS}\n`;
@@ -35,10 +36,7 @@ export async function startResolver(options: ResolverOptions): Promise<NetnsServ
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, 'root.hints'), HINTS);
   let views = '';
-  const write = () => {
-    writeFileSync(join(folder, 'next.conf'), configuration(options) + views);
-    renameSync(join(folder, 'next.conf'), join(folder, 'unbound.conf'));
-  };
+  const write = () => writeAtomically(join(folder, 'unbound.conf'), configuration(options) + views);
   write();
   const server = new NetnsServerProcess({
     name: 'unbound',

@@ -1,6 +1,6 @@
 import { bundleWorkflowCode } from '@temporalio/worker';
 import { createHash } from 'node:crypto';
-import { existsSync, globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import {
@@ -8,6 +8,7 @@ import {
   QUERY_GUARD_INTERCEPTOR_PATH,
   REVIVAL_GUARD_INTERCEPTOR_PATH,
 } from '../../workers/bundle.ts';
+import { writeAtomically } from '../../connections/atomic-write.ts';
 
 const root = join(import.meta.dirname, '../..');
 const SOURCES = [
@@ -43,8 +44,6 @@ export async function toyBundle(
   const workflowsPath = join(root, entry);
   const { code } = await bundleWorkflowCode({ workflowsPath, workflowInterceptorModules, logger });
   mkdirSync(folder, { recursive: true });
-  const draft = `${codePath}.${process.pid}`;
-  writeFileSync(draft, code);
-  renameSync(draft, codePath);
+  writeAtomically(codePath, code);
   return { codePath };
 }

@@ -1,6 +1,7 @@
 /** Changes of files that a power cut leaves either complete or not begun. */
-import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, writeFileSync } from 'node:fs';
+import { closeSync, fsyncSync, mkdirSync, openSync, renameSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { writeAtomically } from '../../connections/atomic-write.ts';
 
 export function syncToDisk(path: string): void {
   const handle = openSync(path, 'r');
@@ -18,10 +19,9 @@ export function moveDurably(from: string, to: string): void {
   for (const folder of [dirname(dirname(to)), dirname(to), dirname(from)]) syncToDisk(folder);
 }
 
-/** The temporary file's name begins with a dot, because the kubelet ignores such manifests. */
 export function writeDurably(file: string, text: string): void {
-  const temporary = `${dirname(file)}/.zonewright-new`;
-  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-  writeFileSync(temporary, text, { mode: 0o600, flush: true });
-  moveDurably(temporary, file);
+  const folder = dirname(file);
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  writeAtomically(file, text, { mode: 0o600 });
+  for (const changed of [dirname(folder), folder]) syncToDisk(changed);
 }

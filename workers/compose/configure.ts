@@ -3,11 +3,12 @@
  * service, so that no other container mounts a secret that it does not need. It runs as root, because the user's files
  * are private and the other containers run as another user.
  */
-import { chownSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { chownSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import type { ContextFile } from '../../domain/context.ts';
 import { exitWithError } from '../exit.ts';
+import { writeAtomically } from '../../connections/atomic-write.ts';
 import { credentialsFile, type Service, SERVICES, type Variables } from './credentials.ts';
 import { readUserSettings, type UserSettings } from './user-settings.ts';
 
@@ -15,6 +16,8 @@ import { readUserSettings, type UserSettings } from './user-settings.ts';
 const HOME = '/config';
 /** The id of the image's user and group `node`. */
 const NODE_USER = 1000;
+/** Only root can give files to another user. */
+const IMAGE_USER = process.getuid?.() === 0 ? { uid: NODE_USER, gid: NODE_USER } : undefined;
 
 interface ServiceConfiguration {
   readonly context: ContextFile;
@@ -115,8 +118,8 @@ function zoneProxySettings(
   };
 }
 
-function giveToImageUser(path: string): void {
-  if (process.getuid?.() === 0) chownSync(path, NODE_USER, NODE_USER);
+function giveToImageUser(folder: string): void {
+  if (IMAGE_USER !== undefined) chownSync(folder, IMAGE_USER.uid, IMAGE_USER.gid);
 }
 
 /** Makes a folder hold exactly these files. Each is replaced atomically, because a running service may be reading it. */
@@ -124,12 +127,8 @@ function replaceFiles(folder: string, files: ServiceConfiguration['files']): voi
   mkdirSync(folder, { recursive: true });
   giveToImageUser(folder);
   for (const name of readdirSync(folder)) if (!(name in files)) rmSync(join(folder, name));
-  for (const [name, content] of Object.entries(files)) {
-    const draft = join(folder, `${name}.new`);
-    writeFileSync(draft, content, { mode: 0o600 });
-    giveToImageUser(draft);
-    renameSync(draft, join(folder, name));
-  }
+  for (const [name, content] of Object.entries(files))
+    writeAtomically(join(folder, name), content, { mode: 0o600, owner: IMAGE_USER });
 }
 
 /**

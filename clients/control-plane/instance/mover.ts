@@ -9,7 +9,7 @@
  *
  * Nothing changes the former Temporal before step 5, so going back only has to start it again, and to clear the new one.
  */
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { contextPath, type ZonewrightContext } from '../../../connections/contexts.ts';
 import {
   externalTemporalOf,
@@ -19,6 +19,7 @@ import {
 import { MINUTE } from '../../../domain/durations.ts';
 import { reasonOf } from '../../../domain/failures/failure.ts';
 import { dataFolder } from '../../serve/data-folder.ts';
+import { writeAtomically } from '../../../connections/atomic-write.ts';
 import { contextNameOf, type MachineHealth } from './serve-process.ts';
 
 /** Settings are passed by their ids. */
@@ -234,9 +235,7 @@ export class Mover {
   #save(state: MoveState): void {
     const text = JSON.stringify(state);
     if (text === JSON.stringify(this.#state)) return;
-    const draft = `${this.#host.stateFile}.draft`;
-    writeFileSync(draft, text, { mode: 0o600, flush: true });
-    renameSync(draft, this.#host.stateFile);
+    writeAtomically(this.#host.stateFile, text, { mode: 0o600 });
     this.#state = state;
   }
 }

@@ -3,9 +3,10 @@
  * They are saved to disk and survive a sandbox restart.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { writeAtomically } from '../../../connections/atomic-write.ts';
 
 export type Tags = Record<string, string>;
 
@@ -155,8 +156,7 @@ export class ImageStore {
 
   /** Writes the store to disk atomically. */
   save(): void {
-    writeFileSync(`${this.#file}.new`, JSON.stringify(this.#contents, undefined, 1));
-    renameSync(`${this.#file}.new`, this.#file);
+    writeAtomically(this.#file, JSON.stringify(this.#contents, undefined, 1));
   }
 
   /** Deletes layers that are not in `inUse` and that no image or snapshot references. */

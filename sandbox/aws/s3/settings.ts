@@ -2,11 +2,12 @@
  * Stores the bucket settings that the S3 server does not implement (501), and returns them as they were written.
  * https://docs.aws.amazon.com/AmazonS3/latest/API/API_Operations_Amazon_Simple_Storage_Service.html
  */
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { AwsError } from '../proxy/call.ts';
 import { evaluatePolicies } from '../iam/policy.ts';
 import { parsePolicy } from '../iam/role-policies.ts';
+import { writeAtomically } from '../../../connections/atomic-write.ts';
 
 interface Setting {
   readonly missing: { readonly code: string; readonly message: string };
@@ -108,8 +109,7 @@ export class BucketSettings {
 
   #save(): void {
     mkdirSync(dirname(this.#file), { recursive: true });
-    writeFileSync(`${this.#file}.new`, JSON.stringify(this.#kept));
-    renameSync(`${this.#file}.new`, this.#file);
+    writeAtomically(this.#file, JSON.stringify(this.#kept));
   }
 }
 
