@@ -51,15 +51,15 @@ const failsUnlessAsBefore =
     isAsBefore(planOf(cloud.world)) ? DEFAULT_REPLY : reply;
 const neverBoots = { [CERTIFICATES]: failsUnlessAsBefore() };
 
-function assertServes(after) {
-  const id = after.idOf(INSTANCE);
+const registeredBorders = ({ things }) =>
+  things
+    .filter(({ owner }) => owner.step === 'machines/border-0/discovery')
+    .map(({ plan }) => plan.instanceId);
+
+/** @param registered the instances that service discovery has as border-0 */
+function assertServes(after, registered = registeredBorders(after)) {
   assert.equal(after.things.filter(({ owner }) => owner.step === INSTANCE).length, 1);
-  assert.deepEqual(
-    after.things
-      .filter(({ owner }) => owner.step === 'machines/border-0/discovery')
-      .map(({ plan }) => plan.instanceId),
-    [id],
-  );
+  assert.deepEqual(registered, [after.idOf(INSTANCE)]);
   const traffic = ({ manifest }) =>
     manifest.made.flatMap(({ kind, step, plan }) =>
       kind === 'load-balancer'
@@ -312,12 +312,24 @@ decisionTable({ type: 'NodeReplace', world: recorded, input: target('border-0') 
 
 const withDeadBorder = recorded.copy();
 withDeadBorder.terminated = [world.idOf(INSTANCE)];
+/** The instances that a restore registers as border-0 in the new director's discovery etcd, which starts empty. */
+const restoredBorders = new Set();
 
 decisionTable(
   { type: 'EtcdRestore', world: withDeadBorder, input: { backup: 'latest', recover: true }, isAlone: true },
   [
     {
       when: 'the dead border has worked only with earlier settings',
+      answers: {
+        'etcd.restored': () => {
+          restoredBorders.clear();
+          return DEFAULT_REPLY;
+        },
+        'restored.add': ({ plans }) => {
+          for (const { machine, instanceId, withheld } of plans)
+            if (machine === 'border-0' && !withheld) restoredBorders.add(instanceId);
+        },
+      },
       then: 'done',
       left: [
         'folder',
@@ -327,7 +339,7 @@ decisionTable(
       ],
       gone: 'some',
       check: ({ cloud: { world: after } }) => {
-        assert.equal(after.manifest.unprovenSlots, undefined);
+        assertServes(after, [...restoredBorders]);
         assert.notEqual(after.idOf(INSTANCE), world.idOf(INSTANCE));
         assert.equal(planOf(after).imageId, GOOD);
         assert.deepEqual(formerSettingsOfInstance(after.manifest, after.idOf(INSTANCE)).spec, spec);
