@@ -1,12 +1,13 @@
 /** Completes the bundle of a user who may not read Secrets, with the values of the application's committed bundle. */
 import { hash } from 'node:crypto';
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { gunzipSync } from 'node:zlib';
 import { Context } from '@temporalio/activity';
 import { bundleReceiptKey } from '../../connections/state/bundle-receipts.ts';
+import { packObjects } from '../../connections/state/packed-objects.ts';
 import type { BundledObject, PackedBundle } from '../../domain/applications/bundle.ts';
 import { mapData, placeholderOf, PLACEHOLDERS } from '../../domain/applications/charts.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
-import { parseExactJson, stringifyExactJson } from '../../domain/input/exact-json.ts';
+import { parseExactJson } from '../../domain/input/exact-json.ts';
 import { bundleKey, MAX_BUNDLE_BYTES } from '../../domain/services/spec/deployment.ts';
 import { FORMAT_METADATA } from '../../domain/store/formats.ts';
 import { decodeValue, secretValuesOf } from '../../domain/zone/kubernetes/kept-values.ts';
@@ -38,7 +39,7 @@ export async function completeBundle(
     );
   const sources = unpack(await openVerified(clients, bucket, committed));
   const objects = unpack(written).map((one) => withValues(one, sources));
-  const packed = gzipSync(stringifyExactJson(objects)).toString('base64');
+  const packed = packObjects(objects);
   const text = JSON.stringify({ packed, salt: draft } satisfies PackedBundle);
   const digest = hash('sha256', text);
   const sealed = await encryptWithKmsDataKey(kms, text, `${bucket}/${bundleKey(digest)}`, signal);

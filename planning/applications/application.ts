@@ -1,6 +1,6 @@
 /** Seals the objects of an application into one bundle, and describes the Deployment of each service. */
 import { hash } from 'node:crypto';
-import { gzipSync } from 'node:zlib';
+import { packObjects } from '../../connections/state/packed-objects.ts';
 import {
   applyRank,
   hasFixedData,
@@ -17,7 +17,6 @@ import {
   selects,
   valueAt,
 } from '../../domain/applications/references.ts';
-import { stringifyExactJson } from '../../domain/input/exact-json.ts';
 import { needsAwsAccess } from '../../domain/objects/isolation.ts';
 import type { ListedObject } from '../../domain/resources/service-objects.ts';
 import {
@@ -114,7 +113,7 @@ function applicationName(services: ReadonlyMap<string, ManifestObject>): string 
 }
 
 function pack(objects: readonly BundledObject[], digests: Digests): string {
-  const packed = gzipSync(stringifyExactJson(objects)).toString('base64');
+  const packed = packObjects(objects);
   const text = JSON.stringify({ packed, salt: digests.salt(packed) } satisfies PackedBundle);
   if (text.length <= MAX_BUNDLE_BYTES) return text;
   const expected = `at most ${MAX_BUNDLE_BYTES / 2 ** 20} MiB after compression; apply them as several applications`;

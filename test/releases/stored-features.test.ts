@@ -2,12 +2,11 @@
 import assert from 'node:assert/strict';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createReadStream, globSync, mkdtempSync, rmSync } from 'node:fs';
-import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { text as textOf } from 'node:stream/consumers';
 import { after, describe, test } from 'node:test';
-import zlib from 'node:zlib';
+import { gunzipSync } from 'node:zlib';
 import { parseAllDocuments } from 'yaml';
 import { openBundle } from '../../activities/cloud/store/bundles.ts';
 import { readRecoverySet } from '../../activities/cloud/store/recovery-sets.ts';
@@ -54,6 +53,8 @@ import { recordStoredSamples } from './record-stored.ts';
 const RELEASES = join(import.meta.dirname, '../fixtures/releases');
 const [bucket, zone] = ['zonewright-dev', 'zone03'];
 const { signal } = new AbortController();
+/** These samples were recorded with an unofficial build of Node, whose zlib gave their manifests another digest. */
+const COMPRESSED_BY_ANOTHER_ZLIB = ['0.5.0', '0.6.0'];
 
 // A release's samples cannot be corrected afterwards, so those that the next release would record are tested too.
 const unreleased = mkdtempSync(join(tmpdir(), 'zonewright-stored-'));
@@ -262,14 +263,25 @@ for (const [release, folder] of folders) {
       );
     });
 
-    test("an application's unchanged file names the stored manifests, which only their receipt admits", async (t) => {
+    test("an application's unchanged file gives the stored manifests", async () => {
+      const { clients, find } = open('application-bundle');
+      const digest = basename(find('.sealed')[0], '.sealed');
+      const texts = new Map();
+      const written = parseAllDocuments(find('shop.yml')[1]).map((one) => one.toJS());
+      const { shop } = await readApplication(written, { texts });
+      const unpack = (text) => gunzipSync(Buffer.from(JSON.parse(text).packed, 'base64')).toString();
+      assert.equal(
+        unpack(texts.get(shop.from.bundle)),
+        unpack(await openBundle(clients, bucket, digest, signal)),
+      );
+      assert.equal(shop.from.bundle === digest, !COMPRESSED_BY_ANOTHER_ZLIB.includes(release));
+    });
+
+    test("an application's manifests open under their stored digest, and only with their receipt", async () => {
       const { samples, find } = open('application-bundle');
       const { clients, objects, put } = memoryCloud();
       for (const [key, text] of [...readSamples(join(folder, '../store')), ...samples]) put(key, text);
-      const stored = await openBundle(clients, bucket, basename(find('.sealed')[0], '.sealed'), t.signal);
-      compressAsIn(t, Buffer.from(JSON.parse(stored).packed, 'base64'));
-      const { shop } = await readApplication(parseAllDocuments(find('shop.yml')[1]).map((one) => one.toJS()));
-      const use = { zone, services: ['shop'], bundle: shop.from.bundle };
+      const use = { zone, services: ['shop'], bundle: basename(find('.sealed')[0], '.sealed') };
       const inspect = () =>
         new MockActivityEnvironment().run(bundleQueries(clients, { bucket })['manifests.inspect'], use);
       assert.deepEqual(await inspect(), {});
@@ -293,16 +305,5 @@ for (const [release, folder] of folders) {
       await lock.release();
       assert.deepEqual(lines, ["checking whether alice's update is still running"]);
     });
-  });
-}
-
-/** Builds of Node compress the same text to different bytes. This gives the sample's text the sample's bytes. */
-function compressAsIn(t, sample) {
-  const [text, { gzipSync }] = [zlib.gunzipSync(sample).toString(), zlib];
-  const mocked = t.mock.method(zlib, 'gzipSync', (input) => (input === text ? sample : gzipSync(input)));
-  syncBuiltinESMExports();
-  t.after(() => {
-    mocked.mock.restore();
-    syncBuiltinESMExports();
   });
 }
