@@ -1,7 +1,6 @@
 import type { KINDS_HANDLED_ON_BORDER } from '../domain/resources/index.ts';
 import { backupMutations } from './etcd/backup-mutations.ts';
 import { withAdminAccess } from './zone/admin-access.ts';
-import { bootstrapMutations } from './compat/bootstrap-mutations.ts';
 import { etcdReconcileMutations } from './zone/catch-up-mutations.ts';
 import { clusterResourceMutations } from './zone/cluster-resource-mutations.ts';
 import { etcdHealthMutations, etcdMemberMutations } from './etcd/member-mutations.ts';
@@ -137,7 +136,6 @@ export const createZoneMutations = ({
 }: ZoneConnectionSettings) => ({
   ...applicationMutations({ kubernetes, discovery, readDelivered }),
   ...backupMutations(etcd, backups, kubernetes),
-  ...bootstrapMutations(kubernetes),
   ...clusterKeyMutations(kubernetes),
   ...clusterResourceMutations(kubernetes),
   ...etcdHealthMutations(etcd),

@@ -222,8 +222,6 @@ export const machineSoftwareSchema = z.object({
   release: z.string().regex(/^\d+\.\d+\.\d+[\w.+-]*$/),
   /** The names of the agents that the machine starts. */
   agents: z.array(z.string()),
-  /** On a border: the activities that its Temporal worker serves. */
-  activities: z.array(z.string()).optional(),
   /** The last rotation step whose keys the machine has loaded. */
   rotationStep: z.string().optional(),
 });

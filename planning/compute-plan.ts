@@ -14,7 +14,6 @@ import {
 } from '../domain/plans/planners.ts';
 import { nodeUserData } from '../machine/node-user-data.ts';
 import { findZone } from './zones/find-zone.ts';
-import { findMachineReleaseVersions } from './zones/releases.ts';
 import { readZoneStateForManifest } from './zones/zone-state.ts';
 
 type FieldsThatNoPlannerNeeds = keyof OperationInput | 'drainDeadlineMs' | 'limitMs' | 'onlyOff';
@@ -40,7 +39,6 @@ export function computePlan<T extends Exclude<PlannedOperation, 'BakeAmi'>>(
         readZoneStateForManifest(aws, context.store.bucket, await manifestOf(zone)),
       ),
     imageTags: (id) => withAws(context, async (aws) => (await describeImageTags(aws, [id])).get(id)),
-    releases: (manifest) => withAws(context, (aws) => findMachineReleaseVersions(aws, manifest)),
     recordSets: (id) => withAws(context, ({ route53 }) => listHostedZoneRecords(route53, id)),
     ...known,
   };

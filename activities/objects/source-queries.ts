@@ -9,7 +9,7 @@ import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { describeBackup } from '../cloud/store/backups.ts';
 import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { readRecoverySet } from '../cloud/store/recovery-sets.ts';
-import { requireBordersSupportOperation } from '../cloud/store/releases.ts';
+import { requireSupportedZone } from '../cloud/store/releases.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { readAttachedCluster } from '../cloud/store/attached-clusters.ts';
 import { assertClusterRestoresObjects } from '../../domain/attached-cluster.ts';
@@ -39,7 +39,7 @@ export const objectSourceQueries = (clients: Pick<WorkerAwsClients, 'ec2' | 's3'
       const found = await describeBackup(clients.s3, { bucket, zone: sourceZone, backup }, signal);
       const set = await readRecoverySet(clients.s3, { bucket, folder: found.folder }, signal);
       const source = requireObjectSource(manifest, found, set);
-      await requireBordersSupportOperation(clients, { bucket, zone }, { type: 'RestoreObjects' }, signal);
+      await requireSupportedZone(clients, { bucket, zone }, 'RestoreObjects', signal);
       return source;
     },
   ),

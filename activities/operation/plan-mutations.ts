@@ -17,8 +17,6 @@ import {
   serializePlanSplittingUserData,
   type PlanPath,
 } from '../../domain/store/plan.ts';
-import { createsEncryptingDirector } from '../../domain/image/encryption-support.ts';
-import { imagesToLaunch } from '../../domain/zone/state/releases.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { bakeUserData } from '../../machine/bake-user-data.ts';
 import { bootTestUserData } from '../../machine/boot-test-user-data.ts';
@@ -28,11 +26,7 @@ import { describeBackupToRestore } from '../etcd/restore-queries.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readManifestOrThrow } from '../cloud/store/zone-manifests.ts';
 import { listHostedZoneRecords } from '../../connections/state/record-sets.ts';
-import {
-  requireBordersSupportOperation,
-  assertImagesCanJoinZone,
-  listMachineSoftwareVersions,
-} from '../cloud/store/releases.ts';
+import { requireSupportedImages, requireSupportedZone } from '../cloud/store/releases.ts';
 import { readAllTextPagesOrThrow, readPlanOrThrow, type PlanStore } from '../cloud/store/plans.ts';
 import { readServicesSpecOrThrow, readActiveZoneState } from '../cloud/store/services.ts';
 import { recoveryPlanSources } from '../recovery/plan-sources.ts';
@@ -56,10 +50,7 @@ export interface PlanRequest<T extends PlannedOperation = PlannedOperation> {
 
 /** Checks that reject an operation which the zone's machines could not carry out. */
 export interface MachineCompatibilityChecks {
-  readonly beforePlanning: (
-    type: PlannedOperation,
-    input: { readonly zone?: string; readonly machine?: string },
-  ) => Promise<void>;
+  readonly beforePlanning: (type: PlannedOperation, zone: string) => Promise<void>;
   readonly afterPlanning: (zone: string, plan: unknown) => Promise<void>;
 }
 
@@ -89,7 +80,7 @@ export const planMutations = (
             ),
           )
         : input;
-    await checks?.beforePlanning(type, plannerInput);
+    await checks?.beforePlanning(type, plannerInput.zone);
     const recorder = recordReads(dependencies);
     const plan = await planners[type](plannerInput as never, recorder.means);
     // A bake has no zone, and may start from any image.
@@ -173,7 +164,6 @@ export const createPlannerDependencies = (
       ...recoveryPlanSources({ s3, ec2 }, bucket),
       recordSets: (hostedZoneId) => listHostedZoneRecords(route53, hostedZoneId, signalOf()),
       backup: (zone, backup) => describeBackupToRestore(s3, { bucket, zone, backup }, signalOf()),
-      releases: (manifest) => listMachineSoftwareVersions({ ec2, s3 }, manifest, signalOf()),
       controlPlane: (manifest) => describeControlPlane({ ec2 }, manifest, signalOf()),
     },
   };
@@ -184,26 +174,11 @@ export const createCompatibilityChecks = (
   clients: Pick<WorkerAwsClients, 'ec2' | 's3'>,
   bucket: string,
 ): MachineCompatibilityChecks => ({
-  async beforePlanning(type, { zone, machine }) {
-    // A new zone has no border yet, and its image is checked with the plan.
-    if (zone === undefined || type === 'CreateZone') return;
-    await requireBordersSupportOperation(
-      clients,
-      { bucket, zone },
-      { type, machine },
-      Context.current().cancellationSignal,
-    );
-  },
+  beforePlanning: (type, zone) =>
+    requireSupportedZone(clients, { bucket, zone }, type, Context.current().cancellationSignal),
   afterPlanning(zone, whole) {
     // An operation must be able to leave an outdated image, even though its fallback would launch that image.
     const plan = { ...(whole as object), fallback: undefined, borderFallback: undefined };
-    return assertImagesCanJoinZone(
-      clients,
-      zone,
-      imagesToLaunch(plan),
-      Context.current().cancellationSignal,
-      createsEncryptingDirector(plan),
-      imagesToLaunch(plan, 'etcdQuotaGib'),
-    );
+    return requireSupportedImages(clients, zone, plan, Context.current().cancellationSignal);
   },
 });

@@ -27,7 +27,7 @@ export const windowMutations = (
     const signal = Context.current().cancellationSignal;
     const [store, checks] = [planStore(clients.s3, bucket), createCompatibilityChecks(clients, bucket)];
     const approved = await readPlan<'UpdateZone'>(store, operation, signal);
-    await checks.beforePlanning('UpdateZone', input);
+    await checks.beforePlanning('UpdateZone', input.zone);
     const fresh = await planners.UpdateZone(
       requestForRest(input, approved, done),
       createPlannerDependencies(clients, bucket),

@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import { type ZoneState, zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
-import { requireBordersSupportOperation } from '../cloud/store/releases.ts';
+import { requireSupportedZone } from '../cloud/store/releases.ts';
 import {
   readServicesSpecOrThrow,
   readActiveZoneState,
@@ -14,14 +14,14 @@ import { servicesWithoutSurge } from '../../domain/services/kubernetes/surge-pod
 type Aws = Pick<WorkerAwsClients, 'ec2' | 's3'>;
 
 /**
- * Throws if the zone's borders are too old for the running service operation. Service operations call a border before
+ * Throws if the zone's machines are too old for the running service operation. Service operations call a border before
  * they plan, so the check in `plan.make` would come too late; their first activity, one of those below, runs this.
  */
-async function checkBorders(clients: Aws, name: ZoneServicesLocation): Promise<void> {
+async function checkMachines(clients: Aws, name: ZoneServicesLocation): Promise<void> {
   const { info, cancellationSignal } = Context.current();
   const type = info.workflowType;
   if (type === 'RollingServiceUpdate' || type === 'ApplyServices')
-    await requireBordersSupportOperation(clients, name, { type }, cancellationSignal);
+    await requireSupportedZone(clients, name, type, cancellationSignal);
 }
 
 export const servicesRecordQueries = ({ ec2, s3 }: Aws) => ({
@@ -35,7 +35,7 @@ export const servicesRecordQueries = ({ ec2, s3 }: Aws) => ({
       Pick<ZoneState, 'recorded'>
     > => {
       const state = await readActiveZoneState(s3, name, Context.current().cancellationSignal);
-      await checkBorders({ ec2, s3 }, name);
+      await checkMachines({ ec2, s3 }, name);
       const recorded = Object.entries(state.recorded).filter(([service]) => services.includes(service));
       return { recorded: Object.fromEntries(recorded) };
     },
@@ -59,7 +59,7 @@ export const servicesRecordQueries = ({ ec2, s3 }: Aws) => ({
     }: ZoneServicesLocation & { readonly services?: string }): Promise<string[]> => {
       const signal = Context.current().cancellationSignal;
       const { recorded } = await readActiveZoneState(s3, name, signal);
-      await checkBorders({ ec2, s3 }, name);
+      await checkMachines({ ec2, s3 }, name);
       const sent =
         services === undefined
           ? {}

@@ -15,7 +15,6 @@ import { networkPolicySetting } from '../../domain/machines/network-policy.ts';
 import { certificateProfiles, type CertificateProfile } from '../../domain/machines/certificates.ts';
 import { enabledAgents } from '../../domain/machines/agent.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
-import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { renderConfigFiles, containerdFile } from '../configs/index.ts';
 import { ensureKeysAndListCertsToRequest, writeRenewalMetrics } from '../host/certificates.ts';
 import type { MachineFiles } from '../host/files.ts';
@@ -130,7 +129,6 @@ function softwareOf(config: MachineConfig, rotationStep: string | undefined): Ma
   return {
     release: ZONEWRIGHT_VERSION,
     agents: ['join', ...enabledAgents(config, AGENTS).map(([name]) => name)],
-    ...(config.role === 'border' && { activities: activitiesServedByBorder(ZONEWRIGHT_VERSION) }),
     ...(rotationStep !== undefined && { rotationStep }),
   };
 }

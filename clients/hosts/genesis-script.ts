@@ -3,7 +3,6 @@ import type { WorkflowHandle } from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { HOUR } from '../../domain/durations.ts';
-import { InvalidInput } from '../../domain/errors.ts';
 import { GENESIS_DIRECTOR, genesisHostSchema } from '../../domain/hosts.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { formatPlanTime } from '../../domain/text/time.ts';
@@ -16,8 +15,6 @@ import {
 import { assertSpecAllowsGenesis } from '../../domain/plans/zone/genesis.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { zoneName } from '../../domain/zone/spec/zone-names.ts';
-import { isOlderRelease } from '../../domain/release.ts';
-import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { documentName, type UserDocument } from '../../planning/input/yaml-file.ts';
 import {
   createZoneRequest,
@@ -25,7 +22,6 @@ import {
   readNewZoneSpec,
   type PricedZone,
 } from '../../planning/requests/create-zone.ts';
-import { describeImageTags } from '../../connections/ec2-readers.ts';
 import { startOperation, type StartableRequest, type StartFunction } from '../runs/start.ts';
 import {
   downloadRecipe,
@@ -54,22 +50,16 @@ export async function prepareGenesisScript(
   validateScriptOptions(folder, expires);
   assertSpecAllowsGenesis(read.spec, { address }, documentName(file));
   const prepared = await prepareNewZone(sources, read, documentName(file));
-  await withAws(context, (aws) => assertImageSupportsGenesis(aws, prepared, documentName(file)));
+  await withAws(context, (aws) => assertRecipeIsStored(aws, prepared));
   return genesisRequest(sources, prepared, { address, out: folder, expires });
 }
 
-/** Checks an image that the zone file names by id or digest. One that comes from a recipe has this release's agents. */
-async function assertImageSupportsGenesis(
+/** The host installs the recipe of the zone's image, so an image that is named by id or digest must have one in the store. */
+async function assertRecipeIsStored(
   aws: AwsClients,
   { spec, facts, bake, imageId }: PricedZone,
-  file: string,
 ): Promise<void> {
   if (bake !== undefined || imageId === undefined) return;
-  const release = zonewrightVersionOfImage((await describeImageTags(aws, [imageId])).get(imageId) ?? {});
-  if (release !== undefined && isOlderRelease(release, '0.3.0')) {
-    const expected = `an image of zonewright 0.3.0 or later, such as "recipe: builtin:zone": this one was baked by ${release}, and its borders cannot serve a genesis host`;
-    throw new InvalidInput(file, [{ path: 'image', value: imageId, expected }]);
-  }
   await findRecipe(aws, facts.bucket, { zone: zoneName(spec.zone), imageId });
 }
 

@@ -10,7 +10,7 @@ import { nodeUserData } from '../../machine/node-user-data.ts';
 import { formatTable } from '../../planning/text/table.ts';
 import { findActiveZone } from '../../planning/zones/find-zone.ts';
 import { assertVersionSkew } from '../../planning/zones/skew.ts';
-import { assertBordersSupportOperation, assertZoneImageUsable } from '../../planning/zones/releases.ts';
+import { assertSupportedZone } from '../../planning/zones/releases.ts';
 import {
   downloadRecipe,
   findRecipe,
@@ -39,7 +39,7 @@ export async function prepareJoinScript(
   const { token, ...invited } = newInvitation(expires);
   const host = parse(externalHostSchema, { ...invited, address, via }, 'the options');
   const manifest = await findActiveZone(zone, context);
-  await assertBordersSupportOperation(context, manifest, { type: 'NodeJoin' });
+  await assertSupportedZone(context, manifest, 'NodeJoin');
   const { environment } = manifest;
   const { bucket } = context.store;
   const wanted = { environment, zone: manifest.zone, bucket, role: 'worker', machine, host } as const;
@@ -49,7 +49,6 @@ export async function prepareJoinScript(
   const plan: JoinPlan = await computePlan(context, 'NodeJoin', input, known);
   const folder = out ?? `join-${plan.zone}-${name}`;
   validateScriptOptions(folder, expires);
-  await assertZoneImageUsable(context, manifest);
   await withAws(context, (aws) => assertVersionSkew(aws, manifest, [plan]));
   const recipe = await withAws(context, (aws) => findRecipe(aws, context.store.bucket, manifest));
   return {

@@ -25,7 +25,7 @@ import {
   withKubernetesNodeStatus,
   type MachineView,
 } from '../../planning/zones/machines.ts';
-import { findMachineReleaseVersions } from '../../planning/zones/releases.ts';
+import { findZoneReleases } from '../../planning/zones/releases.ts';
 import { summarizeServices, type ZoneService } from './services.ts';
 import { readZoneWatchStatus } from '../../planning/zones/watch.ts';
 import type { ZoneWatchStatus } from '../../domain/zone/automation/watch.ts';
@@ -51,7 +51,7 @@ export interface MachinesOverview {
 
 export interface ZoneOverview extends MachinesOverview, Partial<ZoneDiagnosis> {
   readonly versions: { readonly kubernetes: string; readonly etcd?: string };
-  /** The zonewright release and capabilities of each machine; absent if AWS does not respond. */
+  /** The zonewright release and agents of each machine; absent if AWS does not respond. */
   readonly releases?: readonly MachineZonewrightVersion[];
   /** When the zone's certificates expire; absent unless the zone is active. */
   readonly certificates?: ZoneCertificates;
@@ -146,8 +146,10 @@ export const tryListMachineSoftwareVersions = (
   context: ZonewrightContext,
   manifest: ZoneManifest,
   reader: BestEffortReader,
-): Promise<MachineZonewrightVersion[] | undefined> =>
-  reader.query('releases', () => withAws(context, (aws) => findMachineReleaseVersions(aws, manifest)));
+): Promise<readonly MachineZonewrightVersion[] | undefined> =>
+  reader.query('releases', () =>
+    withAws(context, async (aws) => (await findZoneReleases(aws, manifest)).machines),
+  );
 
 /** Reads the machines' state from EC2, and their nodes' status from Kubernetes. */
 export async function readMachines(

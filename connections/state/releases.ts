@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { AGENTS } from '../../domain/agents.ts';
 import { chunksOf, BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
-import { AGENTS_TAG, RELEASE_TAG } from '../../domain/image/tags.ts';
+import { AGENTS_TAG } from '../../domain/image/tags.ts';
 import {
   zoneStoreKeysOfMachine,
   machineSoftwareSchema,
@@ -11,25 +11,20 @@ import {
 import type { Agents } from '../../domain/machines/agent.ts';
 import type { PlanOf } from '../../domain/resources/index.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
-import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { inferVersionFromManifestEntry } from '../../domain/compat/untagged-machines.ts';
 import {
   type Tags,
   type MachineZonewrightVersion,
   zonewrightVersionOfImage,
   type ListedMachine,
   listedMachines,
-  oldestPossibleBorderVersions,
 } from '../../domain/zone/state/releases.ts';
-import type { ZoneReleases } from '../../domain/zone/state/supported-machines.ts';
-import { ZonewrightError } from '../../domain/errors.ts';
+import type { OperationType } from '../../domain/operations.ts';
 import {
-  type OperationOnMachine,
-  borderRequirementsOf,
-  zoneMigrationCommandLine,
-  whyBorderIsTooOld,
-} from '../../domain/zone/state/border-needs.ts';
+  assertReleasesAllow,
+  machinesToCheck,
+  type ZoneReleases,
+} from '../../domain/zone/state/supported-machines.ts';
 
 export interface MachineVersionSources {
   /** Returns the tags of the given images, keyed by image id. Deregistered images are left out. */
@@ -38,35 +33,22 @@ export interface MachineVersionSources {
   readonly text: (name: { readonly bucket: string; readonly key: string }) => Promise<string | undefined>;
 }
 
-/** The release of every machine that has an instance or a host in the manifest, or only of the machines of one role. */
-export async function findZonewrightVersionsOfMachines(
-  manifest: Pick<ZoneManifest, 'made'>,
-  sources: MachineVersionSources,
-  role?: string,
-): Promise<MachineZonewrightVersion[]> {
-  const machines = listedMachines(manifest).filter((machine) => role === undefined || machine.role === role);
-  const ids = [...new Set(machines.flatMap(({ imageId }) => imageId ?? []))];
-  const images = ids.length === 0 ? new Map<string, Tags>() : await sources.imageTags(ids);
-  const releases: MachineZonewrightVersion[] = [];
-  for (const batch of chunksOf(machines, BOUNDED_CONCURRENCY.concurrency)) {
-    const found = batch.map((machine) =>
-      releaseOf(machine, images.get(machine.imageId ?? '') ?? {}, sources),
-    );
-    releases.push(...(await Promise.all(found)));
-  }
-  return releases;
-}
-
-/** The releases of a zone's machines and of its image. */
+/** The releases of a zone's image and of its machines, or only of the machines of one role. */
 export async function findReleasesOfZone(
   manifest: Pick<ZoneManifest, 'zone' | 'imageId' | 'made'>,
   sources: MachineVersionSources,
-): Promise<ZoneReleases> {
+  role?: string,
+): Promise<ZoneReleases<MachineZonewrightVersion>> {
   const { zone, imageId } = manifest;
-  const [machines, images] = await Promise.all([
-    findZonewrightVersionsOfMachines(manifest, sources),
-    sources.imageTags([imageId]),
+  const listed = listedMachines(manifest).filter((machine) => role === undefined || machine.role === role);
+  const images = await sources.imageTags([
+    ...new Set([imageId, ...listed.flatMap((one) => one.imageId ?? [])]),
   ]);
+  const machines: MachineZonewrightVersion[] = [];
+  for (const batch of chunksOf(listed, BOUNDED_CONCURRENCY.concurrency)) {
+    const found = batch.map((one) => releaseOf(one, images.get(one.imageId ?? '') ?? {}, sources));
+    machines.push(...(await Promise.all(found)));
+  }
   return { zone, machines, imageId, imageRelease: zonewrightVersionOfImage(images.get(imageId) ?? {}) };
 }
 
@@ -75,22 +57,20 @@ async function releaseOf(
   tags: Tags,
   sources: MachineVersionSources,
 ): Promise<MachineZonewrightVersion> {
-  const { machine, role, imageId } = listed;
+  const { machine, role, imageId, instance } = listed;
+  const named = { machine, role, imageId };
   const tagged = zonewrightVersionOfImage(tags);
-  // Read the machine's own report only if the image tags are not enough: one request per machine is slow in a large
-  // zone.
-  const wantsReport = tagged === undefined || (role === 'border' && RELEASE_TAG in tags);
-  const report = wantsReport ? await readReport(listed, sources) : undefined;
-  const release = report?.release ?? tagged ?? inferVersionFromManifestEntry(listed.instance);
-  return {
-    machine,
-    role,
-    imageId,
-    release,
-    source: report ? 'report' : tagged ? 'image' : 'manifest',
-    agents: report?.agents ?? tags[AGENTS_TAG]?.split(' ').filter((name) => runsOn(role, name)) ?? null,
-    activities: role === 'border' ? (report?.activities ?? activitiesServedByBorder(release)) : null,
-  };
+  // The tags come first, because one request for each machine is slow in a large zone.
+  if (tagged !== undefined) {
+    const agents = tags[AGENTS_TAG]?.split(' ').filter((name) => runsOn(role, name)) ?? null;
+    return { ...named, release: tagged, source: 'image', agents };
+  }
+  const report = await readReport(listed, sources);
+  // A machine reports before it starts any agent, and no image is newer than the version that launches it.
+  if (report === undefined)
+    return { ...named, release: instance.owner.version ?? null, source: 'manifest', agents: null };
+  const software = softwareIn(report);
+  return { ...named, release: software?.release ?? null, source: 'report', agents: software?.agents ?? null };
 }
 
 /**
@@ -103,48 +83,39 @@ function runsOn(role: string, agent: string): boolean {
 
 const reportSchema = z.object({ software: machineSoftwareSchema });
 
-/** Reads a machine's report of its installed software from the zone store. A malformed report is treated as missing. */
+/** Reads a machine's join report from the zone store. Returns `undefined` if the machine has not begun to join. */
 async function readReport(
   { certificates }: ListedMachine,
   sources: MachineVersionSources,
-): Promise<MachineSoftware | undefined> {
+): Promise<string | undefined> {
   const plan = certificates?.plan as Partial<PlanOf<'machine-certificates'>> | undefined;
   if (plan?.bucket === undefined) return undefined;
   const key = zoneStoreKeysOfMachine(`${plan.roleId}:${plan.instanceId}`, plan.storePrefix).phase;
-  const text = await sources.text({ bucket: plan.bucket, key });
+  return sources.text({ bucket: plan.bucket, key });
+}
+
+/** Returns `undefined` if the report is malformed, or names no release. */
+function softwareIn(report: string): MachineSoftware | undefined {
   try {
-    return text === undefined ? undefined : parseStoredJsonText(reportSchema, text, key).software;
+    return parseStoredJsonText(reportSchema, report, 'the join report').software;
   } catch {
     return undefined;
   }
 }
 
 /**
- * Throws if any border of the zone is too old for the operation. All borders poll the same task queue, so all must
- * qualify.
+ * The one check of releases before an operation on a zone. Clients make it while they plan, and the workers repeat it
+ * for every caller.
  *
- * @param readBorders looks up the borders' releases in AWS. It is called only if the manifest is inconclusive.
- * @throws {ZonewrightError} `Conflict`, naming the command that upgrades the borders
+ * @throws {ZonewrightError} `Conflict` if a machine or the zone's image is too old for the operation
  */
-export async function assertBordersCanRunOperation(
-  manifest: Pick<ZoneManifest, 'zone' | 'made'>,
-  operation: OperationOnMachine,
-  readBorders: () => Promise<readonly MachineZonewrightVersion[]>,
+export async function assertZoneCanRun(
+  type: OperationType,
+  manifest: Pick<ZoneManifest, 'zone' | 'imageId' | 'made'>,
+  sources: MachineVersionSources,
 ): Promise<void> {
-  const { zone } = manifest;
-  const needs = borderRequirementsOf(operation);
-  if (
-    oldestPossibleBorderVersions(manifest).every((border) => whyBorderIsTooOld(border, needs) === undefined)
-  )
-    return;
-  for (const border of await readBorders()) {
-    const problem = whyBorderIsTooOld(border, needs);
-    if (problem === undefined) continue;
-    const { machine, release } = border;
-    throw new ZonewrightError(
-      'Conflict',
-      `Cannot run ${operation.type} on zone "${zone}": ${machine} runs zonewright ${release}, which ${problem}. Run "${zoneMigrationCommandLine(zone)}" first`,
-      { details: { zone, machine, release } },
-    );
-  }
+  const checked = machinesToCheck(type);
+  if (checked === 'none') return;
+  const role = checked === 'borders' ? 'border' : undefined;
+  assertReleasesAllow(type, await findReleasesOfZone(manifest, sources, role));
 }

@@ -15,7 +15,7 @@ export const RECIPE_THAT_ENCRYPTS = `a recipe whose kube-apiserver.service has t
  */
 export function imageEncryptionProblem(imageId: string, tags: Tags): string | undefined {
   if (imageEncryptsSecrets(tags) || tags[BAKE_TAG] === undefined) return undefined;
-  return `an image that supports "kubernetes.encryptSecrets": ${imageId} was baked by an earlier version of zonewright, or from a recipe whose kube-apiserver.service lacks the encryption flags. Use a new image; "zonewright zone update FILE --image" bakes one from the zone's recipe`;
+  return `an image that supports "kubernetes.encryptSecrets": ${imageId} was baked from a recipe whose kube-apiserver.service lacks the encryption flags. Use a new image; "zonewright zone update FILE --image" bakes one from the zone's recipe`;
 }
 
 /** Whether a plan, at any depth, creates a director that gets the key for Secrets. */

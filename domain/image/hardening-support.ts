@@ -31,5 +31,5 @@ export function recipeHardeningProblem(spec: ZoneSettings, supportsHardening: bo
 export function imageHardeningProblem(spec: ZoneSettings, imageId: string, tags: Tags): string | undefined {
   const key = keyThatNeedsSupport(spec);
   if (key === undefined || imageSupportsHardening(tags) || tags[BAKE_TAG] === undefined) return undefined;
-  return `an image that supports "${key}": ${imageId} was baked by an earlier version of zonewright, or from a recipe with an older kube-apiserver.service. Use a new image; "zonewright zone update FILE --image" bakes one from the zone's recipe`;
+  return `an image that supports "${key}": ${imageId} was baked from a recipe whose kube-apiserver.service does not take the zone's flags. Use a new image; "zonewright zone update FILE --image" bakes one from the zone's recipe`;
 }

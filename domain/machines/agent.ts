@@ -28,8 +28,6 @@ export interface Agent {
    * `machine.json`.
    */
   readonly onlyIfTold?: true;
-  /** Set if a zone works without the agent, so that the images of earlier releases stay usable. */
-  readonly mayBeMissing?: true;
 }
 
 export type Agents = Readonly<Record<string, Agent>>;

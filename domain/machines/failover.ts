@@ -3,7 +3,6 @@ import { type Agent, nodeJsAgentExecStartLine } from './agent.ts';
 
 export const failoverAgent = {
   on: ['director'],
-  mayBeMissing: true,
   program: 'agents/failover.ts',
   user: { name: 'kube' },
   unit: {

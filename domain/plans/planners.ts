@@ -17,7 +17,7 @@ import type { ZoneState } from '../services/state/zone-state.ts';
 import type { RunningService } from '../services/state/record.ts';
 import type { ServicesSpec } from '../services/spec/spec.ts';
 import { signInSecretName } from '../zone/spec/sign-in.ts';
-import type { MachineZonewrightVersion, Tags } from '../zone/state/releases.ts';
+import type { Tags } from '../zone/state/releases.ts';
 import { planJoin, type JoinRequest } from './node/join.ts';
 import { selectorForMachineResources } from '../zone/layout/machine-names.ts';
 import { planLabels } from './node/label.ts';
@@ -46,6 +46,8 @@ import { planScaleUp, type JoinsPlan } from './node/join-batch.ts';
 import { planReplacementJoins } from './node/spot-nodes.ts';
 import { isReleased, planServiceRelease } from './application/plan.ts';
 import { planProbeBeforeBake, planProbeBeforeZone, type RenderProbeUserData } from './zone/proxy-probe.ts';
+import { assertImageStartsServices } from '../zone/state/supported-machines.ts';
+import { zoneName } from '../zone/spec/zone-names.ts';
 
 interface BakeInfo {
   readonly bakeId: string;
@@ -78,8 +80,6 @@ export interface PlanSources {
   readonly zones: () => Promise<readonly KnownZone[]>;
   /** An image's tags, or `undefined` if it does not exist. */
   readonly imageTags: (imageId: string) => Promise<Tags | undefined>;
-  /** The zonewright release that each machine of a zone runs. */
-  readonly releases: (manifest: ZoneManifest) => Promise<readonly MachineZonewrightVersion[]>;
   /** Lists the record sets of a Route 53 hosted zone. */
   readonly recordSets: (hostedZoneId: string) => Promise<readonly Route53RecordSet[]>;
 }
@@ -185,6 +185,8 @@ export const planners = {
     const [manifest, zoneState] = [await sources.manifest(zone), await sources.ground(zone)];
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await sources.recordSets(hostedZoneId);
+    const { spec, facts } = request;
+    assertImageStartsServices(zoneName(spec.zone), facts.imageId, await sources.imageTags(facts.imageId));
     return planUpgrade({ manifest, ground: zoneState, sets }, request, userData.node);
   },
 
@@ -222,11 +224,7 @@ export const planners = {
 
   RotateKeys: async (input: InputOf<'RotateKeys'>, { sources }: PlannerDependencies) => {
     const manifest = await sources.manifest(input.zone);
-    return planRotation(manifest, input, {
-      releases: await sources.releases(manifest),
-      imageTags: await sources.imageTags(manifest.imageId),
-      services: (await sources.ground(input.zone)).recorded,
-    });
+    return planRotation(manifest, input, (await sources.ground(input.zone)).recorded);
   },
 
   LabelNode: async ({ zone, ...request }: InputOf<'LabelNode'>, { sources }: PlannerDependencies) => {
@@ -268,8 +266,11 @@ export const planners = {
     { userData, sources }: PlannerDependencies,
   ) => {
     const source = await sources.recoverySource({ zone, backup });
-    const [zones, image] = [await sources.zones(), await sources.imageTags(source.manifest.imageId)];
-    return planDrill({ source, zones, image }, request, userData.node);
+    const zones = await sources.zones();
+    const current = zones.find((known) => known.zone === zone);
+    const image = await sources.imageTags(source.manifest.imageId);
+    const currentImage = current && (await sources.imageTags(current.imageId));
+    return planDrill({ source, zones, image, currentImage }, request, userData.node);
   },
 
   RollingServiceUpdate: async ({ running, ...request }: RollInput, { sources }: PlannerDependencies) => {

@@ -17,7 +17,7 @@ import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { printable } from '../../domain/text/printable.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { zoneMigrationCommandLine } from '../../domain/zone/state/border-needs.ts';
+import { zoneMigrationCommandLine } from '../../domain/zone/state/supported-machines.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { runQueryWorkflow } from '../zones/inspect.ts';
 

@@ -3,21 +3,14 @@ import { loadEc2Sdk, type AwsClients } from '../../connections/aws.ts';
 import { AGENTS } from '../../domain/agents.ts';
 import { imageEncryptionProblem } from '../../domain/image/encryption-support.ts';
 import { imageHardeningProblem } from '../../domain/image/hardening-support.ts';
-import { imageNetworkPolicyProblem } from '../../domain/image/network-policy-support.ts';
 import { AGENTS_TAG, KUBERNETES_TAG } from '../../domain/image/tags.ts';
 import type { Agent } from '../../domain/machines/agent.ts';
 import { collectPages } from '../../connections/pagination.ts';
-import {
-  imageWithoutEtcdQuotaProblem,
-  outdatedImageProblem,
-  imageComponentSettingsProblem,
-  imagePoolsProblem,
-  imageVpcProblem,
-} from '../../domain/compat/outdated-images.ts';
 import type { Tags } from '../../domain/zone/state/releases.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { kubernetesVersionMismatch } from '../../domain/zone/spec/versions.ts';
 import { AMI_ID } from '../../domain/aws/identifiers.ts';
+import { tooOldImageProblem } from '../../domain/zone/state/supported-machines.ts';
 
 const { paginateDescribeImages } = loadEc2Sdk();
 
@@ -103,20 +96,14 @@ export async function findZoneImage(
   if ('expected' in image) return image;
   const { agents, kubernetes } = image;
   const expected =
-    outdatedImageProblem(id, image.tags) ??
-    imageComponentSettingsProblem(spec.kubernetes, id, image.tags) ??
-    imagePoolsProblem(spec.workers, id, image.tags) ??
-    imageVpcProblem(spec.network.vpc, id, image.tags) ??
-    imageNetworkPolicyProblem(spec, id, image.tags) ??
-    (spec.director.etcdQuotaGib === undefined ? undefined : imageWithoutEtcdQuotaProblem(id, image.tags)) ??
+    tooOldImageProblem(id, image.tags) ??
     kubernetesVersionMismatch(kubernetes, spec.kubernetes.version) ??
     (spec.kubernetes.encryptSecrets ? imageEncryptionProblem(id, image.tags) : undefined) ??
     imageHardeningProblem(spec, id, image.tags);
   if (expected !== undefined) return { expected };
   if (agents === undefined) return image;
-  const isWanted = ({ onlyIfTold, mayBeMissing, settings }: Agent): boolean =>
-    !mayBeMissing &&
-    (!onlyIfTold || Boolean((spec as Readonly<Record<string, unknown>>)[settings?.key ?? '']));
+  const isWanted = ({ onlyIfTold, settings }: Agent): boolean =>
+    !onlyIfTold || Boolean((spec as Readonly<Record<string, unknown>>)[settings?.key ?? '']);
   const lacking = Object.entries(AGENTS).flatMap(([name, agent]) =>
     agents.includes(name) || !isWanted(agent) ? [] : [name],
   );

@@ -17,7 +17,6 @@ import type { OperationRequest } from '../request.ts';
 import { parseRollFlags, type RollFlags, rollFlagsOf } from '../services/roll-options.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { withDeprecatedApplyFields } from '../compat/json-fields.ts';
-import { olderBorderNotes } from '../../domain/plans/service/border-support.ts';
 import type { PendingBundles } from '../applications/bundles.ts';
 import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
 import { withRunningServices } from '../services/running-services.ts';
@@ -211,15 +210,11 @@ async function requestApply(
     plan: [
       formatServicesApplyPlan(plan, zoneState, compared),
       ...(await checkManifestsInZone(sources, zone, plan.rolls)),
-      ...(plan.rolls.length > 0 ? olderBorderNotes(zoneState) : []),
     ].join('\n'),
     destroys: deletionsOf(prune ? gone : [], lives),
     document: {
       plan: withDeployments(withDeprecatedApplyFields(plan), compared, ground),
-      checks: [
-        ...plan.rolls.flatMap((one) => rollChecksOf(one, zoneState.hasOlderBorder).listed),
-        ...compared.checks,
-      ],
+      checks: [...plan.rolls.flatMap((one) => rollChecksOf(one).listed), ...compared.checks],
       hash,
     },
     hash,

@@ -14,7 +14,7 @@ import { chooseBackupToRead } from '../etcd/backups.ts';
 import { readZoneStateForManifest } from '../zones/zone-state.ts';
 import { describeControlPlane } from '../../connections/ec2-readers.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import { assertBordersSupportOperation, assertZoneImageUsable } from '../zones/releases.ts';
+import { assertSupportedZone } from '../zones/releases.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { deprecatedRestoreFields } from '../compat/json-fields.ts';
@@ -27,7 +27,7 @@ export async function prepare(
   { zone: name, backup: wanted, avoid }: ParsedShortInput<'EtcdRestore'>,
 ): Promise<OperationRequest<'EtcdRestore'>> {
   const manifest = await findActiveZone(name, context);
-  await assertBordersSupportOperation(context, manifest, { type: 'EtcdRestore' });
+  await assertSupportedZone(context, manifest, 'EtcdRestore');
   const { zone, environment } = manifest;
   // "latest" selects only a backup that passed every check of its test restore. Users can name a backup for which
   // some checks were skipped ("partly proven"), and the plan then warns about it.
@@ -37,7 +37,6 @@ export async function prepare(
     const expectation = `a proven backup; prove it with "zonewright etcd prove ${zone} ${backup.backup}"`;
     throw new ClientError('refused', message, { expectation });
   }
-  await assertZoneImageUsable(context, manifest);
   const observed = await withAws(context, (aws) => describeControlPlane(aws, manifest));
   const input = {
     zone,

@@ -5,7 +5,7 @@ import { labelChangesSchema } from '../../domain/zone/spec/label-changes.ts';
 import { formatTable } from '../text/table.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { findMachine } from '../zones/machines.ts';
-import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { assertSupportedZone } from '../zones/releases.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { computePlan } from '../compute-plan.ts';
@@ -17,7 +17,7 @@ export async function prepare(
 ): Promise<OperationRequest<'LabelNode'>> {
   const labels = parse(labelChangesSchema, changes, 'the labels');
   const manifest = await findActiveZone(zone, context);
-  await assertBordersSupportOperation(context, manifest, { type: 'LabelNode' });
+  await assertSupportedZone(context, manifest, 'LabelNode');
   const { bucket } = context.store;
   const { machine } = findMachine(manifest, name);
   const input = { environment: manifest.environment, zone: manifest.zone, bucket, machine, labels };

@@ -17,7 +17,7 @@ import { queryEtcdUsage } from '../etcd/usage.ts';
 import { invalidKey } from '../input/short-input.ts';
 import { formatTable } from '../text/table.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
-import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { assertSupportedZone } from '../zones/releases.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { computePlan } from '../compute-plan.ts';
@@ -30,7 +30,7 @@ export async function prepare(
 ): Promise<OperationRequest<'MaintainEtcd'>> {
   if (corrupt && task !== 'disarm') throw invalidKey(what, 'corrupt', corrupt, 'only with the task "disarm"');
   const manifest = await findActiveZone(name, context);
-  await assertBordersSupportOperation(context, manifest, { type: 'MaintainEtcd' });
+  await assertSupportedZone(context, manifest, 'MaintainEtcd');
   const { zone, domain, environment } = manifest;
   const input = { environment, zone, bucket: context.store.bucket, task, force, corrupt };
   const plan = await computePlan(context, 'MaintainEtcd', input, { manifest: async () => manifest });

@@ -170,7 +170,7 @@ const afterDirectorsReturn = (zone: string): string =>
 function changeLines(
   { zone, imageId, facts, spec, made }: ZoneManifest,
   wanted: MigrateRequest,
-  { authorities, rules, borders, register, bootstrap }: MigratePlan,
+  { authorities, rules, borders, register }: MigratePlan,
   { oldKeeper }: Findings,
 ): string[] {
   const lines: string[] = [];
@@ -198,8 +198,6 @@ function changeLines(
       `replace ${remove.machine} (cannot be undone), ${sameAddressReplacementText(remove, inSlot, spec)}`,
       ...monitoringDataLossLines(remove.machine, made),
     );
-  if (bootstrap)
-    lines.push('install cluster DNS (used by pods on new worker nodes) and the RBAC roles for users');
   if (wanted.directorsDown && borders.length > 0)
     lines.push(`The directors are down, so new borders route no requests yet. ${afterDirectorsReturn(zone)}`);
   return lines;

@@ -13,7 +13,7 @@ import { assertWithinQuotas, quotaNeedsOf, type QuotaUsage } from '../account/qu
 import { invalidKey } from '../input/short-input.ts';
 import { formatTable } from '../text/table.ts';
 import { findZone } from '../zones/find-zone.ts';
-import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { assertSupportedZone } from '../zones/releases.ts';
 import type { OperationRequest, OperationSpecificInput } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { recheckVersionSkew, assertVersionSkew } from '../zones/skew.ts';
@@ -36,7 +36,7 @@ export async function prepare(
     throw invalidKey(what, '--count', count, '1 when --machine is given');
   const prices = await readPrices(sources.context.prices);
   const manifest = await findZone(zone, sources.context);
-  await assertBordersSupportOperation(sources.context, manifest, { type: 'NodeJoin' });
+  await assertSupportedZone(sources.context, manifest, 'NodeJoin');
   const { bucket } = sources.context.store;
   const wanted = {
     zone: manifest.zone,

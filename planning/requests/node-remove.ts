@@ -13,7 +13,7 @@ import {
   describeMachineStates,
   type MachineState,
 } from '../zones/machines.ts';
-import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { assertSupportedZone } from '../zones/releases.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { GENESIS_DIRECTOR, isExternalHostId } from '../../domain/hosts.ts';
@@ -33,7 +33,7 @@ export async function prepare(
   const drainDeadlineMs = durationMs(options, 'drainDeadline', what);
   const { context } = sources;
   const manifest = await findZone(zone, context);
-  await assertBordersSupportOperation(context, manifest, { type: 'NodeRemove' });
+  await assertSupportedZone(context, manifest, 'NodeRemove');
   const found = findMachine(manifest, name);
   const { machine, role, instanceId } = found;
   if (!last && listZoneMachines(manifest).filter((other) => other.role === role).length === 1) {

@@ -9,7 +9,7 @@ import { readPrices } from '../account/prices.ts';
 import { durationMs } from '../input/short-input.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { findMachine, describeMachineStates } from '../zones/machines.ts';
-import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { assertSupportedZone } from '../zones/releases.ts';
 import { recheckVersionSkew } from '../zones/skew.ts';
 import {
   formatNodeJoinResult,
@@ -44,7 +44,7 @@ export async function prepare(
   const [manifest, prices] = [await findActiveZone(zone, context), await readPrices(context.prices)];
   const found = findMachine(manifest, name);
   const { machine, instanceId } = found;
-  await assertBordersSupportOperation(context, manifest, { type: 'NodeReplace', machine });
+  await assertSupportedZone(context, manifest, 'NodeReplace');
   const together = machine.startsWith('director-')
     ? directorsNeededForQuorum(await withAws(context, (aws) => describeControlPlane(aws, manifest)), machine)
     : [];

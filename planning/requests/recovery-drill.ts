@@ -54,11 +54,11 @@ export async function prepare(
   const { timeoutMs = DEFAULT_DRILL_TIMEOUT_MS } = options;
   const { bucket } = context.store;
   const into = allowedNumbers(options.into, zoneNumbersOfAccount(context.environment.zones));
-  const { zone, environment } = await findZone(name, context);
+  const { zone, environment, imageId } = await findZone(name, context);
   const source = await findRecoverySource(context, { zone, backup: options.backup });
-  const { imageId } = source.manifest;
+  const imageIds = [...new Set([source.manifest.imageId, imageId])];
   const [zones, images] = await withAws(context, (aws) =>
-    Promise.all([listZoneManifests(aws, bucket), describeImageTags(aws, [imageId])]),
+    Promise.all([listZoneManifests(aws, bucket), describeImageTags(aws, imageIds)]),
   );
   const known = {
     recoverySource: async () => source,

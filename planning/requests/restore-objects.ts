@@ -23,17 +23,17 @@ import {
 } from '../../domain/objects/summary.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import { namespaceNameSchema, type objectRestoreRequest } from '../../domain/operations/objects.ts';
-import { findRiskToClaims, withWarning } from '../compat/older-object-restores.ts';
 import { chooseBackupToRead } from '../etcd/backups.ts';
 import { findBackupTarget, type BackupTarget } from '../etcd/backup-target.ts';
 import { deleteQueryWorkflow, queryClusterResources, startQueryWorkflow } from '../zones/inspect.ts';
-import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { assertSupportedZone } from '../zones/releases.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { assertClusterRestoresObjects, type AttachedCluster } from '../../domain/attached-cluster.ts';
 import { isTaskQueuePolled } from '../../connections/pollers.ts';
 import { zoneQueue } from '../../domain/queues.ts';
 import { mayHaveNamespace, whereNamespaceIs } from '../../domain/etcd/latest.ts';
+import { PREVIOUS_RELEASE } from '../../domain/release.ts';
 
 type Request = z.output<typeof objectRestoreRequest>;
 
@@ -46,7 +46,7 @@ export async function prepare(
   const { context } = sources;
   const target = await findBackupTarget(name, context);
   if (target.cluster) assertClusterRestoresObjects(target.cluster, options.fromZone ?? name);
-  else await assertBordersSupportOperation(context, target, { type: 'RestoreObjects' });
+  else await assertSupportedZone(context, target, 'RestoreObjects');
   const { zone, environment, cluster } = target;
   const { fromZone: sourceZone = zone } = options;
   const { backup: found, all, warnings } = await chooseBackupToRead(context, sourceZone, wanted);
@@ -66,9 +66,14 @@ export async function prepare(
       throw new ClientError('refused', `${error.message}; ${whereNamespaceIs(namespace, found, all)}`);
     },
   );
-  const risk = await findRiskToClaims(context, target, plan);
-  const warned = risk === undefined ? plan : withWarning(plan, risk);
-  const { writes: _writes, ...shown } = warned;
+  // Such a worker scales StatefulSets down, and Kubernetes may then delete their volume claims.
+  if (cluster && plan.warnings === undefined)
+    throw new ClientError(
+      'refused',
+      `Cannot restore objects into "${zone}": the Temporal worker on ${cluster.host} is too old`,
+      { expectation: `zonewright ${PREVIOUS_RELEASE} or later on that host` },
+    );
+  const { writes: _writes, ...shown } = plan;
   const { created, overwritten, unchanged, unreadable } = plan;
   const names = { zone, sourceZone, backup, ...scope };
   const counts = { created: 0, overwritten: 0, unchanged: unchanged.count, skipped: skippedCount(plan) };
@@ -76,8 +81,7 @@ export async function prepare(
     type: 'RestoreObjects',
     id: `restore-objects-${zone}`,
     question: `Create ${created.count} and overwrite ${overwritten.count} objects in ${target.domain}?`,
-    plan: planText(target, found, request, warned, warnings),
-    ...(risk !== undefined && { takesAway: risk }),
+    plan: planText(target, found, request, plan, warnings),
     destroys: overwritten.count === 0 ? [] : [`overwrites ${objectListText(overwritten, ', ')}`],
     document: { ...names, ...shown },
     hash: plan.hash,

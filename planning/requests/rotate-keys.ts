@@ -6,7 +6,7 @@ import { rotationWorkflowId, type RotationPlan } from '../../domain/plans/pki/ro
 import { findActiveZone } from '../zones/find-zone.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { assertSupportedZone } from '../zones/releases.ts';
 import { computePlan } from '../compute-plan.ts';
 
 /** Plans a rotation, or the rest of the one that is under way. */
@@ -19,11 +19,11 @@ export async function prepare(
       expectation: 'either what to replace, such as "kubernetes-ca" or "all", or --resume',
     });
   const manifest = await findActiveZone(name, context);
+  await assertSupportedZone(context, manifest, 'RotateKeys');
   const request = { targets: [...targets], restartPods, ...(until && { until }) };
   const { zone, domain, environment } = manifest;
   const input = { environment, zone, bucket: context.store.bucket, ...request };
   const plan = await computePlan(context, 'RotateKeys', input, { manifest: async () => manifest });
-  await assertBordersSupportOperation(context, manifest, { type: 'RotateKeys' });
   return {
     type: 'RotateKeys',
     id: rotationWorkflowId(zone),

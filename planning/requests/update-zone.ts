@@ -12,7 +12,7 @@ import { requireDocument, durationMs } from '../input/short-input.ts';
 import { findActiveZone } from '../zones/find-zone.ts';
 import { resolveZoneImage, assertSpecMatchesContext, UNBAKED_IMAGE_ID } from '../zones/prepare.ts';
 import { readExistingZoneSpec } from '../zones/read-spec.ts';
-import { assertBordersSupportOperation } from '../zones/releases.ts';
+import { assertSupportedZone } from '../zones/releases.ts';
 import { prepareZoneSpecForUpdate } from '../input/credentials-in-files.ts';
 import { documentName } from '../input/yaml-file.ts';
 import { recheckVersionSkew } from '../zones/skew.ts';
@@ -80,7 +80,7 @@ export async function prepare(
   );
   assertVersionCanChange(manifest, given, file);
   if (securityUpdates) assertImageIsFromRecipe(given, file);
-  await assertBordersSupportOperation(context, manifest, { type: 'UpdateZone' });
+  await assertSupportedZone(context, manifest, 'UpdateZone');
   // Keep the current image unless asked: a recipe yields a new image with each release, so even adding one node
   // would otherwise replace every machine.
   const keepsImage = !image && !securityUpdates && namesSameImage(given, manifest.spec);
@@ -130,7 +130,7 @@ export async function prepare(
     }
     // The planner checks the image only if the Kubernetes version changes.
     if (found && !update.kubernetes) await assertImageFitsUpdate(manifest, { spec, imageId }, imageTags);
-    await assertEtcdQuotaApplies(sources, manifest, { spec, imageId }, file);
+    await assertEtcdQuotaApplies(sources, manifest, spec, file);
     const joins = update.moves.flatMap(({ join = [] }) => join);
     const kubernetes = { ...spec.kubernetes, version: manifest.spec.kubernetes.version };
     await assertImageAndInstanceTypesAvailable(
@@ -184,12 +184,12 @@ export async function prepare(
 /** etcd can grow, and the cluster can get volumes, while an update waits for its approval or the lock. */
 export async function recheck(
   sources: RequestDependencies,
-  { zone, spec, imageId }: InputOf<'UpdateZone'>,
+  { zone, spec }: InputOf<'UpdateZone'>,
   { moves }: UpdatePlan,
 ): Promise<void> {
   const [manifest, file] = [await findActiveZone(zone, sources.context), `the zone file of ${zone}`];
   await assertControllersUnused(sources, manifest, { spec, file });
-  await assertEtcdQuotaApplies(sources, manifest, { spec, imageId }, file);
+  await assertEtcdQuotaApplies(sources, manifest, spec, file);
   await recheckVersionSkew(
     sources.context,
     zone,

@@ -34,12 +34,13 @@ import {
   describeZoneDestructionImpact,
   zoneDestructionLines,
 } from '../zones/destruction-impact.ts';
-import { assertImageRestoresObjects, objectsText } from '../zones/upgrade-objects.ts';
+import { objectsText } from '../zones/upgrade-objects.ts';
 import { specChangeLines } from '../updates/update-settings-text.ts';
 import { changedSettingKeys } from '../../domain/plans/zone/update-settings.ts';
 import { computePlan } from '../compute-plan.ts';
 import { inSpareRange } from '../../domain/zone/spec/existing-vpc.ts';
 import { assertHostsKeepOwners, ingressHostLines } from '../updates/ingress-hosts.ts';
+import { assertSupportedZone } from '../zones/releases.ts';
 
 const SOAK_MS = 10 * 60_000;
 const VOLUME_QUERY_ATTEMPTS = 3;
@@ -59,6 +60,7 @@ export async function prepare(
   const { context } = sources;
   const { bucket } = context.store;
   const manifest = await findActiveZone(name, context);
+  await assertSupportedZone(context, manifest, 'UpgradeZone');
   const free = await withAws(context, (aws) => firstFreeZoneIndex(context, aws));
   const where = documentName(file ?? `a copy of ${manifest.zone}`);
   const read = await wantedZone(manifest, free, { file, image });
@@ -71,9 +73,6 @@ export async function prepare(
     sources,
     manifest.zone,
   );
-  const { spec, facts } = creation.input;
-  if (carryObjects && creation.needs === undefined)
-    await assertImageRestoresObjects(context, facts.imageId, zoneSpecSchema.parse(spec));
   const [automation, objects] = await Promise.all([
     readZoneAutomation(sources, manifest.zone),
     sources.temporal().then((client) => queryUserObjects(client, manifest.zone)),

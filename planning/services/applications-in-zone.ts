@@ -16,7 +16,7 @@ import { isChart, refuseChartOptions, type ChartOptions } from '../charts/option
 import { inputName, openServices, servicesFromDocument, type OpenedServices } from './read-services.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { listManifestsToFindZone } from '../zones/zone-manifests.ts';
-import { findMachineReleaseVersions } from '../zones/releases.ts';
+import { findZoneReleases } from '../zones/releases.ts';
 import { readZoneState, requireService } from '../zones/zone-state.ts';
 import { serviceNameFor } from '../applications/services.ts';
 import { withRecordedSettings } from '../applications/recorded-settings.ts';
@@ -131,12 +131,12 @@ async function openInput(
 export const machineReleasesOf = (
   { context }: RequestDependencies,
   zone: string,
-): Promise<MachineZonewrightVersion[]> =>
+): Promise<readonly MachineZonewrightVersion[]> =>
   withAws(context, async (aws) => {
     const manifest = (await listManifestsToFindZone(aws, context.store.bucket, zone)).find(
       (one) => one.zone === zone,
     );
-    return manifest ? findMachineReleaseVersions(aws, manifest) : [];
+    return manifest ? (await findZoneReleases(aws, manifest)).machines : [];
   });
 
 /** Borders and worker nodes route to a Deployment's pods since 0.5.0. Directors let borders read ReplicaSets since 0.4.0. */
@@ -147,7 +147,7 @@ async function runsApplications(
   if (Object.values(recorded).some(({ spec }) => applicationOf(spec))) return true;
   const machines = await machineReleasesOf(sources, zone);
   return !machines.some(({ machine, release }) =>
-    isOlderRelease(release, machine.startsWith('director') ? '0.4.0' : '0.5.0'),
+    isOlderRelease(release ?? '', machine.startsWith('director') ? '0.4.0' : '0.5.0'),
   );
 }
 

@@ -23,7 +23,6 @@ import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { withDeprecatedServiceChangeFields } from '../compat/json-fields.ts';
-import { olderBorderNotes } from '../../domain/plans/service/border-support.ts';
 import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
 import { compareWithZone } from '../applications/live-plan.ts';
 import type { ServiceReleasePlan } from '../../domain/plans/application/plan.ts';
@@ -116,12 +115,11 @@ async function describeNumberedChange(
   const [{ zone, recorded }, { service }] = [ground, plan];
   assertNamesAndPortsFree(zone, { [service]: plan.definition }, routingClaimsByService(recorded));
   const lines = [
-    serviceChangeText(plan, committedSpecOf(ground, service), ground.hasOlderBorder),
+    serviceChangeText(plan, committedSpecOf(ground, service)),
     ...(await checkManifestsInZone(sources, zone, [plan])),
-    ...('next' in plan ? olderBorderNotes(ground) : []),
   ];
   const applications = 'next' in plan && plan.replaces ? [plan.replaces.application] : undefined;
-  const checks = 'next' in plan ? rollChecksOf(plan, ground.hasOlderBorder).listed : [];
+  const checks = 'next' in plan ? rollChecksOf(plan).listed : [];
   return { lines, checks, hash: plan.hash, plan: withDeprecatedServiceChangeFields(plan), applications };
 }
 

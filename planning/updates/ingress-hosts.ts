@@ -4,9 +4,6 @@ import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import { ClientError } from '../../connections/errors.ts';
-import { withAws } from '../../connections/aws.ts';
-import { findMachineReleaseVersions } from '../zones/releases.ts';
-import { zoneMigrationCommandLine } from '../../domain/zone/state/border-needs.ts';
 import { ingressSettingsOf } from '../../domain/zone/layout/machine-config.ts';
 import { type IngressPreview, previewLines } from '../../domain/ingress/preview.ts';
 import { contestedHosts, hostsBelowOthersWildcards } from '../../domain/ingress/claim-order.ts';
@@ -69,14 +66,6 @@ export async function ingressHostLines(
     new ClientError('refused', `Cannot list the hosts that "ingress" makes reachable in ${zone}: ${reason}`, {
       expectation,
     });
-  // An older border would also register a new border without the etcd user of its ingress controller.
-  const machines = await withAws(sources.context, (aws) => findMachineReleaseVersions(aws, manifest));
-  const old = machines.find(({ activities }) => activities?.includes('ingress.preview') === false);
-  if (old)
-    throw refusal(
-      `${old.machine} runs zonewright ${old.release}`,
-      `"${zoneMigrationCommandLine(zone)}" first, or a zone file without "ingress"`,
-    );
   const preview = await queryPreview(sources, zone, ingressSettingsOf(spec));
   if (typeof preview === 'object') return previewLines(preview).map(printable);
   if (spec.ingress === undefined) return ['no Ingress is served any longer'];

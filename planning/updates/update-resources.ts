@@ -2,7 +2,6 @@
 import { hash } from 'node:crypto';
 import { dirname } from 'node:path';
 import { withAws } from '../../connections/aws.ts';
-import { describeImageTags } from '../../connections/ec2-readers.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
@@ -21,10 +20,6 @@ import {
   findObsoleteObjects,
   type ObsoleteObjects,
 } from '../../domain/zone/kubernetes/resource-changes.ts';
-import { KEEPS_VALUES_SINCE } from '../../domain/zone/kubernetes/kept-values.ts';
-import { isOlderRelease } from '../../domain/release.ts';
-import { zoneMigrationCommandLine } from '../../domain/zone/state/border-needs.ts';
-import { listedMachines, zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { redactChartValues } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import type { RenderedManifestOrChart } from '../../domain/zone/kubernetes/resource-stages.ts';
 import type { SettingsRequest } from '../../domain/zone/spec/settings-request.ts';
@@ -131,13 +126,11 @@ function render(
   { tool }: RequestDependencies,
   { written, file }: UpdatedZoneFile,
   upgrades: readonly string[] = [],
-  withoutLookup = false,
 ): Promise<RenderedResourceEntry[]> {
   const helm = {
     program: () => tool('helm'),
     kubernetesVersion: written.kubernetes.version,
     upgrades,
-    withoutLookup,
   };
   return withDownloadedPrivateCharts(written.resources ?? [], (entries) =>
     renderInitialResources(entries, dirname(file), helm),
@@ -167,9 +160,7 @@ async function planChange(
   const upgrades = changed.flatMap(({ name }) =>
     named(spec.resources, name)?.chart && !added.includes(name) ? [name] : [],
   );
-  const keepsValues = upgrades.some((name) => named(changed, name)?.generated?.kept.length);
-  const isBorderOld = keepsValues && (await hasBorderThatRenewsValues(sources, manifest, spec));
-  const upgraded = upgrades.length === 0 ? [] : await render(sources, zoneFile, upgrades, isBorderOld);
+  const upgraded = upgrades.length === 0 ? [] : await render(sources, zoneFile, upgrades);
   const applied = changed.map((one) =>
     upgrades.includes(one.name) ? (named(upgraded, one.name) ?? one) : one,
   );
@@ -198,26 +189,6 @@ async function planChange(
         );
       }),
   };
-}
-
-/** True if a border's image, now or after this update, is too old to keep values. Warns unless it is known to be new enough. */
-async function hasBorderThatRenewsValues(
-  { context, progress }: RequestDependencies,
-  manifest: ZoneManifest,
-  { image }: ZoneSpec,
-): Promise<boolean> {
-  const borders = listedMachines(manifest).filter(({ role }) => role === 'border');
-  const ids = [...new Set([image.id, ...borders.map(({ imageId }) => imageId)])].flatMap((id) => id ?? []);
-  const images = await withAws(context, (aws) => describeImageTags(aws, ids));
-  const releases = ids.map((id) => zonewrightVersionOfImage(images.get(id) ?? {}));
-  const isOld = releases.some(
-    (release) => release !== undefined && isOlderRelease(release, KEEPS_VALUES_SINCE),
-  );
-  if (isOld || releases.includes(undefined))
-    progress(
-      `warning: a chart's generated passwords change if a border is older than zonewright ${KEEPS_VALUES_SINCE}; "${zoneMigrationCommandLine(manifest.zone)}" replaces such borders`,
-    );
-  return isOld;
 }
 
 /** Every rendering that may have put objects into the cluster, except those that stay as they are. */
@@ -260,7 +231,7 @@ function deletionOf(objects: readonly KubernetesObject[]): RenderedResourceEntry
     kinds: {},
     stages: document.stages.length,
   };
-  return [{ ...summary, text, secretNames: [], tooLargeInline: [] }];
+  return [{ ...summary, text }];
 }
 
 function withoutValuesOfSecretCharts(spec: ZoneSpec, applied: readonly RenderedResourceEntry[]): ZoneSpec {

@@ -10,16 +10,13 @@ import { changedSettingKeys } from '../../domain/plans/zone/update-settings.ts';
 import type { CloudRole } from '../../domain/zone/spec/cloud-roles.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import { findVerifiedImage } from '../images/catalog.ts';
 import { findZoneImage } from '../images/source-image.ts';
 import { assertTemporalTlsTrusted } from '../account/temporal-identity.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { prepareResourcesUpdate, type UpdatedZoneFile } from './update-resources.ts';
 import { settingChangeLines } from './update-settings-text.ts';
-import { oldBorderProblem } from '../../domain/compat/outdated-images.ts';
 import { readZoneStateForManifest } from '../zones/zone-state.ts';
-import { hasScalingPool } from '../../domain/zone/spec/pool-size.ts';
 import { ingressHostLines } from './ingress-hosts.ts';
 
 export interface SettingsOptions {
@@ -63,9 +60,8 @@ export async function prepareSettingsUpdate(
   const resources = await prepareResourcesUpdate(sources, manifest, zoneFile, reapply);
   const spec = resources?.spec ?? zoneFile.spec;
   const temporal = zoneProxy ? await changedZoneProxy(context, manifest) : undefined;
-  const needs = { keepsImage, appliesResources: Boolean(resources?.change.apply.length) };
   const needsImage = await withAws(context, (aws) =>
-    needsNewImage(aws, manifest, { ...zoneFile, spec }, needs),
+    needsNewImage(aws, manifest, { ...zoneFile, spec }, keepsImage),
   );
   const keptImages = needsImage
     ? [...(manifest.keptImages ?? []), manifest.imageId]
@@ -146,27 +142,18 @@ async function needsNewImage(
   aws: AwsClients,
   manifest: ZoneManifest,
   { spec, file }: UpdatedZoneFile,
-  { keepsImage, appliesResources }: { readonly keepsImage: boolean; readonly appliesResources: boolean },
+  keepsImage: boolean,
 ): Promise<boolean> {
   const turnedOn = changedSettingKeys(manifest.spec, spec).filter((key) => key !== 'resources' && spec[key]);
-  const startsScaling = hasScalingPool(spec) && !hasScalingPool(manifest.spec);
-  if (turnedOn.length === 0 && !startsScaling && !appliesResources) return false;
+  if (turnedOn.length === 0) return false;
   const { id, digest, recipe } = spec.image;
   const imageId = keepsImage
     ? manifest.imageId
     : (id ?? (digest && (await findVerifiedImage(aws, { recipeDigest: digest }))?.id));
   if (imageId === undefined) return false;
   const image = await findZoneImage(aws, imageId, spec);
-  const ordersAgain = spec.https !== undefined && spec.https.directory !== manifest.spec.https?.directory;
-  const need = appliesResources
-    ? 'apply "resources" to a running zone'
-    : ordersAgain && 'replace certificates of another "https.directory"';
-  const expected =
-    'expected' in image
-      ? image.expected
-      : oldBorderProblem(imageId, zonewrightVersionOfImage(image.tags), need);
-  if (expected === undefined) return false;
+  if (!('expected' in image)) return false;
   if (recipe !== undefined) return true;
   const remedy = 'name a new image, or a recipe, under "image"';
-  throw new InvalidInput(file, [{ path: 'image', value: imageId, expected: `${expected}; ${remedy}` }]);
+  throw new InvalidInput(file, [{ path: 'image', value: imageId, expected: `${image.expected}; ${remedy}` }]);
 }

@@ -27,8 +27,6 @@ export interface HelmSettings {
   readonly kubernetesVersion: string;
   /** Names of the entries that are already installed, which are rendered as by `helm upgrade`. */
   readonly upgrades?: readonly string[];
-  /** Set if the zone's border is too old to keep generated values. `lookup` then finds nothing. */
-  readonly withoutLookup?: boolean;
 }
 
 export type RenderedChart = ObjectsByHelmInstallPhase<ObjectWithOrigin> & Omit<GeneratedValues, 'documents'>;
@@ -65,9 +63,7 @@ export async function renderChart(
     namespace: source.namespace,
     action,
     installed: [installed, again],
-    upgradeWith: helm.withoutLookup
-      ? undefined
-      : (secrets) => upgradeWithLookup(source, folder, helm, served, secrets),
+    upgradeWith: (secrets) => upgradeWithLookup(source, folder, helm, served, secrets),
   });
   const applied = documents ?? (action === 'install' ? installed : await render('--is-upgrade'));
   return { definitions, ...inPhases(applied, source, action, generated.kept), ...generated };

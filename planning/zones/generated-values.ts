@@ -20,8 +20,8 @@ export interface ChartRenderings {
   readonly action: 'install' | 'upgrade';
   /** Two renderings as by `helm install` in an empty cluster. */
   readonly installed: readonly [Rendering, Rendering];
-  /** Renders as by `helm upgrade` in a cluster that has these Secrets. Absent if the border cannot keep values. */
-  readonly upgradeWith: ((secrets: readonly SecretValue[]) => Promise<LookupResult<Rendering>>) | undefined;
+  /** Renders as by `helm upgrade` in a cluster that has these Secrets. */
+  readonly upgradeWith: (secrets: readonly SecretValue[]) => Promise<LookupResult<Rendering>>;
 }
 
 export interface GeneratedValues {
@@ -44,8 +44,8 @@ export const objectsIn = (documents: Rendering): KubernetesObject[] =>
   });
 
 /** Returns `undefined` if the chart cannot be rendered with `lookup`. It is then applied as if `lookup` found nothing. */
-const unlessRefused = <T>(rendering: Promise<T> | undefined): Promise<T | undefined> | undefined =>
-  rendering?.catch((error: unknown) => {
+const unlessRefused = <T>(rendering: Promise<T>): Promise<T | undefined> =>
+  rendering.catch((error: unknown) => {
     if (error instanceof InvalidInput) return undefined;
     throw error;
   });
@@ -56,7 +56,7 @@ export async function findGeneratedValues(chart: ChartRenderings): Promise<Gener
   const valuesIn = (documents: Rendering) => secretValuesOf(objectsIn(documents), namespace);
   const [first, second] = [valuesIn(installed[0]), valuesIn(installed[1])];
   const generated = first.filter((one) => (valueUnderSameKey(one, second) ?? one.value) !== one.value);
-  const upgrade = generated.length === 0 ? undefined : await unlessRefused(upgradeWith?.(first));
+  const upgrade = generated.length === 0 ? undefined : await unlessRefused(upgradeWith(first));
   if (upgrade === undefined || upgrade.read.size === 0) return { kept: [], renewed: generated };
 
   // Some charts render a Secret only while it does not exist.
@@ -109,7 +109,7 @@ async function hashesOf(
     same.includes(one) && !isPem(one) ? { ...one, value: TOO_LONG_TO_HASH } : one,
   );
   const values = secretValuesOf(
-    objectsIn((await unlessRefused(upgradeWith?.(secrets)))?.result ?? []),
+    objectsIn((await unlessRefused(upgradeWith(secrets)))?.result ?? []),
     namespace,
   );
   return hashes.filter((one) => !isHash(valueUnderSameKey(one, values)));

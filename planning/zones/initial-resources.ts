@@ -1,6 +1,5 @@
 /** Renders the manifests and charts listed in a zone file into the Kubernetes objects that zone creation applies. */
 import { hash } from 'node:crypto';
-import { gzipSync } from 'node:zlib';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import type { AwsClients } from '../../connections/aws.ts';
 import { validateAll } from '../input/validate-all.ts';
@@ -36,7 +35,6 @@ import {
   type StagedManifestOrChart,
 } from '../../domain/zone/kubernetes/resource-stages.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
-import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { renderChart, type HelmSettings } from './charts.ts';
 import { readKubernetesManifests } from '../kubernetes-manifests/files.ts';
 import { resourcesReceiptKey } from '../../connections/state/bundle-receipts.ts';
@@ -46,18 +44,12 @@ export interface RenderedResourceEntry extends RenderedResources {
   readonly text: string;
   /** The secret objects, as a JSON list; `text` has placeholders for them. They must be encrypted before upload. */
   readonly secrets?: string;
-  /** The file and name of each Secret, for use in error messages. */
-  readonly secretNames: readonly string[];
   /** Names the values that a chart generates in its Secrets: those that stay in an update, and those that change. */
   readonly generated?: Readonly<Record<'kept' | 'renewed', readonly string[]>>;
-  /** The objects that are too large to send to a border running 0.2.0. */
-  readonly tooLargeInline: readonly string[];
 }
 
 /** Maximum size of one Kubernetes object. The API server refuses larger requests. */
 const MAX_OBJECT_BYTES = 3 * 2 ** 20;
-/** Maximum length of a compressed, base64-encoded object in a Temporal payload. */
-const MAX_INLINE_LENGTH = 24_000;
 
 /**
  * Reads and renders the manifests and Helm charts that a zone file lists under `resources`.
@@ -118,7 +110,7 @@ async function read(
     objects: planned.objects.map((object) => withHostNetworkForAwsAccess(object, role)),
   };
   for (const what of document.objects.flatMap(providedNamespacesAndApis)) existing.add(what);
-  const tooLargeInline = checkObjects(name, document);
+  assertSizesAllowed(name, document);
   const separated = separateSecrets(name, document, kept);
   const kinds = new Map<string, number>();
   for (const [at, { kind }] of document.objects.entries())
@@ -131,20 +123,14 @@ async function read(
     stages,
     ...separated,
     generated: { kept: kept.map(nameOfValue), renewed: renewed.map(nameOfValue) },
-    tooLargeInline,
   };
 }
 
 const nameOfValue = ({ name, key }: SecretValue): string => `${name}/${key}`;
 
-/**
- * Checks the sizes of an entry's objects, and returns the names of those that are too large for a Temporal payload.
- *
- * @throws {InvalidInput} if an object or the whole entry is too large to be applied at all
- */
-function checkObjects(name: string, { objects, origins }: StagedManifestOrChart): string[] {
+/** @throws {InvalidInput} if an object or the whole entry is too large to be applied */
+function assertSizesAllowed(name: string, { objects, origins }: StagedManifestOrChart): void {
   const issues: InputIssue[] = [];
-  const tooLargeInline: string[] = [];
   let total = 0;
   for (const [at, object] of objects.entries()) {
     const path = `${origins[at]} (${object.kind} ${object.metadata.name})`;
@@ -152,8 +138,7 @@ function checkObjects(name: string, { objects, origins }: StagedManifestOrChart)
     if (json.length > MAX_OBJECT_BYTES) {
       const expected = "at most 3 MiB, the API server's limit";
       issues.push({ path, value: `${json.length} bytes of JSON`, expected });
-    } else if (json.length > 10_000 && gzipSync(json).toString('base64').length > MAX_INLINE_LENGTH)
-      tooLargeInline.push(path);
+    }
     total += json.length + path.length + 32;
     if (total <= MAX_RENDERED_RESOURCES_BYTES) continue;
     const expected = `at most ${MAX_RENDERED_RESOURCES_BYTES / 2 ** 20} MiB in one entry of "resources"`;
@@ -163,7 +148,6 @@ function checkObjects(name: string, { objects, origins }: StagedManifestOrChart)
     ]);
   }
   if (issues.length > 0) throw new InvalidInput(name, issues);
-  return tooLargeInline;
 }
 
 /** Splits an entry's objects into those that are stored in plain text and those that are stored encrypted. */
@@ -171,12 +155,9 @@ function separateSecrets(
   entry: string,
   document: StagedManifestOrChart,
   keptValues: readonly KeptValue[],
-): Pick<RenderedResourceEntry, 'text' | 'secrets' | 'secretNames'> {
-  const { objects, origins } = document;
-  const secretNames = objects.flatMap((object, at) =>
-    isKubernetesSecret(object) ? [`${origins[at]} (Secret ${object.metadata.name})`] : [],
-  );
-  if (secretNames.length === 0) return { text: stringifyExactJson(document), secretNames };
+): Pick<RenderedResourceEntry, 'text' | 'secrets'> {
+  const { objects } = document;
+  if (!objects.some(isKubernetesSecret)) return { text: stringifyExactJson(document) };
   const redactions = keptValues.map((one): ValueReplacement => [one, btoa('(sealed)')]);
   const placeholders = objects.map((object) => {
     const redacted = withReplacedValues(object, document.namespace, redactions);
@@ -195,7 +176,6 @@ function separateSecrets(
   return {
     text: stringifyExactJson(stored),
     secrets: stringifyExactJson([...positions.map((at) => objects[at]), ...kept]),
-    secretNames,
   };
 }
 
@@ -208,34 +188,9 @@ export function withoutSecretValues(spec: ZoneSpec, rendered: readonly RenderedR
   return { ...spec, resources };
 }
 
-/**
- * Describes the resources for the plan. A border running 0.2.0 cannot read them from the zone store: it receives the
- * objects through Temporal, and applies hooks in order without waiting for them.
- *
- * @param image the image that the border will boot from
- * @throws {InvalidInput} if an object cannot be sent to that border
- */
-export function initialResourcesForPlan(
-  rendered: readonly RenderedResourceEntry[],
-  image: { readonly imageId?: string | undefined; readonly release?: string | undefined },
-): RenderedResources[] {
-  const { imageId, release } = image;
-  if (release === undefined || activitiesServedByBorder(release).includes('resources.apply'))
-    return rendered.map(({ name, digest, kinds, stages }) => ({ name, digest, kinds, stages }));
-  const issue = (path: string, reason: string): InputIssue => ({
-    path,
-    value: imageId,
-    expected: `an image of zonewright 0.3.0 or later: a border running ${release} ${reason}. Bake one with "zonewright image bake builtin:zone"`,
-  });
-  const issues = rendered.flatMap(({ name, secretNames, tooLargeInline }) => [
-    ...secretNames.map((object) =>
-      issue(`${name}: ${object}`, 'would receive this Secret through the Temporal history'),
-    ),
-    ...tooLargeInline.map((object) => issue(`${name}: ${object}`, 'cannot apply an object of this size')),
-  ]);
-  if (issues.length > 0) throw new InvalidInput('the initial resources', issues);
-  return rendered.map(({ name, digest, kinds }) => ({ name, digest, kinds }));
-}
+/** Describes the resources for the plan, without their objects. */
+export const initialResourcesForPlan = (rendered: readonly RenderedResourceEntry[]): RenderedResources[] =>
+  rendered.map(({ name, digest, kinds, stages }) => ({ name, digest, kinds, stages }));
 
 /** Uploads the rendered resources to the zone store, where the operation finds them by digest. */
 export const uploadInitialResources = async (

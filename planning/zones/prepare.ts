@@ -17,7 +17,6 @@ import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import type { DelegationStatus } from '../../domain/zone/dns/delegation.ts';
 import { planZone, type ZonePlan } from '../../domain/plans/zone/create.ts';
 import { withKubernetesDefaults } from '../../domain/zone/spec/new-zone-defaults.ts';
-import { zonewrightVersionOfImage } from '../../domain/zone/state/releases.ts';
 import type { ZoneSpec } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { verifyAwsAccount } from '../account/account.ts';
@@ -92,7 +91,7 @@ export async function prepareZone(
   const [known] = await Promise.all([factsOf(context, aws, given), assertTemporalTlsTrusted(context)]);
   const [
     naming,
-    { architecture, kubernetes: _, release, lacksPolicyAgent, encryptsSecrets, supportsHardening, ...image },
+    { architecture, kubernetes: _, lacksPolicyAgent, encryptsSecrets, supportsHardening, ...image },
   ] = await Promise.all([
     checkZoneDomain(context, aws, known.accountId, given, file),
     resolveZoneImage(context, aws, read, file, options),
@@ -102,7 +101,7 @@ export async function prepareZone(
     hardened: supportsHardening || undefined,
     networkPolicy: lacksPolicyAgent ? undefined : true,
   });
-  const planned = initialResourcesForPlan(resources, { imageId: image.imageId, release });
+  const planned = initialResourcesForPlan(resources);
   const facts = { ...known, ...(planned.length === 0 ? {} : { resources: planned }) };
   const quotas = await mustFitAccount(context, aws, file, { spec, facts }, architecture, options.leaving);
   return { spec: withoutSecretValues(spec, resources), facts, naming, quotas, resources, ...image };
@@ -175,8 +174,6 @@ type FoundImage = Pick<PreparedZone, 'bake' | 'imageId' | 'imageOwner'> &
   ImageArchAndVersion & {
     /** True unless the image is known to support `kubernetes.networkPolicy`, as one that is baked now does. */
     readonly lacksPolicyAgent?: boolean;
-    /** The zonewright release in the image. Absent if it is the current release or unknown. */
-    readonly release?: string | undefined;
     /** Whether the image is known to support `kubernetes.encryptSecrets`. */
     readonly encryptsSecrets: boolean;
     /** Whether the image is known to support `kubernetes.hardened`. */
@@ -205,7 +202,6 @@ export async function resolveZoneImage(
         imageId: id,
         imageOwner: found.owner,
         lacksPolicyAgent: !imageEnforcesPolicies(found.tags),
-        release: zonewrightVersionOfImage(found.tags),
         encryptsSecrets: imageEncryptsSecrets(found.tags),
         supportsHardening: imageSupportsHardening(found.tags),
       };
@@ -219,7 +215,6 @@ export async function resolveZoneImage(
         ...factsIn(found),
         imageId: found.id,
         lacksPolicyAgent: !imageEnforcesPolicies(found.tags),
-        release: zonewrightVersionOfImage(found.tags),
         encryptsSecrets: imageEncryptsSecrets(found.tags),
         supportsHardening: imageSupportsHardening(found.tags),
       };

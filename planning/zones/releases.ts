@@ -2,52 +2,39 @@
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { readObjectText } from '../../connections/zone-store.ts';
-import type { OperationOnMachine } from '../../domain/zone/state/border-needs.ts';
+import type { OperationType } from '../../domain/operations.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import {
+  assertZoneCanRun,
   findReleasesOfZone,
-  findZonewrightVersionsOfMachines,
   type MachineVersionSources,
-  assertBordersCanRunOperation,
 } from '../../connections/state/releases.ts';
-import { assertImagesNotOutdated } from '../../domain/compat/outdated-images.ts';
 import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import type { ZoneReleases } from '../../domain/zone/state/supported-machines.ts';
 import { describeImageTags } from '../../connections/ec2-readers.ts';
+import { ZonewrightError } from '../../domain/errors.ts';
 
 const sourcesOf = (aws: Pick<AwsClients, 'ec2' | 's3'>): MachineVersionSources => ({
   imageTags: (ids) => describeImageTags(aws, ids),
   text: ({ bucket, key }) => readObjectText(aws, bucket, key),
 });
 
-/** Finds the zonewright release that each machine of a zone runs. `role` limits the result to that role. */
-export const findMachineReleaseVersions = (
-  aws: Pick<AwsClients, 'ec2' | 's3'>,
-  manifest: Pick<ZoneManifest, 'made'>,
-  role?: string,
-): Promise<MachineZonewrightVersion[]> => findZonewrightVersionsOfMachines(manifest, sourcesOf(aws), role);
-
-/** Finds the releases of a zone's machines and of its image, for `tooOldText`. */
+/** Finds the releases of a zone's machines and of its image. */
 export const findZoneReleases = (
   aws: Pick<AwsClients, 'ec2' | 's3'>,
   manifest: Pick<ZoneManifest, 'zone' | 'imageId' | 'made'>,
-): Promise<ZoneReleases> => findReleasesOfZone(manifest, sourcesOf(aws));
+): Promise<ZoneReleases<MachineZonewrightVersion>> => findReleasesOfZone(manifest, sourcesOf(aws));
 
-/** @throws {ZonewrightError} `Conflict` if a border of the zone is too old for the operation */
-export function assertBordersSupportOperation(
+/** @throws {ZonewrightError} `Conflict` if a machine or the image of the zone is too old for the operation */
+export function assertSupportedZone(
   context: ZonewrightContext,
-  manifest: ZoneManifest,
-  operation: OperationOnMachine,
+  manifest: Pick<ZoneManifest, 'zone' | 'imageId' | 'made'>,
+  type: OperationType,
 ): Promise<void> {
-  return assertBordersCanRunOperation(manifest, operation, () =>
-    withAws(context, (aws) => findMachineReleaseVersions(aws, manifest, 'border')),
+  return withAws(context, (aws) =>
+    assertZoneCanRun(type, manifest, sourcesOf(aws)).catch((error: unknown) => {
+      // The workers repeat the check, so a user who may not read images or join reports can still start the operation.
+      if (error instanceof ZonewrightError && error.type === 'Conflict') throw error;
+    }),
   );
-}
-
-/** Throws `InvalidInput` if the zone's image is too old for a new machine to join with it. */
-export async function assertZoneImageUsable(
-  context: ZonewrightContext,
-  { zone, imageId }: ZoneManifest,
-): Promise<void> {
-  assertImagesNotOutdated(zone, await withAws(context, (aws) => describeImageTags(aws, [imageId])));
 }

@@ -18,13 +18,13 @@ import type { OnUnreadable } from '../../domain/store/formats.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { listZoneManifests, listManifestsToFindZone } from './zone-manifests.ts';
-import { assertBordersSupportOperation, findMachineReleaseVersions } from './releases.ts';
+import { assertSupportedZone } from './releases.ts';
 
 /**
  * Reads the state of one active zone, including its recorded services.
  *
  * @param zone name or domain. Default: the only active zone.
- * @param operation the operation being planned, which the zone's borders must support
+ * @param operation the operation being planned, which the zone's machines must support
  * @throws {ClientError} if the zone does not exist or is not active
  */
 export async function readZoneState(
@@ -38,16 +38,8 @@ export async function readZoneState(
       ? listZoneManifests(aws, bucket)
       : listManifestsToFindZone(aws, bucket, zone));
     const manifest = pick(manifests, zone);
-    if (operation !== undefined) await assertBordersSupportOperation(context, manifest, { type: operation });
-    const state = await readZoneStateForManifest(aws, bucket, manifest);
-    // This only adds a note to the plan, so a user who may not read the border's release can still roll.
-    const borders =
-      operation === undefined
-        ? []
-        : await findMachineReleaseVersions(aws, manifest, 'border').catch(() => []);
-    return borders.some(({ activities }) => !activities?.includes('service.shift'))
-      ? { ...state, hasOlderBorder: true }
-      : state;
+    if (operation !== undefined) await assertSupportedZone(context, manifest, operation);
+    return readZoneStateForManifest(aws, bucket, manifest);
   });
 }
 

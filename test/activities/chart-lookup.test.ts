@@ -200,10 +200,6 @@ stringData: { key: a{{ randAlphaNum 16 }} }
   const password = (await valuesIn('db'))['db/password'];
   await apply('db', { host: 'two' }, false);
   assert.equal((await valuesIn('db'))['db/password'], password, 'a repeated installation keeps it too');
-  await assert.rejects(
-    render('db', { host: 'two', strict: true }, { upgrades: ['db'], withoutLookup: true }),
-    /you must provide your current password/,
-  );
 });
 
 test('a salted hash stays with a kept password, and follows a given one', async () => {

@@ -1,5 +1,4 @@
 /** Follows a Secret in the initial resources from Helm, via the zone store, pki worker and border, to an API server. */
-import { CreateTagsCommand } from '@aws-sdk/client-ec2';
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -31,7 +30,6 @@ import {
 } from '../../planning/zones/initial-resources.ts';
 import { awsConnectionOf } from '../../connections/roles.ts';
 import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
-import { RELEASE_TAG } from '../../domain/image/tags.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { AUTHORITY_IDS } from '../../domain/pki/authorities.ts';
 import { initialResourcesSchema } from '../../domain/zone/kubernetes/initial-resources.ts';
@@ -151,7 +149,7 @@ after(async () => {
 
 test('the plan does not depend on the values of Secrets, whether given or random', async () => {
   const other = await renderInitialResources(sourcesWith('another'), folder, helm);
-  assert.deepEqual(initialResourcesForPlan(other, {}), initialResourcesForPlan(rendered, {}));
+  assert.deepEqual(initialResourcesForPlan(other), initialResourcesForPlan(rendered));
   assert.notEqual(other[0]?.secrets, rendered[0]?.secrets);
 });
 
@@ -167,7 +165,7 @@ test('an unchanged zone file matches a stored spec whose chart values were withh
 
 test('a Secret reaches Kubernetes without its value appearing in the zone store or in Temporal payloads', async () => {
   const spec = withoutSecretValues({ ...zoneSpec(), resources: sourcesWith(PASSWORD) }, rendered);
-  const facts = zoneFacts({ resources: initialResourcesForPlan(rendered, {}) });
+  const facts = zoneFacts({ resources: initialResourcesForPlan(rendered) });
   await uploadResourceSecrets(cloud.clients, bucket, zone, rendered);
   await uploadInitialResources(cloud.clients, bucket, rendered, 'zone03');
   await changeManifest({ state: 'creating', facts });
@@ -289,7 +287,6 @@ data:
   password: {{ dig "data" "password" (randAlphaNum 20 | b64enc) (lookup "v1" "Secret" "shop" "db") }}
   session: {{ randAlphaNum 20 | b64enc }}`,
   );
-  const { ec2 } = cloud.clients;
   const id = cloud.front.sourceImageId;
   const manifest = await changeManifest({});
   const spec = { ...manifest.spec, image: { id }, resources: sourcesWith(PASSWORD).slice(0, 1) };
@@ -297,21 +294,12 @@ data:
     aws: { region: REGION, endpoint: cloud.front.url, credentials: ADMIN },
     store: { bucket },
   };
-  const planWith = async (release) => {
-    await ec2.send(new CreateTagsCommand({ Resources: [id], Tags: [{ Key: RELEASE_TAG, Value: release }] }));
-    const warnings = [];
-    const sources = { context, tool: obtainToolByName, progress: (line) => warnings.push(line) };
-    const file = { file: join(folder, 'zone.yaml'), written: spec, spec };
-    const { lines } = await prepareResourcesUpdate(sources, { ...manifest, made: [] }, file, ['db']);
-    return [...warnings, lines.at(-1)].join('\n');
-  };
+  const sources = { context, tool: obtainToolByName, progress: assert.fail };
+  const file = { file: join(folder, 'zone.yaml'), written: spec, spec };
+  const { lines } = await prepareResourcesUpdate(sources, { ...manifest, made: [] }, file, ['db']);
   assert.equal(
-    await planWith('0.6.0'),
+    lines.at(-1),
     '  the Secrets of db are overwritten; these generated values stay: db/password; these are generated again: db/session',
-  );
-  assert.match(
-    await planWith('0.5.0'),
-    /"zonewright migrate zone06".*\n.*overwritten; these are generated again: db\/password, db\/session$/,
   );
 });
 

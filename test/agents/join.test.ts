@@ -14,7 +14,6 @@ import { openMachineStore } from '../../agents/host/store.ts';
 import type { Systemd } from '../../agents/host/systemd.ts';
 import { zoneStoreKeysOfMachine, joinPhaseReportSchema } from '../../domain/machine-config.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
-import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
 import { RENEWAL_OVERDUE_METRIC, TEXTFILE_METRICS_DIR } from '../../domain/machines/monitoring.ts';
 import {
   BUCKET,
@@ -141,7 +140,6 @@ test('a border joins, and a second boot reuses its keys and certificates', async
   assert.deepEqual(software, {
     release: ZONEWRIGHT_VERSION,
     agents: ['join', 'api-proxy', 'ssh', 'border', 'haproxy', 'names', 'zone-worker'],
-    activities: activitiesServedByBorder(ZONEWRIGHT_VERSION),
   });
   assert.deepEqual(
     history.map((entry) => entry.phase),

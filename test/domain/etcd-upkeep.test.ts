@@ -17,13 +17,11 @@ import { initialZoneLayout, planMachineInSlot } from '../../domain/zone/layout/l
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
 import { planUpdate, summarizeUpdatePlan } from '../../domain/plans/zone/update.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
-import { assertImagesNotOutdated } from '../../domain/compat/outdated-images.ts';
-import { imagesToLaunch } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { unitText } from '../agents/unit-files.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 import { etcdUsage, threeMembers, withAlarm, withMemberDown } from './etcd-usage-fixture.ts';
-import { planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
+import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
 const withQuota = (etcdQuotaGib?: number, director = {}, borderGib?: number): Partial<ZoneSpecInput> => ({
   director: { instanceType: 't3.medium', ...director, ...(etcdQuotaGib !== undefined && { etcdQuotaGib }) },
@@ -71,20 +69,6 @@ test('an update replaces the directors, and only them, if the quota changes', ()
   assert.deepEqual(moves(4, undefined), replaced);
   assert.deepEqual(moves(4, 4), []);
   assert.deepEqual(moves(undefined, 2), []);
-});
-
-test('an image of 0.2.0 is refused only for a director with a quota', () => {
-  const check = (quota: number | undefined, tags: Record<string, string>) =>
-    assertImagesNotOutdated(
-      'zone03',
-      new Map([[zoneFacts().imageId, tags]]),
-      false,
-      imagesToLaunch(planOf(withQuota(quota)), 'etcdQuotaGib'),
-    );
-  const old = { 'zonewright:agents': 'join' };
-  check(undefined, old);
-  check(4, { ...old, 'zonewright:release': '0.3.0' });
-  assert.throws(() => check(4, old), /baked by 0.2.0, and its directors cannot set etcd's quota/);
 });
 
 function configOf(role: MachineRole, quota?: number) {

@@ -1,11 +1,8 @@
 /** Which machines `kubernetes.networkPolicy` concerns, and what an update does with it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-  imageEnforcesPolicies,
-  imageNetworkPolicyProblem,
-} from '../../domain/image/network-policy-support.ts';
-import { AGENTS_TAG, BAKE_TAG } from '../../domain/image/tags.ts';
+import { imageEnforcesPolicies } from '../../domain/image/network-policy-support.ts';
+import { AGENTS_TAG } from '../../domain/image/tags.ts';
 import { networkPolicySchema, policyPodSchema } from '../../domain/network-policy/objects.ts';
 import { renderPolicyRuleset } from '../../domain/network-policy/ruleset.ts';
 import { withSettings } from '../../domain/zone/layout/former-settings.ts';
@@ -46,19 +43,9 @@ test('changing the setting replaces the worker nodes, and a file without it chan
   assert.equal(withSettings(zoneWith(true), { spec: specWith() }).spec.kubernetes.networkPolicy, true);
 });
 
-test('an image that is known to lack the agent is refused, with the way to get a new one', () => {
-  const [old, current] = ['join presence', 'join network-policy'].map((agents) => ({
-    [BAKE_TAG]: 'id',
-    [AGENTS_TAG]: agents,
-  }));
-  assert.deepEqual([old!, current!, {}].map(imageEnforcesPolicies), [false, true, false]);
-  assert.match(imageNetworkPolicyProblem(specWith(true), 'ami-1', old!) ?? '', /zone update FILE --image/);
-  for (const [wanted, tags] of [
-    [true, current],
-    [true, {}],
-    [undefined, old],
-  ] as const)
-    assert.equal(imageNetworkPolicyProblem(specWith(wanted), 'ami-1', tags!), undefined);
+test('only an image whose tags list the agent is known to enforce policies', () => {
+  const images = [{ [AGENTS_TAG]: 'join network-policy' }, { [AGENTS_TAG]: 'join' }, {}];
+  assert.deepEqual(images.map(imageEnforcesPolicies), [true, false, false]);
 });
 
 test('an ipBlock with host bits or leading zeros means what it means to Kubernetes', () => {

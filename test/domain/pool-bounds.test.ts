@@ -4,7 +4,6 @@ import { monthlyCosts } from '../../domain/costs.ts';
 import { indexOfPool } from '../../domain/plans/node/join-slot.ts';
 import { planMachineReplacement } from '../../domain/plans/node/replace.ts';
 import { planZone } from '../../domain/plans/zone/create.ts';
-import { RELEASE_TAG } from '../../domain/image/tags.ts';
 import { planRotation } from '../../domain/plans/pki/rotate-keys.ts';
 import { hashOfDestroyPlan } from '../../domain/plans/zone/destroy.ts';
 import { scalingRangeOf } from '../../domain/plans/zone/scaling.ts';
@@ -160,11 +159,10 @@ test('approvals survive scaling, but no change to a fixed pool', () => {
     { count: 2, ...LARGE },
     { ...SCALING, min: 1, ...LARGE, labels: { a: 'a' } },
   ];
-  const surroundings = { releases: [], imageTags: { [RELEASE_TAG]: '0.5.0' }, services: {} };
   for (const hashOf of [
     (manifest) => update(manifest, ...wanted).hash,
     hashOfDestroyPlan,
-    (manifest) => planRotation(manifest, { targets: ['all'], restartPods: false }, surroundings).hash,
+    (manifest) => planRotation(manifest, { targets: ['all'], restartPods: false }, {}).hash,
   ]) {
     const world = activeZone(keys([FIXED, SCALING]));
     const approved = hashOf(world.manifest);

@@ -36,6 +36,7 @@ import {
 import { activeZone, planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 import { GENESIS, HOSTS } from './genesis-fixtures.ts';
 import { annotated, deployment, object, read, readAsStatefulSets } from '../services/manifest-fixtures.ts';
+import { PREVIOUS_RELEASE, ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 
 const [OLD, NEW] = ['a'.repeat(12), 'b'.repeat(12)];
 const HTTP = { public_endpoints: [{ name: 'web', port: 80, scheme: 'http' }] };
@@ -164,9 +165,9 @@ suite('a zone from a backup', () => {
       () => recover(documentsOf(), { kubernetes: { ...zoneSpec().kubernetes, version: '1.35.9' } }),
       /1\.36\.3, which is newer than the zone's 1\.35\.9/,
     ],
-    'an image that cannot restore objects': [
-      () => recover(documentsOf(), {}, { [RELEASE_TAG]: '0.2.0' }),
-      /has zonewright 0\.2\.0/,
+    'an image of the previous release, whose border starts no services': [
+      () => recover(documentsOf(), {}, { [RELEASE_TAG]: PREVIOUS_RELEASE }),
+      /was baked by .* Name a recipe instead/,
     ],
     'a service without a node to run on': [
       () => recover(documentsOf({ web: { scheduling_group: 'gpu' } })),
@@ -193,6 +194,7 @@ suite('a drill', () => {
     zone: zoneName(zone),
     state: 'active',
     spec: zoneSpec({ zone }),
+    imageId: zoneFacts().imageId,
     ...more,
   });
   const drill = async (documents: Documents, zones: KnownZone[] = [], request: Partial<DrillRequest> = {}) =>
@@ -223,11 +225,6 @@ suite('a drill', () => {
     const [documents, mapRegistry] = [documentsOf({ web: {} }), ['app=copies.test/app']];
     const { services } = await drill(documents, [], { mapRegistry });
     assert.equal(services.web.containers[0].image, 'copies.test/app:1');
-    const old = { source: await sourceIn(documents), zones: [], image: { [RELEASE_TAG]: '0.4.0' } };
-    assert.throws(
-      () => planDrill(old, { bucket, mapRegistry }, nodeUserData),
-      /0\.5\.0 or later for --map-registry/,
-    );
   });
 
   test('of a zone without a public domain has none either', async () => {
@@ -372,8 +369,41 @@ suite('a drill', () => {
     });
     await assert.rejects(drill(documentsOf(), [left]), /zone13, the temporary zone of "x", still exists/);
     await assert.rejects(drill(documentsOf(), [], { bucket: 'other' }), /not taken into the bucket "other"/);
-    const state = { source: await sourceIn(documentsOf()), zones: [], image: undefined };
-    assert.throws(() => planDrill(state, { bucket }, nodeUserData), /image "ami-\w+" no longer exists/);
+  });
+
+  test("boots the zone's current image, unless this release has baked the backup's", async () => {
+    const source = await sourceIn(documentsOf({}, { monitoring: true }));
+    const temporal = { address: 'moved.example.com:7234', namespace: 'moved' };
+    const spec = zoneSpec({ kubernetes: { ...zoneSpec().kubernetes, version: '1.36.9' } });
+    const zones = [known(3, { imageId: 'ami-0b', spec, facts: { ...zoneFacts(), temporal } })];
+    const currentImage = { [RELEASE_TAG]: ZONEWRIGHT_VERSION };
+    const bootedWith = (image) => {
+      const { outline } = planDrill({ source, zones, image, currentImage }, { bucket }, nodeUserData);
+      const {
+        spec: { image: named, kubernetes, monitoring },
+        facts,
+      } = outline;
+      return [named.id, facts.imageId, kubernetes.version, Boolean(monitoring), facts.temporal.address];
+    };
+    for (const image of [{ [RELEASE_TAG]: '0.3.0' }, { [RELEASE_TAG]: PREVIOUS_RELEASE }, {}, undefined])
+      assert.deepEqual(bootedWith(image), ['ami-0b', 'ami-0b', '1.36.9', false, temporal.address]);
+    const { imageId, spec: backedUp, facts } = source.manifest;
+    assert.deepEqual(bootedWith(currentImage), [
+      imageId,
+      imageId,
+      backedUp.kubernetes.version,
+      true,
+      facts.temporal.address,
+    ]);
+  });
+
+  test('says what to do if neither the backup nor the zone has an image of this release', async () => {
+    const source = await sourceIn(documentsOf());
+    const drillOf = (zone, currentImage) => () =>
+      planDrill({ source, zones: [zone], image: undefined, currentImage }, { bucket }, nodeUserData);
+    const previous = { [RELEASE_TAG]: PREVIOUS_RELEASE };
+    assert.throws(drillOf(known(3, { imageId: 'ami-0b' }), previous), /run "zonewright migrate zone03"/);
+    assert.throws(drillOf(known(3, { state: 'destroyed' })), /zone create FILE --from-backup/);
   });
 
   test('in the zone file needs two hours between runs, and is in the plan', () => {

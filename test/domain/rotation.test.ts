@@ -2,16 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { unitsToRestartOnRotation } from '../../agents/join/units.ts';
-import { AGENTS_TAG } from '../../domain/image/tags.ts';
 import { orderOf, type Rotation } from '../../domain/pki/rotation.ts';
 import { ROTATION_TARGETS } from '../../domain/pki/rotation-names.ts';
 import { serviceSchema } from '../../domain/services/spec/service.ts';
 import type { RecordedService } from '../../domain/services/state/record.ts';
-import {
-  planRotation,
-  type RotationRequest,
-  type RotationSurroundings,
-} from '../../domain/plans/pki/rotate-keys.ts';
+import { planRotation, type RotationRequest } from '../../domain/plans/pki/rotate-keys.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { activeZone } from './zone-fixtures.ts';
 
@@ -27,13 +22,8 @@ const trusted: Rotation = {
 const plan = (
   request: Partial<RotationRequest>,
   manifest: Partial<ZoneManifest> = {},
-  more: Partial<RotationSurroundings> = {},
-) =>
-  planRotation(
-    { ...zone, ...manifest },
-    { targets: [], restartPods: true, ...request },
-    { releases: [], imageTags: {}, services: {}, ...more },
-  );
+  services: Parameters<typeof planRotation>[2] = {},
+) => planRotation({ ...zone, ...manifest }, { targets: [], restartPods: true, ...request }, services);
 
 test('"all" stands for the keys that the zone has, and worker nodes restart a tenth at a time', () => {
   const { targets, phases, workers } = plan({ targets: ['all'] });
@@ -70,12 +60,12 @@ test('a resumed rotation repeats an unfinished phase, and skips a finished one',
 test('a service with certificates from a rotated CA limits each operation to one phase', () => {
   const spec = serviceSchema.parse({ service_credentials: [{ name: 'web' }] });
   const services = { web: { spec } as RecordedService };
-  assert.partialDeepStrictEqual(plan({ targets: ['services-ca'] }, {}, { services }), {
+  assert.partialDeepStrictEqual(plan({ targets: ['services-ca'] }, {}, services), {
     left: ['use', 'drop'],
     services: ['web'],
   });
-  assert.deepEqual(plan({ targets: ['discovery-ca'] }, {}, { services }).left, []);
-  assert.throws(() => plan({ targets: ['all'], until: 'drop' }, {}, { services }), /web must be restarted/);
+  assert.deepEqual(plan({ targets: ['discovery-ca'] }, {}, services).left, []);
+  assert.throws(() => plan({ targets: ['all'], until: 'drop' }, {}, services), /web must be restarted/);
 });
 
 const REFUSALS: readonly (readonly [string, Parameters<typeof plan>, RegExp])[] = [
@@ -92,12 +82,6 @@ const REFUSALS: readonly (readonly [string, Parameters<typeof plan>, RegExp])[] 
     /a key that the zone has: machine-keys/,
   ],
   ['unfinished encryption', [{ targets: ['all'] }, { secretsEncryption: 'started' }], /zone update" first/],
-  [
-    'an old machine',
-    [{ targets: ['all'] }, {}, { releases: [{ machine: 'worker-3', release: '0.2.0' }] }],
-    /worker-3 has the agents of zonewright 0\.2\.0.*--image/,
-  ],
-  ['an old image', [{ targets: ['all'] }, {}, { imageTags: { [AGENTS_TAG]: 'join' } }], /its image ami-/],
 ];
 for (const [what, input, message] of REFUSALS)
   test(`the plan refuses ${what}`, () => assert.throws(() => plan(...input), message));

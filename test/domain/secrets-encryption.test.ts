@@ -23,12 +23,13 @@ import {
 import { planJoin } from '../../domain/plans/node/join.ts';
 import { planUpdate, summarizeUpdatePlan } from '../../domain/plans/zone/update.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
-import { assertImagesNotOutdated } from '../../domain/compat/outdated-images.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { machineConfig } from '../agents/machine-fixture.ts';
 import { unitText } from '../agents/unit-files.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
+import { assertImagesSupported } from '../../domain/zone/state/supported-machines.ts';
 
 const KEY_STEP = 'pki/secrets-encryption';
 const specWith = (encryptSecrets?: boolean) =>
@@ -128,9 +129,9 @@ test('turning it off is refused, and the other keys of "kubernetes" stay fixed',
 
 test('an image that is known to lack support is refused with the remedy', () => {
   const check = (tags: Record<string, string>, encrypts: boolean) => () =>
-    assertImagesNotOutdated('zone03', new Map([['ami-1', tags]]), encrypts);
-  const baked = { [BAKE_TAG]: 'id', [RELEASE_TAG]: '0.2.0' };
-  assert.throws(check(baked, true), /ami-1 was baked by an earlier version.*zone update FILE --image/s);
+    assertImagesSupported('zone03', new Map([['ami-1', tags]]), encrypts);
+  const baked = { [BAKE_TAG]: 'id', [RELEASE_TAG]: ZONEWRIGHT_VERSION };
+  assert.throws(check(baked, true), /ami-1 was baked from a recipe whose.*zone update FILE --image/s);
   assert.doesNotThrow(check(baked, false));
   assert.doesNotThrow(check({ ...baked, [ENCRYPTION_TAG]: 'true' }, true));
   assert.doesNotThrow(check({}, true));

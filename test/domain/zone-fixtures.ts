@@ -11,6 +11,7 @@ import { zoneFactsSchema, type ZoneFacts } from '../../domain/zone/layout/facts.
 import { planZone, type ZonePlan } from '../../domain/plans/zone/create.ts';
 import { zoneSpecSchema, type ZoneSpec, type ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 
 const MINIMAL_SPEC: ZoneSpecInput = {
   environment: { name: 'prod', domain: 'prod.example.com', index: 0 },
@@ -71,7 +72,14 @@ export function activeZone(
   const plan = planZone(spec, facts, nodeUserData);
   const made = plan.steps.reduce(
     (manifest, { step, kind, name }) => {
-      const owner = { environment: plan.environment, operation: 'create', step, incarnation: 1, name };
+      const owner = {
+        environment: plan.environment,
+        operation: 'create',
+        step,
+        incarnation: 1,
+        name,
+        version: ZONEWRIGHT_VERSION,
+      };
       return withManifestEntry(
         manifest,
         { step, kind, owner, plan: {}, ref: refOf({ kind, name }, `id-of-${step}`) },

@@ -40,15 +40,6 @@ test('a zone of 0.1.0 gets three CAs, and a border that may reach the zone proxy
   assert.ok(made.rules.flatMap(ruleDiffLines).includes('+ out tcp 7234 to 0.0.0.0/0 (Temporal)'));
 });
 
-test('cluster DNS is installed once in a zone of 0.1.0, when its directors are up', () => {
-  assert.deepEqual(plan(old).bootstrap, { dnsIp: '10.96.0.10' });
-  const others = [plan(old, { directorsDown: true }), plan({ ...old, bootstrapped: true }), plan(current)];
-  assert.deepEqual(
-    others.map(({ bootstrap }) => bootstrap),
-    [undefined, undefined, undefined],
-  );
-});
-
 test('a current zone needs nothing', () => {
   const { authorities, rules, borders, register } = plan(current);
   assert.deepEqual([authorities, rules, borders, register], [[], [], [], []]);

@@ -15,6 +15,7 @@ import { startCloud } from '../activities/emulator.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 import { RELEASE_TAG } from '../../domain/image/tags.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 
 test('planning/ calls every planner whose plan a user approves', () => {
   const called = globSync(join(import.meta.dirname, '../../planning/**/*.ts')).flatMap(
@@ -36,7 +37,7 @@ test('a client plans with the input that it sends, and a Temporal worker compute
   t.after(() => cloud.stop());
   const bucket = await cloud.bucket('plans');
   const imageId = cloud.front.sourceImageId;
-  const Tags = [{ Key: RELEASE_TAG, Value: '0.4.0' }];
+  const Tags = [{ Key: RELEASE_TAG, Value: ZONEWRIGHT_VERSION }];
   await cloud.clients.ec2.send(new CreateTagsCommand({ Resources: [imageId], Tags }));
   const { manifest } = activeZone({}, { imageId, bucket });
   await writeObjectText(cloud.clients, bucket, manifestKey('zone03'), JSON.stringify(manifest));

@@ -34,6 +34,7 @@ import { ACCOUNT, ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 import { until } from '../waiting.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 
 const bucket = 'existing-vpc-store';
 const place = { region: REGION, accountId: ACCOUNT, bucket };
@@ -54,7 +55,7 @@ before(async () => {
   cloud = await startCloud();
   await cloud.bucket(bucket);
   ({ ec2 } = cloud.clients);
-  await tagImage('0.5.0');
+  await tagImage(ZONEWRIGHT_VERSION);
   team = await createTeamVpc(ec2);
   await createIamRolesForTemporalWorkers(cloud.aws, place);
   await setAllowedNetworks(cloud.aws, place, [`in:${team.vpc.id}`]);
@@ -169,12 +170,6 @@ test('the plan refuses a VPC without DNS support', async (t) => {
   t.after(() => set(true));
   await set(false);
   await assert.rejects(plan(specWith()), /a VPC with DNS support/);
-});
-
-test('the plan refuses an image of 0.4.0', async (t) => {
-  t.after(() => tagImage('0.5.0'));
-  await tagImage('0.4.0');
-  await assert.rejects(plan(specWith()), /an image that supports "network.vpc"/);
 });
 
 test('the worker cannot build in a VPC that it may only peer with, and the plan says so', async (t) => {

@@ -21,6 +21,7 @@ import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 
 const bucket = 'hardening-store';
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-hardening-'));
@@ -48,8 +49,12 @@ after(async () => {
 const put = (Key: string, Body: string | Buffer) =>
   cloud.clients.s3.send(new PutObjectCommand({ Bucket: bucket, Key, Body }));
 
-async function tagImage(supportsHardening: boolean, release = '0.3.0'): Promise<void> {
-  const tags = { [BAKE_TAG]: 'id', [RELEASE_TAG]: release, [HARDENING_TAG]: String(supportsHardening) };
+async function tagImage(supportsHardening: boolean): Promise<void> {
+  const tags = {
+    [BAKE_TAG]: 'id',
+    [RELEASE_TAG]: ZONEWRIGHT_VERSION,
+    [HARDENING_TAG]: String(supportsHardening),
+  };
   const Tags = Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
   await cloud.clients.ec2.send(new CreateTagsCommand({ Resources: [cloud.front.sourceImageId], Tags }));
 }
@@ -130,21 +135,14 @@ test('"signIn.apiServer" replaces only the director, and lets it reach the provi
   assert.throws(() => withSignIn({ groups: { platform: 'root' } }), /"cluster-admin", "edit" or "view"/);
 });
 
-test('extra kubelet and API server settings need an image of 0.4.0, and the plan says why machines are replaced', async () => {
+test('the plan says that machines are replaced for extra kubelet and API server settings', async () => {
   const plain = specWith(undefined);
   for (const [key, settings, role] of [
     ['kubelet', { maxPods: 60 }, 'worker'],
     ['apiServer', { v: 2 }, 'director'],
   ] as const) {
     const spec = { ...plain, kubernetes: { ...plain.kubernetes, [key]: settings } };
-    const remedy = new RegExp(`supports "kubernetes.${key}".*zone update FILE --image`, 's');
     await tagImage(true);
-    await assert.rejects(update(plain, spec), remedy);
-    await assert.rejects(
-      prepareCreateZoneFromSpec(sources, { spec: { ...spec, zone: 4 } }, 'zone.yaml'),
-      remedy,
-    );
-    await tagImage(true, '0.4.0');
     const request = await update(plain, spec);
     assert.deepEqual(removedBy(request), [`${role}-0`]);
     assert.match(

@@ -144,27 +144,21 @@ test('each error names the file, the line and the object', async () => {
   assert.match(await issuesOf([{ name: 'x', path: 'faults' }]), /kubectl kustomize/);
 });
 
-test('an image of 0.2.0 is refused for a Secret, also in a list, but not for an empty token or a custom kind of that name', async () => {
+test('a Secret is stored encrypted, also in a list, but an empty token or a custom kind of that name is not', async () => {
   write(
     'secrets.yaml',
     'apiVersion: v1\nkind: SecretList\nitems: [{ metadata: { name: a }, type: kubernetes.io/service-account-token, data: { a: aHVudGVyMg== } }]',
   );
-  const old = { imageId: 'ami-1', release: '0.2.0' };
   const all = await rendered([{ name: 'x', path: 'secrets.yaml' }]);
   assert.doesNotMatch(all[0]?.text ?? assert.fail(), /aHVudGVyMg/);
-  assert.throws(
-    () => initialResourcesForPlan(all, old),
-    ({ message }: Error) =>
-      /item 1 \(Secret a\).*0\.3\.0 or later.*through the Temporal history/.test(message) &&
-      !message.includes('aHVudGVyMg'),
-  );
+  assert.match(all[0]?.secrets ?? '', /aHVudGVyMg/);
   const secret = 'kind: Secret\nmetadata: { name: a }\n';
   write(
     'secrets.yaml',
     `apiVersion: example.com/v1\n${secret}---\napiVersion: v1\n${secret}type: kubernetes.io/service-account-token`,
   );
   const harmless = await rendered([{ name: 'x', path: 'secrets.yaml' }]);
-  assert.deepEqual(initialResourcesForPlan(harmless, old)[0]?.kinds, { Secret: 2 });
+  assert.deepEqual([harmless[0]?.kinds, harmless[0]?.secrets], [{ Secret: 2 }, undefined]);
 });
 
 test('aliases, nesting and objects beyond their limits are refused, naming the limit', async () => {
@@ -198,7 +192,7 @@ test('a manifest may be a URL, without credentials', async (t) => {
   );
 });
 
-test('a large object goes through the store, which the border may read; an image of 0.2.0 is refused for it', async () => {
+test('a large object goes through the store, which the border may read', async () => {
   const lines = Array.from({ length: 12_000 }, (_, at) => `  key${at}: a${hash('sha512', `${at}`)}`);
   write('large.yaml', `${configMap('large')}data:\n${lines.join('\n')}`);
   write('small.yaml', configMap('small'));
@@ -208,17 +202,12 @@ test('a large object goes through the store, which the border may read; an image
     const role = JSON.stringify(steps.find(({ step }) => step === 'access/role-border'));
     return role.match(/resources\/[^"]*/g) ?? [];
   };
-  const planned = initialResourcesForPlan(all, { imageId: 'ami-1', release: '0.3.0' });
+  const planned = initialResourcesForPlan(all);
   assert.ok(JSON.stringify(planned).length < 500);
   assert.deepEqual(
     readable(planned),
     all.map(({ digest }) => `resources/${digest.slice(0, 16)}*.json`),
   );
-  const old = { imageId: 'ami-1', release: '0.2.0' };
-  assert.throws(
-    () => initialResourcesForPlan(all, old),
-    /large\.yaml, line 1 \(ConfigMap large\).*0\.3\.0 or later/,
-  );
-  // The role of a zone that 0.2.0 created must not change.
-  assert.deepEqual(readable(initialResourcesForPlan(all.slice(0, 1), old)), []);
+  // Stored zone manifests can have entries without stages, and their border's role must not change.
+  assert.deepEqual(readable(planned.map(({ stages: _stages, ...entry }) => entry)), []);
 });

@@ -17,6 +17,7 @@ import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 
 const bucket = 'outside-store';
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-outside-'));
@@ -29,7 +30,7 @@ before(async () => {
   cloud = await startCloud();
   await cloud.bucket(bucket);
   const { ec2 } = cloud.clients;
-  const tags = { [BAKE_TAG]: 'id', [RELEASE_TAG]: '0.4.0', [HARDENING_TAG]: 'true' };
+  const tags = { [BAKE_TAG]: 'id', [RELEASE_TAG]: ZONEWRIGHT_VERSION, [HARDENING_TAG]: 'true' };
   const Tags = Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
   await ec2.send(new CreateTagsCommand({ Resources: [cloud.front.sourceImageId], Tags }));
   const { TransitGateway } = await ec2.send(new CreateTransitGatewayCommand({}));

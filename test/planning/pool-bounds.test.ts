@@ -1,9 +1,7 @@
 /** The plans of zones with a pool that scales, in an emulated account. */
 import {
   CreateSubnetCommand,
-  CreateTagsCommand,
   CreateVpcCommand,
-  DeleteTagsCommand,
   RunInstancesCommand,
   TerminateInstancesCommand,
 } from '@aws-sdk/client-ec2';
@@ -11,7 +9,6 @@ import { ScheduleNotFoundError } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { writeObjectText } from '../../connections/zone-store.ts';
-import { RELEASE_TAG } from '../../domain/image/tags.ts';
 import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import { planOperation } from '../../planning/plan-operation.ts';
 import { UNLIMITED_QUOTA } from '../../sandbox/aws/proxy/profiles.ts';
@@ -191,13 +188,4 @@ test('an update checks the type of a pool without nodes', async () => {
     planOperation(sources, 'UpdateZone', { spec }),
     /workers\[1\].instanceType.*this region offers/s,
   );
-});
-
-test('refuses bounds with an image whose borders report no demand', async (t) => {
-  const tags = { Resources: [imageId], Tags: [{ Key: RELEASE_TAG, Value: '0.4.0' }] };
-  await cloud.clients.ec2.send(new CreateTagsCommand(tags));
-  t.after(() => cloud.clients.ec2.send(new DeleteTagsCommand(tags)));
-  await put(manifestKey('zone03'), activeZone({ image: { id: imageId } }, { imageId }).manifest);
-  for (const plan of [create, update])
-    await assert.rejects(plan(), /supports "workers\[0\].max".*baked by 0.4.0/);
 });

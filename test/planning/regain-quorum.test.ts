@@ -14,15 +14,18 @@ import type { RequestDependencies } from '../../planning/sources.ts';
 import { startCloud } from '../activities/emulator.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 
 test('the plan names the other director that a quorum needs, and a worker computes the same plan', async (t) => {
   const cloud = await startCloud();
   t.after(() => cloud.stop());
   const [bucket, imageId, { ec2 }] = [await cloud.bucket('quorum'), cloud.front.sourceImageId, cloud.clients];
-  const Tags = Object.entries({ [BAKE_TAG]: 'id', [RELEASE_TAG]: '0.4.0' }).map(([Key, Value]) => ({
-    Key,
-    Value,
-  }));
+  const Tags = Object.entries({ [BAKE_TAG]: 'id', [RELEASE_TAG]: ZONEWRIGHT_VERSION }).map(
+    ([Key, Value]) => ({
+      Key,
+      Value,
+    }),
+  );
   await ec2.send(new CreateTagsCommand({ Resources: [imageId], Tags }));
   const director = { instanceType: 't3.medium', count: 3, etcdVolume: {} } as const;
   const { manifest = assert.fail() } = activeZone({ director }, { imageId });

@@ -16,6 +16,7 @@ import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 
 const bucket = 'encryption-store';
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-encryption-'));
@@ -41,7 +42,7 @@ after(async () => {
 });
 
 async function tagImage(encrypts: boolean): Promise<void> {
-  const tags = { [BAKE_TAG]: 'id', [RELEASE_TAG]: '0.3.0', [ENCRYPTION_TAG]: String(encrypts) };
+  const tags = { [BAKE_TAG]: 'id', [RELEASE_TAG]: ZONEWRIGHT_VERSION, [ENCRYPTION_TAG]: String(encrypts) };
   const Tags = Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
   await cloud.clients.ec2.send(new CreateTagsCommand({ Resources: [cloud.front.sourceImageId], Tags }));
 }

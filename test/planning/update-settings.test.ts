@@ -6,7 +6,6 @@ import { dirname, join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
 import { CreateTagsCommand } from '@aws-sdk/client-ec2';
 import { CreateAliasCommand, CreateKeyCommand } from '@aws-sdk/client-kms';
-import { findZoneImage } from '../../planning/images/source-image.ts';
 import { planOperation } from '../../planning/plan-operation.ts';
 import type { OperationRequest } from '../../planning/request.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
@@ -64,7 +63,7 @@ before(async () => {
   sources = { context, temporal, progress, tool: obtainToolByName } as unknown as RequestDependencies;
 });
 beforeEach(async () => {
-  await tagImage('0.3.0');
+  await tagImage();
   await store(zoneWith({}));
 });
 after(async () => {
@@ -72,9 +71,9 @@ after(async () => {
   await cloud.stop();
 });
 
-async function tagImage(release: string, without = ''): Promise<void> {
+async function tagImage(without = ''): Promise<void> {
   const agents = Object.keys(AGENTS).filter((name) => name !== without);
-  const tags = { [BAKE_TAG]: 'id', [RELEASE_TAG]: release, [AGENTS_TAG]: agents.join(' ') };
+  const tags = { [BAKE_TAG]: 'id', [RELEASE_TAG]: ZONEWRIGHT_VERSION, [AGENTS_TAG]: agents.join(' ') };
   const Tags = Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
   await cloud.clients.ec2.send(new CreateTagsCommand({ Resources: [cloud.front.sourceImageId], Tags }));
 }
@@ -194,22 +193,12 @@ test('the zone proxy cannot change together with steps that need the old border'
 });
 
 test('an image that cannot support the settings is refused, unless a recipe can yield another', async () => {
-  await tagImage('0.3.0', 'sign-in');
+  await tagImage('sign-in');
   await assert.rejects(plan({ https, signIn }), /an image with the agent "sign-in".*name a new image/);
-  await tagImage('0.2.0');
-  await assert.rejects(plan({ https }), /0\.3\.0 or later.*https\.directory/);
-  objects('web.yaml', 'ConfigMap/a');
-  await assert.rejects(plan({ resources: [web] }), /0\.3\.0 or later.*apply "resources"/);
-});
-
-test('an image from before the failover agent is still accepted', async () => {
-  await tagImage('0.3.0', 'failover');
-  const image = await findZoneImage(cloud.clients, cloud.front.sourceImageId, specWith({}));
-  assert.equal('expected' in image && image.expected, false);
 });
 
 test('an image that only the borders need replaces no other machine, until the zone asks for a new image', async () => {
-  await tagImage('0.3.0', 'sign-in');
+  await tagImage('sign-in');
   const image = { recipe: 'builtin:zone' };
   const [zone, spec] = [zoneWith({ image }), specWith({ image, https, signIn })];
   const prepare = (from: ZoneManifest, keepsImage: boolean) =>

@@ -1,7 +1,7 @@
 /** Tests the plans that users approve before a zone is upgraded or destroyed. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { CreateTagsCommand, DeleteTagsCommand } from '@aws-sdk/client-ec2';
+import { DescribeImagesCommand, RegisterImageCommand, CreateTagsCommand } from '@aws-sdk/client-ec2';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { ChangeResourceRecordSetsCommand, CreateHostedZoneCommand } from '@aws-sdk/client-route-53';
 import { ScheduleNotFoundError, type Client } from '@temporalio/client';
@@ -25,6 +25,7 @@ import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startRefusingResolver, startResettingServer } from './refusing-servers.ts';
 import { drawPlan } from '../../clients/pictures/plan.ts';
+import { PREVIOUS_RELEASE } from '../../domain/release.ts';
 
 const bucket = 'plans-store';
 const NOTHING: ClusterResources = { volumes: 0, loadBalancers: 0 };
@@ -173,18 +174,19 @@ test("an upgrade is refused if the new zone could give an Ingress's host to anot
   assert.match((await plan()).plan, /zone03 did not say whether two namespaces/);
 });
 
-test('--carry-objects is refused with an image whose border cannot restore objects', async () => {
+test('an upgrade needs an image of this release, because the new zone starts services', async () => {
   await writeZone();
-  const Resources = [cloud.front.sourceImageId];
-  const Tags = [{ Key: RELEASE_TAG, Value: '0.2.0' }];
-  await cloud.clients.ec2.send(new CreateTagsCommand({ Resources, Tags }));
-  const options = { image: cloud.front.sourceImageId, carryObjects: true };
-  await assert
-    .rejects(
-      planOperation(sourcesWith(NOTHING), 'UpgradeZone', { zone: 'zone03', ...options }),
-      /zonewright 0\.2\.0 baked it/,
-    )
-    .finally(() => cloud.clients.ec2.send(new DeleteTagsCommand({ Resources, Tags })));
+  const { ec2 } = cloud.clients;
+  const source = await ec2.send(new DescribeImagesCommand({ ImageIds: [cloud.front.sourceImageId] }));
+  const { BlockDeviceMappings, RootDeviceName } = source.Images[0];
+  const { ImageId: image } = await ec2.send(
+    new RegisterImageCommand({ Name: 'previous', RootDeviceName, BlockDeviceMappings }),
+  );
+  const Tags = [{ Key: RELEASE_TAG, Value: PREVIOUS_RELEASE }];
+  await ec2.send(new CreateTagsCommand({ Resources: [image], Tags }));
+  await assert.rejects(planOperation(sourcesWith(NOTHING), 'UpgradeZone', { zone: 'zone03', image }), {
+    message: new RegExp(`${image} was baked by ${PREVIOUS_RELEASE}. Name a recipe`),
+  });
 });
 
 test('upgrading a zone with a custom network.cidr needs --file', async () => {

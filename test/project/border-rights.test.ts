@@ -3,13 +3,12 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import {
   ADMIN_ACTIVITIES,
   BORDER_RULES,
   SERVICE_NAMESPACE_RULES,
 } from '../../domain/zone/kubernetes/border-rights.ts';
-import { activitiesServedByBorder } from '../../domain/zone/state/border-activities.ts';
+import { ROOT, borderActivityLines } from '../releases/surface.ts';
 
 const root = join(import.meta.dirname, '../..');
 const ADVICE = 'see domain/zone/kubernetes/border-rights.ts';
@@ -162,8 +161,8 @@ test('the files that write their own requests are listed here, unless they run a
   assert.deepEqual(files.toSorted(), Object.keys(HAND_WRITTEN_REQUESTS).toSorted(), ADVICE);
 });
 
-test('the activities that run as cluster-admin are activities of the border', () => {
-  const served = activitiesServedByBorder(ZONEWRIGHT_VERSION);
+test('the activities that run as cluster-admin are activities of the border', async () => {
+  const served = await borderActivityLines(ROOT);
   assert.deepEqual(
     ADMIN_ACTIVITIES.filter((name) => !served.includes(name)),
     [],

@@ -226,7 +226,6 @@ export class ServiceHarness<Z extends TestZone> {
       backup: unused,
       recordSets: unused,
       controlPlane: unused,
-      releases: unused,
       recoverySource: unused,
       zones: unused,
       imageTags: unused,

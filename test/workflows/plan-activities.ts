@@ -18,7 +18,6 @@ const SOURCES = {
   services: missing,
   recordSets: missing,
   controlPlane: missing,
-  releases: missing,
   recoverySource: missing,
   zones: missing,
   imageTags: missing,

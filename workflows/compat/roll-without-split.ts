@@ -35,7 +35,7 @@ export async function rollWithoutSplit(
     await checkMetricGate(operation, plan);
     return routers;
   });
-  return commitRoll(operation, plan, recorder, { standby: [], cut }, rollChecksOf(plan, true).listed);
+  return commitRoll(operation, plan, recorder, { standby: [], cut }, rollChecksOf(plan).listed);
 }
 
 /** Starts all new instances, then stops the old ones. If there is no room for both, alternates starting and stopping. */

@@ -6,7 +6,6 @@
  * 2. Rewrite the zone's schedules.
  * 3. Record the new image and the address of Temporal in the manifest, and update the security groups.
  * 4. Replace the borders, one at a time. If the only border does not come up, it and the manifest get the previous image back.
- * 5. Install cluster DNS through a new border.
  */
 import { operations, type InputOf } from '../../domain/operations.ts';
 import type { MigratePlan } from '../../domain/plans/zone/migrate.ts';
@@ -46,12 +45,6 @@ export const migrateZone = (raw: unknown): Promise<MigrateZoneResult> =>
         },
       );
       for (const border of plan.borders) await replaceBorder(operation, input, border, plan.fallback);
-      const { bootstrap } = plan;
-      if (bootstrap !== undefined)
-        await operation.passCommitPoint('cluster DNS is installed', async () => {
-          await operation.mutate['cluster.bootstrap'](bootstrap, 'installing cluster DNS', zone);
-          await manifest.migrate({ imageId, temporal, bootstrapped: true });
-        });
       return {
         zone,
         authorities: plan.authorities.map(({ step }) => step),

@@ -63,7 +63,7 @@ async function health(output: Output, name: string): Promise<ExitCode> {
       services.query('services', () => readServiceLeftovers({ client, context }, manifest)),
     ]);
     const expired = expiryProblems(certificates, 'expired');
-    if (found === undefined) throw await unreachableError(zone, domain, releases ?? [], expired);
+    if (found === undefined) throw unreachableError(zone, domain, releases ?? [], expired);
     const { layers, etcd } = found;
     const warnings = [
       ...(etcd ?? []).flatMap((usage) => etcdWarnings(zone, usage)),
@@ -119,25 +119,20 @@ async function readNotes({ client, context }: TemporalSession, manifest: ZoneMan
   ];
 }
 
-/** Builds the error for a zone that does not respond. It names likely causes: an old border or expired certificates. */
-async function unreachableError(
+/** Builds the error for a zone that does not respond. It names the borders' releases and any expired certificates. */
+function unreachableError(
   zone: string,
   domain: string,
   releases: readonly MachineZonewrightVersion[],
   expired: readonly string[],
-): Promise<ClientError> {
-  const { zoneMigrationCommandLine } = await import('../../../domain/zone/state/border-needs.ts');
-  const borders = releases.filter(({ role }) => role === 'border');
-  const old = borders.find(({ activities }) => activities?.includes('cluster.watch') !== true);
-  const running = borders.map(({ machine, release }) => `; ${machine} runs zonewright ${release}`).join('');
-  const reason = old
-    ? 'its border runs an image that is too old to report health'
-    : "the zone's Temporal worker is not responding";
-  const expected = old
-    ? `a newer border: run "${zoneMigrationCommandLine(zone)}"`
-    : 'a border that is running';
+): ClientError {
+  const running = releases
+    .filter(({ role, release }) => role === 'border' && release !== null)
+    .map(({ machine, release }) => `; ${machine} runs zonewright ${release}`)
+    .join('');
+  const reason = "the zone's Temporal worker is not responding";
   const message = [`Cannot inspect ${domain}: ${reason}${running}`, ...expired].join('; ');
   return new ClientError('failed', message, {
-    expectation: `${expected}; "zonewright zone show ${zone}" shows what is known without the border`,
+    expectation: `a border that is running; "zonewright zone show ${zone}" shows what is known without the border`,
   });
 }

@@ -20,7 +20,7 @@ import {
 } from '../../applications/release.ts';
 import { SYNTHETIC_USER_AGENT } from '../../services/health/route-guard.ts';
 import { batchOf, batchSizesOf } from './batches.ts';
-import { zoneMigrationCommandLine } from '../../zone/state/border-needs.ts';
+import { zoneMigrationCommandLine } from '../../zone/state/supported-machines.ts';
 import { stayText } from '../../applications/way-back.ts';
 
 export const objectLabel = ({ kind, name, namespace = SERVICES_NAMESPACE }: ObjectRef): string =>

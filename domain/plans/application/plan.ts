@@ -35,7 +35,7 @@ import {
   isRouted,
 } from '../../services/spec/without-deployment.ts';
 import { InvalidInput } from '../../errors.ts';
-import { zoneMigrationCommandLine } from '../../zone/state/border-needs.ts';
+import { zoneMigrationCommandLine } from '../../zone/state/supported-machines.ts';
 
 export interface ReleasedService {
   readonly service: string;

@@ -12,18 +12,12 @@ import {
 import { credentialsOf, type RecordedService } from '../../services/state/record.ts';
 import { parseMachineName } from '../../zone/layout/machine-names.ts';
 import { scaledNodesOf } from '../../zone/layout/pools.ts';
-import { isOlderRelease } from '../../release.ts';
 import {
   assertZoneActive,
   machineNames,
   resourceRefsByStep,
   type ZoneManifest,
 } from '../../zone/state/zone-manifest.ts';
-import {
-  zonewrightVersionOfImage,
-  type MachineZonewrightVersion,
-  type Tags,
-} from '../../zone/state/releases.ts';
 import { certificateAuthorityStepId } from '../../zone/steps/access-steps.ts';
 import { certificatesStep } from '../../zone/steps/machine-steps.ts';
 
@@ -34,14 +28,6 @@ export interface RotationRequest {
   readonly until?: RotationPhase | undefined;
   /** Whether the operation restarts the pods that know only the old Kubernetes CA. */
   readonly restartPods: boolean;
-}
-
-/** What the plan depends on besides the manifest. */
-export interface RotationSurroundings {
-  readonly releases: readonly Pick<MachineZonewrightVersion, 'machine' | 'release'>[];
-  /** The tags of the image that new machines boot. */
-  readonly imageTags: Tags | undefined;
-  readonly services: Readonly<Record<string, RecordedService>>;
 }
 
 export interface RotationPlan {
@@ -65,8 +51,6 @@ export interface RotationPlan {
   readonly hash: string;
 }
 
-/** The first release whose join agent follows a rotation. */
-const ROTATES_SINCE = '0.3.0';
 /** A fixed number of batches keeps the workflow history bounded. */
 const WORKER_BATCHES = 10;
 
@@ -77,14 +61,13 @@ const WORKER_BATCHES = 10;
 export function planRotation(
   manifest: ZoneManifest,
   request: RotationRequest,
-  surroundings: RotationSurroundings,
+  recorded: Readonly<Record<string, RecordedService>>,
 ): RotationPlan {
   assertZoneActive(manifest);
   const { zone, domain, rotation } = manifest;
   const targets = request.targets.length === 0 ? targetsToResume(manifest) : newTargets(manifest, request);
-  assertMachinesCanRotate(manifest, surroundings);
   const remaining = remainingPhases({ targets, finished: rotation?.finished ?? {} });
-  const services = servicesWithCertificatesFrom(targets, surroundings.services);
+  const services = servicesWithCertificatesFrom(targets, recorded);
   const phases = phasesToRun(zone, remaining, request.until, services);
   const workers = signedMachines(manifest, 'worker');
   const plan = {
@@ -141,23 +124,6 @@ function newTargets(manifest: ZoneManifest, { targets: named }: RotationRequest)
   return available.filter((target) => named.includes('all') || named.includes(target));
 }
 
-function assertMachinesCanRotate(
-  { zone, imageId }: ZoneManifest,
-  { releases, imageTags = {} }: RotationSurroundings,
-): void {
-  const image = { machine: `its image ${imageId}`, release: zonewrightVersionOfImage(imageTags) };
-  const old = [...releases, image].filter(
-    ({ release }) => release !== undefined && isOlderRelease(release, ROTATES_SINCE),
-  );
-  const [first] = old;
-  if (first === undefined) return;
-  const more = old.length > 1 ? ` (and so have ${old.length - 1} more)` : '';
-  throw refusal(
-    zone,
-    `${first.machine} has the agents of zonewright ${first.release}${more}, which cannot rotate keys. Run "zonewright zone update FILE --image" to move all machines to a new image, and join hosts outside EC2 again`,
-  );
-}
-
 /** A service may read its certificates only at start, so it must restart after each phase before the next begins. */
 function phasesToRun(
   zone: string,
@@ -176,7 +142,7 @@ function phasesToRun(
 
 function servicesWithCertificatesFrom(
   targets: readonly RotationTarget[],
-  services: RotationSurroundings['services'],
+  services: Readonly<Record<string, RecordedService>>,
 ): string[] {
   const isAffected = (service: RecordedService): boolean =>
     credentialsOf(service)

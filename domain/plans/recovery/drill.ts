@@ -12,14 +12,19 @@ import { zoneAddressesFromSpec } from '../../zone/layout/layout.ts';
 import { zoneSpecSchema, type ZoneSpec } from '../../zone/spec/spec.ts';
 import { zoneName } from '../../zone/spec/zone-names.ts';
 import type { ZoneManifest } from '../../zone/state/zone-manifest.ts';
-import type { Tags } from '../../zone/state/releases.ts';
+import { zonewrightVersionOfImage, type Tags } from '../../zone/state/releases.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { planRecovery, type RecoveryOutline, type RecoveryPlan } from './recover.ts';
 import { refuseBackup, type RecoverySource } from '../../recovery/source.ts';
 import type { RegistryMap } from '../../registry-map.ts';
 import { withLiveSizes } from '../../zone/layout/pool-changes.ts';
+import {
+  imageWithoutServicesProblem,
+  zoneMigrationCommandLine,
+} from '../../zone/state/supported-machines.ts';
+import { ZONEWRIGHT_VERSION } from '../../release.ts';
 
-export type KnownZone = Pick<ZoneManifest, 'zone' | 'state' | 'spec' | 'facts'>;
+export type KnownZone = Pick<ZoneManifest, 'zone' | 'state' | 'spec' | 'facts' | 'imageId'>;
 
 export interface DrillState {
   readonly source: RecoverySource;
@@ -27,6 +32,8 @@ export interface DrillState {
   readonly zones: readonly KnownZone[];
   /** The tags of the image that the backup's zone ran. Absent if that image no longer exists. */
   readonly image: Tags | undefined;
+  /** The same for the image that the zone has now. */
+  readonly currentImage?: Tags | undefined;
 }
 
 export interface DrillRequest {
@@ -57,16 +64,16 @@ export interface DrillOutline extends RecoveryOutline {
 
 /** @throws {ZonewrightError} `InvalidInput` if the backup cannot be rehearsed; `Conflict` if no zone number is free */
 export function planDrill(
-  { source, zones, image }: DrillState,
+  state: DrillState,
   { bucket, into, mapRegistry }: DrillRequest,
   userDataOf: RenderUserData,
 ): RecoveryPlan<DrillOutline> {
-  const { manifest } = source;
+  const { source, zones } = state;
+  const { manifest, image } = withUsableImage(state);
   const { zone, imageId } = manifest;
   const refuse = (why: string): ZonewrightError =>
     refuseBackup(source.backup.backup, `${why}; take a new backup with "zonewright etcd backup ${zone}"`);
   if (manifest.facts?.bucket !== bucket) throw refuse(`it was not taken into the bucket "${bucket}"`);
-  if (image === undefined) throw refuse(`its image "${imageId}" no longer exists`);
   assertNoEarlierDrillZone(zone, zones);
   const spec = temporarySpec(manifest, temporaryZoneNumber(manifest, zones, into), zones);
   const { resources: _resources, genesis: _genesis, ...inherited } = manifest.facts;
@@ -74,6 +81,42 @@ export function planDrill(
   const { services, ...others } = drillServices(source.services, manifest.spec);
   const plan = planRecovery({ ...source, services }, { spec, facts, image, mapRegistry }, userDataOf);
   return { ...plan, outline: { ...plan.outline, spec, facts, ...others } };
+}
+
+/**
+ * The temporary zone boots the backup's image if this release has baked it. Otherwise it boots the zone's current image,
+ * with that image's Kubernetes version and optional programs.
+ */
+function withUsableImage({ source: { manifest }, zones, image, currentImage }: DrillState): {
+  readonly manifest: ZoneManifest;
+  readonly image: Tags;
+} {
+  const isTagged = image !== undefined && zonewrightVersionOfImage(image) !== undefined;
+  if (isTagged && !imageWithoutServicesProblem(manifest.imageId, image)) return { manifest, image };
+  const { zone, spec, facts } = manifest;
+  const known = zones.find((one) => one.zone === zone);
+  const current = known ?? manifest;
+  const tags = current.imageId === manifest.imageId ? image : currentImage;
+  if (tags === undefined || imageWithoutServicesProblem(current.imageId, tags)) {
+    const remedy =
+      known?.state === 'active'
+        ? `run "${zoneMigrationCommandLine(zone)}"`
+        : 'recover the zone from a recipe with "zonewright zone create FILE --from-backup"';
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot start a drill of zone "${zone}": it needs an image of zonewright ${ZONEWRIGHT_VERSION}, and neither the backup nor the zone has one; ${remedy}`,
+    );
+  }
+  const kubernetes = { ...spec.kubernetes, version: current.spec.kubernetes.version };
+  return {
+    manifest: {
+      ...manifest,
+      imageId: current.imageId,
+      spec: { ...spec, kubernetes, monitoring: current.spec.monitoring && spec.monitoring },
+      ...(facts && current.facts && { facts: { ...facts, temporal: current.facts.temporal } }),
+    },
+    image: tags,
+  };
 }
 
 /** Keeps temporary zones from piling up if one could not be destroyed. */

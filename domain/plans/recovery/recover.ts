@@ -11,13 +11,13 @@ import { planZone } from '../zone/create.ts';
 import { signInSecretName } from '../../zone/spec/sign-in.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import { zoneName } from '../../zone/spec/zone-names.ts';
-import { activitiesServedByBorder } from '../../zone/state/border-activities.ts';
-import { zonewrightVersionOfImage, type Tags } from '../../zone/state/releases.ts';
+import type { Tags } from '../../zone/state/releases.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import type { RecoverySource } from '../../recovery/source.ts';
 import type { ReleasedService } from '../application/plan.ts';
 import type { RegistryMap } from '../../registry-map.ts';
 import { mapImagesOfServices } from '../../recovery/service-images.ts';
+import { assertImageStartsServices } from '../../zone/state/supported-machines.ts';
 
 /** The HTTP request that shows whether a service answers through the router. */
 export interface ServiceRequest {
@@ -81,7 +81,7 @@ export function planRecovery(
   const creation = planZone(spec, facts, userDataOf);
   const manifest = plannedManifest(creation, spec, facts);
   requireObjectSource(manifest, backup, set);
-  assertImageCanRestore(facts.imageId, image, mapRegistry);
+  assertImageStartsServices(creation.zone, facts.imageId, image);
   const where = `the services of backup "${backup.backup}" in ${creation.zone}`;
   const { services, replacedSecrets } = withExistingSecrets(
     mapImagesOfServices(source.services, mapRegistry),
@@ -123,20 +123,6 @@ function withIssuesOf<T>(where: string, plan: () => T): T {
   } catch (cause) {
     throw cause instanceof InvalidInput ? new InvalidInput(where, cause.issues, { cause }) : cause;
   }
-}
-
-function assertImageCanRestore(imageId: string, tags: Tags | undefined, map: RegistryMap): void {
-  // An older border would ignore the map. The map came with the release that added applications.
-  const [activity, expected] =
-    map.length > 0
-      ? ['application.plan', '0.5.0 or later for --map-registry']
-      : ['objects.restore', '0.3.0 or later'];
-  const release = tags && zonewrightVersionOfImage(tags);
-  if (release === undefined || activitiesServedByBorder(release).includes(activity)) return;
-  throw new ZonewrightError(
-    'InvalidInput',
-    `Cannot build a zone from a backup with image "${imageId}": it has zonewright ${release}, expected ${expected}`,
-  );
 }
 
 /**

@@ -271,7 +271,7 @@ export function formatServicesApplyPlan(
     `${service}${placements[service] ? ` (on ${placementNodesText(placements[service])})` : ''}`;
   const lines = [
     ...[...rolls, ...adjustments].map((one) =>
-      serviceChangeText(one, committedSpecOf(zoneState, one.service), zoneState.hasOlderBorder),
+      serviceChangeText(one, committedSpecOf(zoneState, one.service)),
     ),
     ...releases.lines,
     ...(unchanged.length > 0 ? [`unchanged: ${unchanged.map(whereIs).join(', ')}`] : []),

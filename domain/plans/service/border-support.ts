@@ -5,7 +5,6 @@
 import { z } from 'zod';
 import { InvalidInput } from '../../errors.ts';
 import { serviceSchema, type ServiceSpec } from '../../services/spec/service.ts';
-import type { ZoneState } from '../../services/state/zone-state.ts';
 
 /** The attributes that every border supports, including those too old to report any. Never add to this list. */
 const BASE_ATTRIBUTES = new Set(
@@ -92,14 +91,3 @@ export function assertBorderSupportsService(
     .map((one) => ({ ...one, expected }));
   if (issues.length > 0) throw new InvalidInput(`services in ${zone}`, issues);
 }
-
-/** The plan's notes about the roll features that an older border lacks. */
-export const olderBorderNotes = ({
-  zone,
-  hasOlderBorder,
-}: Pick<ZoneState, 'zone' | 'hasOlderBorder'>): string[] =>
-  hasOlderBorder
-    ? [
-        `note: the border of ${zone} has an older image, so old instances stop before the soak. After "zonewright migrate ${zone}", they stand by for an immediate rollback, and failed requests stop a roll`,
-      ]
-    : [];

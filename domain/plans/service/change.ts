@@ -305,11 +305,7 @@ function runsWithChangedValues(old: readonly Generation[], specified: ServiceSpe
 }
 
 /** Formats a service's planned change for approval. It lists the differences from the committed version. */
-export function serviceChangeText(
-  change: ServiceChange,
-  specified: ServiceSpec | undefined,
-  hasOlderBorder = false,
-): string {
+export function serviceChangeText(change: ServiceChange, specified: ServiceSpec | undefined): string {
   const differences = displayedSpecDifferences(specified, change.spec).map((line) => `  ${line}`);
   if (isRoll(change)) {
     const isLegacy =
@@ -324,7 +320,7 @@ export function serviceChangeText(
         ? formatContainerArgsAndEnv(withDockerOptionsAsAttributes(change.spec))
         : [];
     return [
-      formatRollPlan(change, hasOlderBorder),
+      formatRollPlan(change),
       ...values.map((line) => `  ${line}`),
       ...differences,
       ...(isLegacy ? [`  ${LEGACY_WARNING}`] : []),

@@ -238,18 +238,17 @@ export function routingText(service: string, definition: ServiceDefinition): str
   return `${reached}${definition.workerPort === undefined ? '' : `; port ${definition.workerPort} of all worker nodes`}`;
 }
 
-export const rollChecksOf = (plan: RollPlan, hasOlderBorder = false): ServiceChecks =>
+export const rollChecksOf = (plan: RollPlan): ServiceChecks =>
   planChecks({
     ...plan,
     options: { ...plan.options, soakSeconds: plan.soakSeconds },
     count: plan.next.count,
     room: plan.next.count,
     isFirst: plan.old.length === 0,
-    ...(hasOlderBorder && { obstacles: { 'error guard': 'the border has an older image' } }),
   });
 
 /** Formats a roll's plan for approval. */
-export function formatRollPlan(plan: RollPlan, hasOlderBorder = false): string {
+export function formatRollPlan(plan: RollPlan): string {
   const { service, spec, shape, old, next, placement, placedAt } = plan;
   const { budget, definition, drainSeconds, soakSeconds } = plan;
   const from = old.map((one) => `${formatServiceInstanceRange(service, one)} (${one.version})`).join(', ');
@@ -262,15 +261,13 @@ export function formatRollPlan(plan: RollPlan, hasOlderBorder = false): string {
           .join(', ')}`,
     `  nodes      ${placementNodesText(placement)}${formatPlacementChangeNote(placement, placedAt)}`,
     `  routing    ${routingText(service, definition)}`,
-    ...(shape.static
-      ? ['  static     routers keep instances that fail their health check, on machines of 0.3.0 or later']
-      : []),
+    ...(shape.static ? ['  static     routers keep instances that fail their health check'] : []),
     ...spec.service_credentials.map(
       (one) => `  keys       ${formatServiceCredential(one)}, generated on each node`,
     ),
     ...formatSecretsForPlan(spec).map((line) => `  ${line}`),
     ...rolloutSettingsText(plan).map((line) => `  ${line}`),
-    ...checkLines(rollChecksOf(plan, hasOlderBorder)),
+    ...checkLines(rollChecksOf(plan)),
     ...(plan.replaces
       ? [`  delete     Deployment ${plan.replaces.name}; the other objects of its application stay`]
       : []),

@@ -18,7 +18,6 @@ import {
   type ManifestEntry,
   type ZoneManifest,
 } from '../../zone/state/zone-manifest.ts';
-import { lacksBootstrap } from '../../compat/untagged-machines.ts';
 import { securityGroupSteps } from '../../zone/steps/security-groups.ts';
 import { withZoneTags } from '../../zone/steps/tagged-steps.ts';
 import { borderReplacements, type SameAddressReplacement } from './update-core.ts';
@@ -45,8 +44,6 @@ export interface MigratePlan {
   readonly borders: readonly SameAddressReplacement[];
   /** Borders that were replaced while the directors were down, and must still be registered in discovery. */
   readonly register: readonly ManifestEntry[];
-  /** Set if the migration must still install cluster DNS and the RBAC roles for users. */
-  readonly bootstrap?: { readonly dnsIp: string } | undefined;
   /** Set if the zone's only border is replaced, and a border has worked with other settings. The hash does not cover it. */
   readonly fallback?: readonly MigrationRelaunch[] | undefined;
   readonly hash: string;
@@ -94,15 +91,12 @@ export function planMigration(
   const register = directorsDown
     ? []
     : made.filter((entry) => awaitsRegistration(entry) && !replaced.includes(entry.step));
-  const bootstrap =
-    !directorsDown && lacksBootstrap(manifest) ? { dnsIp: layout.addresses.dnsServiceIp } : undefined;
   const moves = borders.map(({ join, remove }) => [join.hash, remove.hash]);
   const migrate = {
     authorities,
     rules,
     moves,
     register,
-    bootstrap,
     imageId,
     temporal,
     schedules,
@@ -115,7 +109,6 @@ export function planMigration(
     rules,
     borders,
     register,
-    bootstrap,
     fallback: only === undefined ? undefined : planRelaunches(manifest, next, rules, only, userDataOf),
     hash: hashPlan({ migrate }),
   };

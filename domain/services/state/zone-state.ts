@@ -40,8 +40,6 @@ export interface ZoneState {
   readonly hasServicesAuthority?: boolean;
   /** True if one Prometheus sees all requests. Each border's Prometheus scrapes only its own router. */
   readonly isMonitored?: boolean;
-  /** Set if a border is known to be too old to split traffic. It changes only the text of a plan. */
-  readonly hasOlderBorder?: true;
   readonly recorded: Readonly<Record<string, RecordedService>>;
   /** When `recorded` was last written. */
   readonly recordedAt?: string;

@@ -131,7 +131,6 @@ export const ADMIN_ACTIVITIES: readonly string[] = [
   'application.watch',
   'application.watchWorkload',
   'application.withdraw',
-  'cluster.bootstrap',
   'cluster.released',
   'deployments.restart',
   'ingress.preview',

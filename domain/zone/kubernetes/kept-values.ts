@@ -18,13 +18,10 @@ export interface KeptValue extends SecretValue {
   readonly isCertificate?: true;
 }
 
-/** Follows the objects in an entry's encrypted list, where borders before 0.6.0 do not look. */
+/** Follows the objects in an entry's encrypted list. */
 export interface KeptValues {
   readonly keptValues: readonly KeptValue[];
 }
-
-/** The first release whose borders keep values. */
-export const KEEPS_VALUES_SINCE = '0.6.0';
 
 /** A shorter value could occur in another text by chance, so it is replaced only under its own key. */
 const MIN_DISTINCT_LENGTH = 8;

@@ -60,7 +60,7 @@ export const zoneManifestSchema = z.object({
   spec: existingZoneSpecSchema,
   /** The planning inputs that do not come from the zone file. Absent in zones that an early version created. */
   facts: zoneFactsSchema.optional(),
-  /** Set once `zonewright migrate` has installed cluster DNS and user RBAC roles in a zone created by 0.1.0. */
+  /** Unused. Some stored zone manifests have it. */
   bootstrapped: z.literal(true).optional(),
   /** Progress of turning on `kubernetes.encryptSecrets`. Absent if the zone was created with it, or lacks it. */
   secretsEncryption: z.enum(['started', 'finished']).optional(),
@@ -228,15 +228,14 @@ export function withoutManifestEntries(
 }
 
 /** The values that `zonewright migrate` writes to the zone manifest. */
-export type MigrationResult = Pick<ZoneFacts, 'imageId' | 'temporal'> & Pick<ZoneManifest, 'bootstrapped'>;
+export type MigrationResult = Pick<ZoneFacts, 'imageId' | 'temporal'>;
 
 export const withMigrationResult = (
   manifest: ZoneManifest,
-  { imageId, temporal, bootstrapped }: MigrationResult,
+  { imageId, temporal }: MigrationResult,
 ): ZoneManifest => ({
   ...manifest,
   ...(manifest.facts && { facts: { ...manifest.facts, temporal } }),
-  ...(bootstrapped && { bootstrapped }),
   imageId,
 });
 

@@ -2,7 +2,7 @@
 import { ClientError } from '../../../connections/errors.ts';
 import { isRoll, type ServiceChange } from '../../../domain/plans/service/change.ts';
 import { isOlderRelease } from '../../../domain/release.ts';
-import { zoneMigrationCommandLine } from '../../../domain/zone/state/border-needs.ts';
+import { zoneMigrationCommandLine } from '../../../domain/zone/state/supported-machines.ts';
 import type { RequestDependencies } from '../../sources.ts';
 import { runQueryWorkflow } from '../../zones/inspect.ts';
 import { machineReleasesOf } from '../../services/applications-in-zone.ts';
@@ -49,7 +49,7 @@ export async function checkManifestsInZone(
 async function assertMachinesAreRecent(sources: RequestDependencies, zone: string): Promise<void> {
   const machines = await machineReleasesOf(sources, zone);
   const old = machines.find(
-    ({ machine, release }) => !machine.startsWith('director') && isOlderRelease(release, SINCE),
+    ({ machine, release }) => !machine.startsWith('director') && isOlderRelease(release ?? '', SINCE),
   );
   if (old)
     throw new ClientError(

@@ -38,7 +38,7 @@ import { readZoneSpec } from '../../../planning/zones/read-spec.ts';
 import { loadContext } from '../../../connections/contexts.ts';
 import { AGENTS } from '../../../domain/agents.ts';
 import { recipeArchiveKey } from '../../../domain/image/archive.ts';
-import { AGENTS_TAG } from '../../../domain/image/tags.ts';
+import { RELEASE_TAG, AGENTS_TAG } from '../../../domain/image/tags.ts';
 import { LOG_AGENTS } from '../../../domain/machines/logs.ts';
 import { MONITORING_AGENTS } from '../../../domain/machines/monitoring.ts';
 import { VERIFIED_TAG } from '../../../domain/resources/image-verification.ts';
@@ -51,6 +51,7 @@ import { activeZone } from '../../workflows/decisions/zones.ts';
 import { ACCOUNT, ADMIN, REGION } from '../../sandbox/aws-proxy-fixture.ts';
 import { createTestUser, type CliResult } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
+import { ZONEWRIGHT_VERSION } from '../../../domain/release.ts';
 
 const EXAMPLE = join(import.meta.dirname, '../../../examples/zone.yaml');
 const BUCKET = 'cli-zone-store';
@@ -121,6 +122,7 @@ async function writeManifest(
     operation: 'create-it.12345678',
     step: step.step,
     incarnation: 1,
+    version: ZONEWRIGHT_VERSION,
     name: step.name,
   };
   const made = [{ step: step.step, kind: step.kind, owner, plan: step.plan, ref: { id: 'vpc-0a1b2c3d' } }];
@@ -257,7 +259,10 @@ test('zone plan refuses unavailable instance types, availability zones and image
     spec['image'] = { id: IMAGE };
   });
   assert.match(image, /image\.id: "ami-0123456789abcdef0" — expected an image that exists/);
-  const earlier = await registerImage('an-earlier-one', { 'zonewright:agents': 'join presence border' });
+  const earlier = await registerImage('an-earlier-one', {
+    [RELEASE_TAG]: ZONEWRIGHT_VERSION,
+    [AGENTS_TAG]: 'join presence border',
+  });
   const without = await refused((spec) => {
     spec['image'] = { id: earlier };
   });
@@ -585,6 +590,7 @@ test('an image that lacks an agent the zone needs is refused, by id and by diges
   const agents = Object.keys(AGENTS).filter((agent) => !(agent in { ...MONITORING_AGENTS, ...LOG_AGENTS }));
   const id = await registerImage('for-other-zones', {
     'zonewright:bake': 'b1',
+    [RELEASE_TAG]: ZONEWRIGHT_VERSION,
     'zonewright:recipe-digest': digest,
     [VERIFIED_TAG]: 'b1',
     [AGENTS_TAG]: agents.join(' '),

@@ -14,6 +14,7 @@ import { refOf, zoneFacts, zoneSpec } from '../../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../../sandbox/aws-proxy-fixture.ts';
 import { createTestUser, type CliResult } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
+import { ZONEWRIGHT_VERSION } from '../../../domain/release.ts';
 
 const BUCKET = 'cli-node-store';
 const INSTANCE = 'i-0123456789abcdef';
@@ -46,7 +47,14 @@ async function write(zone: string, state: ZoneManifest['state'], workers: number
     kind,
     plan: {},
     ref: refOf({ kind, name }, idOf(step)),
-    owner: { environment: plan.environment, operation: 'create-it.12345678', step, incarnation: 1, name },
+    owner: {
+      environment: plan.environment,
+      operation: 'create-it.12345678',
+      step,
+      incarnation: 1,
+      name,
+      version: ZONEWRIGHT_VERSION,
+    },
   }));
   const manifest = { ...newManifest(plan, spec, new Date().toISOString(), facts), state, made };
   await cloud.clients.s3.send(

@@ -1,4 +1,4 @@
-/** Tests what commands and directly started workflows refuse or show for a zone whose border runs 0.1.0. */
+/** Tests what commands and directly started workflows refuse or show for zones whose machines are of earlier releases. */
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,7 +23,6 @@ import { readZoneSpec } from '../../../planning/zones/read-spec.ts';
 import { authorityProfile } from '../../../domain/pki/authorities.ts';
 import { TASK_QUEUES, zoneQueue } from '../../../domain/queues.ts';
 import { reasonOf } from '../../../domain/failures/failure.ts';
-import { activitiesServedByBorder } from '../../../domain/zone/state/border-activities.ts';
 import { workflowBundle } from '../../../workers/bundle.ts';
 import { workflowWorkerActivities } from '../../../workers/workflow-activities.ts';
 import { startCloud, type Cloud } from '../../activities/emulator.ts';
@@ -33,13 +32,19 @@ import { issueProxyCertificate } from '../../workers/zone-proxy-certificate.ts';
 import { realServer } from '../../workflows/toy-runtime.ts';
 import { createTestUser } from './cli.ts';
 import { runWithEnv } from './in-process.ts';
+import { PREVIOUS_RELEASE } from '../../../domain/release.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 const BUCKET = 'zonewright-dev';
-const MIGRATE = /border-0 runs zonewright 0\.1\.0, which .* Run "zonewright migrate zone03" first/;
+/** zone03 is of the previous release, and zone05 is too old. */
+const MIGRATE = new RegExp(
+  `border-0 runs zonewright ${PREVIOUS_RELEASE}, so zone03 can only be backed up, scaled and repaired. Run "zonewright migrate zone03"`,
+);
+const TOO_OLD =
+  /supports only machines and images of .* zone05 has border-0 \(0\.1\.0\).* Run "zonewright migrate zone05"/;
 
-const sample = (path: string): string =>
-  readFileSync(join(ROOT, 'test/fixtures/releases/0.1.0', path), 'utf8');
+const sample = (path: string, release = '0.1.0'): string =>
+  readFileSync(join(ROOT, 'test/fixtures/releases', release, path), 'utf8');
 
 let cloud: Cloud;
 let imageId: string;
@@ -50,11 +55,8 @@ let running: Promise<unknown>;
 before(async () => {
   [cloud, temporal] = await Promise.all([startCloud(), realServer()]);
   await cloud.bucket(BUCKET);
-  imageId = await registerOldImage();
-  for (const Key of ['zones/zone03/manifest.json', 'zones/zone03/services.json']) {
-    const Body = sample(`stored/store/${Key}`).replaceAll(/ami-[0-9a-f]+/g, imageId);
-    await cloud.clients.s3.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body }));
-  }
+  await storeZone('zone03', PREVIOUS_RELEASE);
+  imageId = await storeZone('zone05', '0.1.0');
   const unused = () => Promise.reject(new Error('not part of this test'));
   const common = { connection: temporal.nativeConnection };
   const bundle = await workflowBundle();
@@ -68,7 +70,7 @@ before(async () => {
     Worker.create({
       ...common,
       taskQueue: zoneQueue('zone03'),
-      activities: Object.fromEntries(activitiesServedByBorder('0.1.0').map((name) => [name, unused])),
+      activities: { 'etcd.snapshot': unused },
     }),
   ]);
   running = Promise.all(workers.map((worker) => worker.run()));
@@ -79,15 +81,26 @@ after(async () => {
   await Promise.all([cloud.stop(), temporal.teardown()]);
 });
 
-async function registerOldImage(): Promise<string> {
+/** Stores a release's sample zone under another name. Returns the id of its image. */
+async function storeZone(zone: string, release: string): Promise<string> {
+  const id = await registerImage(release);
+  for (const name of ['manifest.json', 'services.json']) {
+    const text = sample(`stored/store/zones/zone03/${name}`, release);
+    const Body = text.replaceAll(/ami-[0-9a-f]+/g, id).replaceAll('zone03', zone);
+    await cloud.clients.s3.send(new PutObjectCommand({ Bucket: BUCKET, Key: `zones/${zone}/${name}`, Body }));
+  }
+  return id;
+}
+
+async function registerImage(release: string): Promise<string> {
   const { ec2 } = cloud.clients;
   const source = await ec2.send(new DescribeImagesCommand({ ImageIds: [cloud.front.sourceImageId] }));
   const SnapshotId = source.Images?.[0]?.BlockDeviceMappings?.[0]?.Ebs?.SnapshotId;
   const BlockDeviceMappings = [{ DeviceName: '/dev/xvda', Ebs: { SnapshotId } }];
   const { ImageId = '' } = await ec2.send(
-    new RegisterImageCommand({ Name: 'old', RootDeviceName: '/dev/xvda', BlockDeviceMappings }),
+    new RegisterImageCommand({ Name: `of-${release}`, RootDeviceName: '/dev/xvda', BlockDeviceMappings }),
   );
-  const tags = JSON.parse(sample('stored/image-tags.json')) as Record<string, string>;
+  const tags = JSON.parse(sample('stored/image-tags.json', release)) as Record<string, string>;
   const Tags = Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
   await ec2.send(new CreateTagsCommand({ Resources: [ImageId], Tags }));
   return ImageId;
@@ -108,56 +121,55 @@ function run(t: TestContext, ...args: string[]) {
   return runWithEnv({ ...env, ...credentials, ZONEWRIGHT_CONTEXT: 'cloud' }, ...args);
 }
 
-for (const command of [
-  'etcd restore zone03 latest',
-  'node join zone03',
-  'node remove zone03 worker-1',
-  'node label zone03 worker-1 team=a',
-  'service restart zone03 web',
-  'service rm zone03 web',
-]) {
-  test(`"${command}" is refused with a hint to migrate`, async (t) => {
-    const { code, stderr } = await run(t, ...command.split(' '), '--yes');
+const CHANGES = [
+  'node label ZONE worker-1 team=a',
+  'service restart ZONE web',
+  'service rm ZONE web',
+  'pki rotate ZONE etcd-ca',
+  'zone upgrade ZONE',
+];
+const REPAIRS = [
+  'etcd restore ZONE latest',
+  'etcd disarm ZONE',
+  'node join ZONE',
+  'node remove ZONE worker-1',
+];
+const runIn = (t: TestContext, zone: string, command: string, flag: string) =>
+  run(t, ...command.replace('ZONE', zone).split(' '), flag);
+
+for (const command of CHANGES)
+  test(`"${command}" is refused under a border of the previous release`, async (t) => {
+    const { code, stderr } = await runIn(t, 'zone03', command, '--yes');
     assert.match(stderr, MIGRATE);
     assert.equal(code, 3);
   });
-}
 
-test('"pki rotate" is refused for old agents, and for arguments that name nothing or too much', async (t) => {
-  const rotate = async (...args: string[]) => {
+for (const command of [...CHANGES, ...REPAIRS])
+  test(`"${command}" is refused in a zone that is too old`, async (t) => {
+    const { code, stderr } = await runIn(t, 'zone05', command, '--yes');
+    assert.match(stderr, TOO_OLD);
+    assert.equal(code, 3);
+  });
+
+test('"pki rotate" is refused for arguments that name nothing or too much', async (t) => {
+  for (const args of [[], ['all', '--resume']]) {
     const { code, stderr } = await run(t, 'pki', 'rotate', 'zone03', ...args, '--yes');
-    return `${code} ${stderr}`;
-  };
-  assert.match(await rotate('etcd-ca'), /^3 .*border-0 has the agents of zonewright 0\.1\.0.*--image/s);
-  assert.match(await rotate('ssh-hosts-ca'), /^2 .*a key that the zone has/s);
-  assert.match(await rotate('--resume'), /^3 .*no rotation is under way/s);
-  assert.match(await rotate(), /^2 .*or --resume/s);
-  assert.match(await rotate('all', '--resume'), /^2 .*or --resume/s);
+    assert.match(`${code} ${stderr}`, /^2 .*or --resume/s);
+  }
 });
 
-test('zone show and zone health name the release and the fix', async (t) => {
-  const { stdout } = await run(t, 'zone', 'show', 'zone03');
-  assert.match(stdout, new RegExp(`^border-0 +0\\.1\\.0 +${imageId} +85 +not recorded$`, 'm'));
+test('zone show and zone health name the releases and the fix', async (t) => {
+  const { stdout } = await run(t, 'zone', 'show', 'zone05');
+  assert.match(stdout, new RegExp(`^border-0 +0\\.1\\.0 +${imageId} +not recorded$`, 'm'));
   assert.match(stdout, /^worker-0, worker-1 +0\.1\.0 /m);
-  assert.match(
-    stdout,
-    /^border-0 runs a zonewright version that is too old for .*EtcdRestore: run "zonewright migrate zone03"$/m,
-  );
-  const { releases } = JSON.parse(
-    (await run(t, 'zone', 'show', 'zone03', '--json')).stdout,
-  ) as Documents['zone/1'];
-  assert.deepEqual(releases?.[0]?.activities, activitiesServedByBorder('0.1.0'));
+  assert.match(stdout, TOO_OLD);
+  assert.match((await run(t, 'zone', 'show', 'zone03')).stdout, MIGRATE);
   const health = await run(t, 'zone', 'health', 'zone03');
-  assert.match(health.stderr, /too old .*border-0 runs zonewright 0\.1\.0[^]*"zonewright migrate zone03"/);
+  assert.match(health.stderr, new RegExp(`not responding; border-0 runs zonewright ${PREVIOUS_RELEASE}`));
   assert.equal(health.code, 1);
 });
 
 test('zone health lists the releases along with the layers if the border responds', async (t) => {
-  const stored = join(ROOT, 'test/fixtures/releases/0.2.0/stored/store/zones/zone03/manifest.json');
-  const Body = readFileSync(stored, 'utf8').replaceAll('zone03', 'zone05');
-  await cloud.clients.s3.send(
-    new PutObjectCommand({ Bucket: BUCKET, Key: 'zones/zone05/manifest.json', Body }),
-  );
   const border = await Worker.create({
     connection: temporal.nativeConnection,
     taskQueue: zoneQueue('zone05'),
@@ -166,15 +178,13 @@ test('zone health lists the releases along with the layers if the border respond
     },
   });
   await border.runUntil(async () => {
-    const { stdout } = await run(t, 'zone', 'health', 'zone05');
-    assert.match(stdout, /^border-0 +0\.2\.0 +ami-\w+ +110 /m);
-    assert.match(stdout, /too old for MaintainEtcd, RotateKeys, RestoreObjects: run/);
+    assert.match((await run(t, 'zone', 'health', 'zone05')).stdout, TOO_OLD);
     const { releases } = JSON.parse(
       (await run(t, 'zone', 'health', 'zone05', '--json')).stdout,
     ) as Documents['health/1'];
     assert.deepEqual(
       releases?.map(({ release }) => release),
-      ['0.2.0', '0.2.0', '0.2.0', '0.2.0'],
+      ['0.1.0', '0.1.0', '0.1.0', '0.1.0'],
     );
   });
 });
@@ -190,14 +200,15 @@ test('an expired certificate of an old machine makes zone show and zone health u
   for (const [Key, Body] of [
     [key, JSON.stringify(document)],
     ['zones/zone06/manifest.json', manifest],
+    ['zones/zone07/manifest.json', manifest.replaceAll('zone06', 'zone07')],
   ])
     await cloud.clients.s3.send(new PutObjectCommand({ Bucket: BUCKET, Key, Body }));
   const expired = /machine certificate operator of border-0 expired on /;
   assert.match(
-    (await run(t, 'zone', 'show', 'zone03')).stdout,
+    (await run(t, 'zone', 'show', 'zone07')).stdout,
     new RegExp(`^problems:\n  ${expired.source}`, 'm'),
   );
-  assert.match((await run(t, 'zone', 'health', 'zone03')).stderr, expired);
+  assert.match((await run(t, 'zone', 'health', 'zone07')).stderr, expired);
   const border = await Worker.create({
     connection: temporal.nativeConnection,
     taskQueue: zoneQueue('zone06'),
@@ -226,19 +237,19 @@ test('a workflow that is started directly is refused by its first activities', a
     createPlannerDependencies(clients, BUCKET),
     createCompatibilityChecks(clients, BUCKET),
   );
-  const input = { zone: 'zone03', backup: 'any' } as never;
+  const input = { zone: 'zone05', backup: 'any' } as never;
   const restore = () =>
     mutations['plan.make']({ operation: 'restore.1', type: 'EtcdRestore', input, part: [] });
-  await assert.rejects(inActivity(restore), { type: 'Conflict', message: MIGRATE });
+  await assert.rejects(inActivity(restore), { type: 'Conflict', message: TOO_OLD });
   const roll = new MockActivityEnvironment({ workflowType: 'RollingServiceUpdate' });
   const first = () =>
     servicesRecordQueries(clients)['services.ground']({ bucket: BUCKET, zone: 'zone03', services: [] });
   await assert.rejects(roll.run(first), { type: 'Conflict', message: MIGRATE });
 });
 
-test('an image of 0.1.0 is refused for a new zone, by the client and by the planning activity', async () => {
+test('an image that is too old is refused for a new zone, by the client and by the planning activity', async () => {
   const { clients } = cloud;
-  const expected = /baked by 0\.1\.0.*"zonewright image bake builtin:zone".*"zonewright migrate ZONE"/;
+  const expected = /baked by 0\.1\.0\. Name a recipe instead/;
   const { spec } = await readZoneSpec(join(ROOT, 'examples/zone.yaml'));
   const found = await findZoneImage(clients, imageId, spec);
   assert.match('expected' in found ? found.expected : found.id, expected);

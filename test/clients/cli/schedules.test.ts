@@ -207,7 +207,7 @@ test('what commands set up is carried over to the new zone and deleted with the 
     zone: 'zone03',
     image: cloud.front.sourceImageId,
   });
-  assert.match(plan, /^Kubernetes objects left behind: all that users created .* too old to list them/m);
+  assert.match(plan, /^Kubernetes objects left behind: all that users created .* did not respond/m);
   assert.match(plan, /^Schedules: carried over from zone03: backup-zone\d\d \(.*Kolkata\), drift-zone\d\d /m);
   assert.match(plan, /^Retention: .*monthly 12;/m);
   assert.match(plan, /^Watch: carried over from zone03: .* 7 h 0 min .* at most 2 a day/m);

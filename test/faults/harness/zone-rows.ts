@@ -242,7 +242,7 @@ const rotateKeys: ZoneStep = {
     const { bucket } = lab.context.store;
     const manifest = await manifestOf(lab, zone);
     const request = { targets: ['machine-keys' as const], restartPods: true };
-    const { hash } = planRotation(manifest, request, { releases: [], imageTags: {}, services: {} });
+    const { hash } = planRotation(manifest, request, {});
     return startOn(manifest, run, 'rotate', { ...request, bucket, approvedPlan: hash });
   },
 };

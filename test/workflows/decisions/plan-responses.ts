@@ -32,7 +32,6 @@ const dependenciesOf = (world: World): PlannerDependencies => ({
     ground: async () => ({ ...zoneStateOf(manifestOf(world), undefined), recorded: world.services }),
     services: async (digest) => uploadedServices(world, digest),
     ...recoverySources(world),
-    releases: async () => [],
     recordSets: async () => world.recordSets,
     controlPlane: (manifest) =>
       observeControlPlane(manifest, {

@@ -104,7 +104,6 @@ export const defaultResponses: Responses = {
   'nodes.look': () => [],
   'pod.answers': ({ name, node = 'a node' }) => ({ pod: name, node, address: '10.64.0.2' }),
   'pod.remove': nothing,
-  'cluster.bootstrap': () => undefined,
   'objects.apply': () => [{ apiVersion: 'apps/v1', kind: 'Deployment', name: 'metrics' }],
   'objects.ready': ({ objects }) => ({ ready: objects.length }),
   'resources.apply': ({ stage }) => ({ awaited: stage % 2 }),

@@ -2,10 +2,10 @@ import { WorkflowFailedError, type ApplicationFailure, type WorkflowHandle } fro
 import protos from '@temporalio/proto';
 import { pendingActivitiesOf } from '../../../connections/pending-work.ts';
 import type { Explanation, OperationQuestion } from '../../../domain/explain.ts';
-import type { OperationType } from '../../../domain/operations.ts';
+import { operations, type OperationType } from '../../../domain/operations.ts';
 import { RESTORED_SIGNAL } from '../../../domain/operations/restore-marker.ts';
 import { TASK_QUEUES, zoneQueue } from '../../../domain/queues.ts';
-import { isDeclared } from './declared.ts';
+import { mayCallOnBorder } from './previous-border.ts';
 import { Cloud, type Fault, type Script } from './cloud.ts';
 import { questionName, REPLACING_TYPES, RETRY_QUESTION_MS } from './questions.ts';
 import type { World } from './world.ts';
@@ -52,6 +52,7 @@ export class Run {
   worldWhilePaused: World | undefined;
   callsBeforePause: readonly string[] = [];
   #isPaused = false;
+  readonly #type: OperationType;
   readonly #shortestQuestionMs: number;
   /** The choices that have not been sent yet. */
   readonly #choices: Map<string, string>;
@@ -66,6 +67,7 @@ export class Run {
     const args = [{ actor: 'alice', environment: 'prod.example.com', ...input }];
     this.startOptions = { taskQueue: TASK_QUEUES.workflows, workflowId, args };
     this.handle = handleOf(workflowId);
+    this.#type = type;
     this.#shortestQuestionMs = REPLACING_TYPES.includes(type) ? RETRY_QUESTION_MS : SHORTEST_QUESTION_MS;
     this.mayBeRevived = mayBeRevived;
     this.handleOf = handleOf;
@@ -110,15 +112,12 @@ export class Run {
       .map(({ activityId }) => activityId ?? '');
   };
 
-  /** Border compatibility is checked from declarations, so each activity on the zone's queue must be declared. */
-  checkDeclared({ activityType, taskQueue, workflowType: type, workflowExecution }): void {
-    const isChild = workflowExecution.workflowId !== this.handle.workflowId;
-    // A child workflow's input is not known here, so all zones count as its own.
-    const { zone, machine } = isChild ? {} : this.startOptions.args[0];
-    const isOwnZone =
-      zone === undefined ? taskQueue.startsWith(zoneQueue('')) : taskQueue === zoneQueue(zone);
-    if (!isOwnZone || isDeclared({ type, machine }, activityType)) return;
-    const error = new Error(`Declare "${activityType}" for ${type} in domain/zone/state/border-needs.ts`);
+  /** An operation that runs under a border of the previous release may call only the activities that such a border has. */
+  checkBorderActivity({ activityType, taskQueue, workflowType }): void {
+    // A child workflow that is no operation is a part of this one.
+    const type = workflowType in operations ? workflowType : this.#type;
+    if (!taskQueue.startsWith(zoneQueue('')) || mayCallOnBorder(type, activityType)) return;
+    const error = new Error(`${type} calls "${activityType}", which a border of the previous release lacks`);
     // No test waits for this operation after its end, so a child that outlives it fails the whole file.
     if (this.state === 'ended') void Promise.reject(error);
     else this.#testFailure.reject(error);

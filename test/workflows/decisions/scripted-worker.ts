@@ -34,7 +34,7 @@ export function scriptedActivities(runOf: (workflowId: string, runId: string) =>
   };
   const perform = (activity: string) => async (input: unknown) => {
     const run = await currentRun();
-    run.checkDeclared(Context.current().info);
+    run.checkBorderActivity(Context.current().info);
     return run.cloud.perform(activity, input);
   };
   return {
