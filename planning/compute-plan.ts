@@ -16,7 +16,7 @@ import { nodeUserData } from '../machine/node-user-data.ts';
 import { findZone } from './zones/find-zone.ts';
 import { readZoneStateForManifest } from './zones/zone-state.ts';
 
-type FieldsThatNoPlannerNeeds = keyof OperationInput | 'drainDeadlineMs' | 'limitMs' | 'onlyOff';
+type FieldsThatNoPlannerNeeds = keyof OperationInput | 'drainDeadlineMs' | 'limitMs';
 
 /**
  * A bake is left out, because its request shows no steps and its hash is the bake's id.

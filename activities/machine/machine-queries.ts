@@ -19,8 +19,6 @@ import { manifestKey } from '../../domain/zone/state/zone-manifest.ts';
 import {
   directorsInZoneManifest,
   machineStatesHash,
-  unhealthyInstanceKeys,
-  NO_INSTANCE_STATE,
   type MachineStates,
   soleRepairsOf,
   RETIRING_STATE,
@@ -40,19 +38,13 @@ import { spotNodesOf } from '../../domain/plans/node/spot-nodes.ts';
 export interface MachineStatusPollInput {
   readonly bucket: string;
   readonly zone: string;
-  /** Ids of the instances that the caller knows to be down, or to fail EC2 status checks (those are marked `?`). */
-  readonly known: readonly string[];
   /** The activity returns after this time even if nothing has changed. */
   readonly limitMs: number;
   /**
    * The advance approval that the ZoneWatch workflow started with. If it has changed, the result is `active: false`.
    */
   readonly approval?: AutoReplaceApproval;
-  /** Asks for `soleRepairs` and `retiring`. An older workflow would ignore them, and its history would then not replay. */
-  readonly withRepairs?: true;
-  /** Asks for the empty slots of every role, and the other facts that `decideRepairs` needs. */
-  readonly wholeZone?: true;
-  /** With `wholeZone`: the hash of the states that the caller knows. */
+  /** The hash of the states that the caller knows. Without it, the activity returns at once. */
   readonly knownHash?: string | undefined;
 }
 
@@ -67,17 +59,13 @@ export const machineQueries = (
   { pollMs }: Pick<HandlerSettings, 'pollMs'>,
 ) => {
   const checkMachines = async (
-    { bucket, zone, withRepairs, wholeZone }: MachineStatusPollInput,
+    { bucket, zone }: MachineStatusPollInput,
     abortSignal: AbortSignal,
   ): Promise<MachineStates> => {
     const stored = await readManifest(s3, { bucket, key: manifestKey(zone) }, abortSignal);
     if (stored === undefined) return { active: false, machines: 0, off: [] };
     const { manifest } = stored;
-    // A workflow of an earlier release knows only the empty slots that have a volume.
-    const machines = slotsOf(manifest).filter(
-      ({ machine, state }) =>
-        wholeZone ?? (state === undefined || (state === NO_INSTANCE_STATE && !machine.startsWith('border-'))),
-    );
+    const machines = slotsOf(manifest);
     const states = await statesOf(
       ec2,
       machines.map(({ instanceId }) => instanceId),
@@ -106,12 +94,12 @@ export const machineQueries = (
     }));
     const reboots = scheduledAmong(observed, statuses, REBOOTS);
     return {
-      ...(withRepairs && retiring.length > 0 && { retiring }),
-      ...(withRepairs &&
-        (running.length < observed.length || impaired.length > 0) && {
-          soleRepairs: soleRepairsOf(manifest),
-        }),
-      ...(wholeZone && { ...slotFactsOf(manifest), ...(reboots.length > 0 && { reboots }) }),
+      ...(retiring.length > 0 && { retiring }),
+      ...((running.length < observed.length || impaired.length > 0) && {
+        soleRepairs: soleRepairsOf(manifest),
+      }),
+      ...slotFactsOf(manifest),
+      ...(reboots.length > 0 && { reboots }),
       ...(lostDirector === undefined ? {} : { lostDirector }),
       active: manifest.state === 'active',
       createdAt: manifest.createdAt,
@@ -144,23 +132,14 @@ export const machineQueries = (
       },
     ),
 
-    /**
-     * Polls EC2 until the set of stopped or impaired machines differs from `known`, a machine is added, removed or scheduled for retirement,
-     * the only director is lost, the zone is no longer active, or `limitMs` has passed.
-     */
+    /** Polls EC2 until the states differ from `knownHash`, the zone is no longer active, or `limitMs` has passed. */
     'machines.watch': asActivity(
       'watch the machines',
       async (input: MachineStatusPollInput): Promise<MachineStates> => {
         const signal = Context.current().cancellationSignal;
-        const known = input.known.toSorted().join();
-        let first: string | undefined;
         for (const end = Date.now() + input.limitMs; ;) {
           const observed = await checkMachines(input, signal);
-          const current = JSON.stringify([observed.names, observed.lostDirector, observed.retiring]);
-          first ??= current;
-          const hasChanged = input.knownHash
-            ? machineStatesHash(observed) !== input.knownHash
-            : unhealthyInstanceKeys(observed).join() !== known || current !== first;
+          const hasChanged = machineStatesHash(observed) !== input.knownHash;
           const left = end - Date.now();
           if (!observed.active) return observed;
           if (hasChanged || left <= 0) return { ...observed, active: await isApproved(input, signal) };

@@ -22,7 +22,7 @@ export const URGENT_WAITS = {
 };
 export type UrgentWaits = typeof URGENT_WAITS;
 
-/** How long a holder gets to let a repair pass. An operation that an earlier release has started never does. */
+/** How long a holder gets to let a repair pass. */
 export const LET_PASS_MS = MINUTE;
 
 /** A machine boots and joins in less time than this. */
@@ -52,10 +52,9 @@ export function urgencyOf(
       ...(restart && { isRestart: restart }),
       ...(repair.isNeeded && { isNeeded: repair.isNeeded }),
     };
+    // The machine that a zone watch sees down may have been stopped by the holder.
     return { urgent: true, interrupts: 'idle', repairs };
   }
-  // The machine that a zone watch sees down may have been stopped by the holder.
-  if ('onlyOff' in input && input.onlyOff === true) return { urgent: true, interrupts: 'idle' };
   if (isForSpotInterruption(input)) return { urgent: true, interrupts: 'idle' };
   if ('urgent' in input && input.urgent === true) {
     const isRepair = type === 'NodeReplace' && /^(border|director)-/.test(machine);

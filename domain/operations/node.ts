@@ -137,11 +137,7 @@ export const nodeOperations = {
         )
         .max(4)
         .optional(),
-      /** Replace the machine only if it is still stopped. */
-      onlyOff: z.boolean().default(false),
-      /** Also replace a running machine that two independent checks find unresponsive. It is stopped first. */
-      orSilent: z.boolean().optional(),
-      /** Start the machine again instead. Without `repair`, this is only for a director. */
+      /** With `repair`: start the machine again instead. */
       restart: z.literal(true).optional(),
       /** Set by the zone watch. */
       repair: automaticRepairSchema.optional(),

@@ -128,7 +128,7 @@ test('the lock records whether its holder is urgent', () => {
 test('restores and the replacement of a spot node preempt, and a routine replacement only goes first', () => {
   assert.equal(urgencyOf('RestoreObjects', {}).interrupts, 'any');
   assert.equal(urgencyOf('NodeRemove', { terminatesAt: 'noon' }).interrupts, 'idle');
-  assert.deepEqual(urgencyOf('NodeReplace', { onlyOff: false, urgent: false }), { urgent: true });
+  assert.deepEqual(urgencyOf('NodeReplace', { urgent: false }), { urgent: true });
   assert.deepEqual(urgencyOf('NodeJoin', {}), {});
 });
 

@@ -62,7 +62,8 @@ const asks = (minutes, id = 'failure-1') => ({
   state: 'blocked',
   question: { id, deadline: new Date(minutes * 60_000).toISOString() },
 });
-const [BY_WATCH, BY_USER] = [{ onlyOff: true }, { urgent: true }];
+const BY_WATCH = { machine: 'worker-0', repair: {} };
+const BY_USER = { urgent: true };
 for (const [type, input, holder, status, minutes, expected] of [
   ['NodeReplace', BY_WATCH, 'RotateKeys', { state: 'blocked' }, 0, true],
   ['NodeReplace', BY_WATCH, 'UpdateZone', { paused: {} }, 0, true],

@@ -214,7 +214,10 @@ export const TARGETS: readonly Target[] = [
     except: ['unhealthySuffix', 'memberLabel', 'projectLearner', 'projectPromotion', 'unfinished'],
     reasons: { "obstacles: 'id' in change → true": 'Narrows a type: a missing id reads as undefined.' },
   },
-  { file: 'domain/compat/watch-by-events.ts', tests: ['domain/zone-watch', 'domain/replacement-limits'] },
+  { file: 'domain/zone/automation/repairs.ts', tests: ['domain/zone-watch'] },
+  { file: 'domain/zone/automation/repair-steps.ts', tests: ['domain/zone-watch'] },
+  { file: 'domain/zone/automation/repair-attempts.ts', tests: ['domain/zone-watch'] },
+  { file: 'domain/zone/state/down-machines.ts', tests: ['domain/zone-watch', 'domain/lasting-facts'] },
   {
     file: 'domain/zone/state/witnesses.ts',
     tests: ['domain/zone-watch', 'domain/replacement-limits'],
@@ -307,7 +310,6 @@ export const TARGETS: readonly Target[] = [
     file: 'domain/lock/urgency.ts',
     tests: ['domain/lock-urgency', 'domain/fencing'],
     reasons: {
-      "urgencyOf: 'onlyOff' in input → true": 'Narrows a type: a missing onlyOff is not true.',
       "urgencyOf: 'urgent' in input → true": 'Narrows a type: a missing urgent is not true.',
       'urgencyOf: restart → true': 'Readers treat an undefined isRestart like a missing field.',
       'urgencyOf: repair.isNeeded → true': 'Readers treat an undefined isNeeded like a missing field.',

@@ -179,7 +179,7 @@ test('a node that is reclaimed without notice is replaced, and not by the zone w
   await interrupt([3], 0);
   await called('join 3');
   const { off } = await inActivity(() =>
-    machineQueries(front, settings)['machines.watch']({ ...settings, zone, known: [], limitMs: 0 }),
+    machineQueries(front, settings)['machines.watch']({ ...settings, zone, limitMs: 0 }),
   );
   assert.deepEqual(
     off.map(slotOf).filter((slot) => slot >= 0),

@@ -20,7 +20,7 @@ import {
   zoneWatchWorkflowId,
   type ZoneWatchStatus,
 } from '../../domain/zone/automation/watch.ts';
-import { unhealthyInstanceKeys, type MachineStates } from '../../domain/zone/state/witnesses.ts';
+import { machineStatesHash, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { until } from '../waiting.ts';
 import {
   pinnedDeploymentOptions,
@@ -55,9 +55,8 @@ suite('the zone watch', () => {
   let env: TestWorkflowEnvironment;
   let working: Promise<void>;
   const over = Promise.withResolvers<void>();
-  const onEarlierRelease = new Set();
   const zones = new Map<string, Reported>();
-  const machines = async ({ zone, known, limitMs }: MachineStatusPollInput): Promise<MachineStates> => {
+  const machines = async ({ zone, knownHash, limitMs }: MachineStatusPollInput): Promise<MachineStates> => {
     for (const initialDeaths = zones.get(zone)?.deaths; ;) {
       const { active, approved = true, off, deaths, lostDirector, more } = zones.get(zone)!;
       const seen = {
@@ -68,7 +67,7 @@ suite('the zone watch', () => {
         ...more,
         ...(lostDirector && { lostDirector, mayRestore: true }),
       };
-      const isNews = deaths === initialDeaths && unhealthyInstanceKeys(seen).join() !== known.join();
+      const isNews = deaths === initialDeaths && machineStatesHash(seen) !== knownHash;
       if (!active || limitMs === 0 || isNews) return seen;
       await Context.current().sleep(20);
     }
@@ -95,10 +94,8 @@ suite('the zone watch', () => {
       workflowBundle,
       activities: { ...workflowWorkerActivities().activities, 'machines.watch': machines },
       workerDeploymentOptions: pinnedDeploymentOptions(version),
-      // Every workflow task replays, as the first one after an upgrade does.
+      // Every workflow task replays, as the first one after a worker's restart does.
       maxCachedWorkflows: 0,
-      patchActivationCallback: ({ workflowInfo, patchId }) =>
-        patchId !== 'watch-follows-state' || !onEarlierRelease.has(workflowInfo.workflowId),
     });
     working = worker.runUntil(over.promise);
     await registerTemporalWorkerVersion(env.client, version);
@@ -162,8 +159,11 @@ suite('the zone watch', () => {
     const { said: reported, says } = await watch(t, 'zone01', { afterMs: 500 });
     reported.off = ['worker-1'];
     await says(({ done }) => done.length === 1);
-    const { actor, reason, onlyOff, machine, doubt } = await inputOf('replace-zone01-worker-1');
-    assert.deepEqual([actor, onlyOff, machine, doubt], ['watch:zone01', true, 'worker-1', undefined]);
+    const { actor, reason, repair, machine, doubt } = await inputOf('replace-zone01-worker-1');
+    assert.deepEqual(
+      [actor, repair.isRetirement, machine, doubt],
+      ['watch:zone01', undefined, 'worker-1', undefined],
+    );
     assert.match(reason ?? '', /^stopped since .*; alice approved automatic replacement$/);
     reported.off = [];
     await says(({ off }) => off.length === 0);
@@ -273,20 +273,13 @@ suite('the zone watch', () => {
     assert.match((await inputOf('restore-zone12')).doubt ?? '', /^2 of 4 machines are off/);
   });
 
-  test('an open watch of an earlier release takes over the new rules, and repairs what it had given up', async (t) => {
-    onEarlierRelease.add(zoneWatchWorkflowId('zone14'));
-    const { said: reported, says } = await watch(t, 'zone14', { most: 3 }, { off: ['border-0'] });
-    const { done } = await says(({ failed }) => 'i-border-0' in failed);
-    assert.equal((await inputOf('replace-zone14-border-0')).repair, undefined);
-    onEarlierRelease.clear();
-    reported.silent = { border: ['i-worker-1'] };
-    await until(
-      'a restart',
-      60,
-      async () => (await inputOf('replace-zone14-border-0')).repair?.isNeeded,
-      200,
-    );
-    assert.deepEqual((await says(({ troubleSince }) => troubleSince !== undefined)).done, done);
+  test('accepts an input that release 0.7.0 has carried on from earlier releases, and keeps its daily count', async (t) => {
+    const done = [new Date(Date.now() - HOUR).toISOString()];
+    const carried = { done, retiring: ['i-worker-0'], asked: 'i-worker-1', askedAt: Date.now() };
+    const { says } = await watch(t, 'zone14', { most: 1, ...carried }, { off: ['worker-1'] });
+    const status = await says(({ because }) => because?.includes('needs an approval'));
+    assert.match(status.because, /1 machine was replaced within a day/);
+    assert.deepEqual(status.done, done);
   });
 
   test('starts a drift check once a day', async (t) => {

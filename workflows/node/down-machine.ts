@@ -15,10 +15,7 @@ interface Place {
 }
 
 export const readMachineStates = (operation: Operation, { bucket, zone }: Place): Promise<MachineStates> =>
-  operation.read['machines.watch'](
-    { bucket, zone, known: [], limitMs: 0, withRepairs: true, wholeZone: true },
-    'reading the instance states from EC2',
-  );
+  operation.read['machines.watch']({ bucket, zone, limitMs: 0 }, 'reading the instance states from EC2');
 
 /** A health check takes up to eight seconds if its probes time out. */
 const BORDER_ANSWERS_MS = 12_000;

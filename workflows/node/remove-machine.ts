@@ -23,7 +23,6 @@ import { isMachineRunning, releasePodsOfStoppedMachine } from './machine.ts';
 import { drainedInstance } from './drained-instance.ts';
 import { restartDeployments } from './restart-deployments.ts';
 import { waitOrAskToTerminateMachine } from './terminate-fallback.ts';
-import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { withPlannedSurgePods } from '../../domain/services/kubernetes/surge-pods.ts';
 
 export interface RemoveMachineInput extends Pick<
@@ -180,17 +179,13 @@ async function emptyNode(
   }
   const end = alive ? await drainNode(operation, drained, instance, drainDeadlineMs) : 'dead';
   const isEmpty = end === 'dead' ? await releasePodsOfStoppedMachine(operation, plan) : end === 'empty';
-  if (repair === undefined) await confirmVolumeLoss(operation, plan, seen);
   if (seen.services.length === 0) return undefined;
   // The services may be waiting for the repair of another node, and this machine is of no use to them.
   if (repair && !alive) return counts;
   return isEmpty && (await waitForRecovery(operation, plan, counts)) ? undefined : counts;
 }
 
-/**
- * Also records the nodes that take over the node's services, so that those nodes get the secrets. Borders before 0.4.0
- * report no takeover nodes.
- */
+/** Also records the nodes that take over the node's services, so that those nodes get the secrets. */
 async function cordonNode(operation: Operation, plan: RemovePlan, bucket: string): Promise<void> {
   const refs = await applyPlan(operation, drainSteps(plan).leave);
   const cordon: RefOf<'node-cordon'> | undefined = [...refs.values()].find((ref) => 'successors' in ref);
@@ -219,23 +214,6 @@ async function confirmPodLoss(
   });
   if (choice !== 'delete')
     throw createDeclinedFailure(`Deleting pods without a controller was declined: ${lost.join(', ')}`);
-}
-
-/** For the replacements that a zone watch before 0.7.0 has started. Later ones check for data before they begin. */
-async function confirmVolumeLoss(
-  operation: Operation,
-  { machine }: RemovePlan,
-  { stored = [] }: NodeDescription,
-): Promise<void> {
-  const volumes = stored.filter((one) => one.startsWith('PersistentVolume ')).join(', ');
-  if (volumes === '' || !isStartedByZoneWatch(operation.input.actor)) return;
-  const choice = await operation.ask({
-    id: 'lost-volumes',
-    text: `The disks of ${machine} hold ${volumes}. Delete what is not on a data volume?`,
-    choices: ['delete', 'abort'],
-    default: 'abort',
-  });
-  if (choice !== 'delete') throw createDeclinedFailure(`Deleting local volumes was declined: ${volumes}`);
 }
 
 /** Number of instances that receive traffic, keyed by service name. */

@@ -158,7 +158,6 @@ function operationFor(place: Place, repair: Repair, lostDirector: string | undef
     ...(step === 'restart' && { restart: true }),
     // The pods of a machine that is down are already lost.
     force: !facts.isRetirement,
-    onlyOff: !facts.isRetirement,
     repair: facts,
   };
   const verb = { restart: 'Restart', replace: 'Replace', register: 'Register' }[step];

@@ -7,7 +7,6 @@ import {
   sleep,
   TemporalFailure,
 } from '@temporalio/workflow';
-import type { MachineStatusPollInput } from '../../activities/machine/machine-queries.ts';
 import { HOUR, MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import {
@@ -17,11 +16,7 @@ import {
   type ClusterHealth,
 } from '../../domain/zone/state/health.ts';
 import { pickAutoReplaceApproval, type AutoReplaceApproval } from '../../domain/zone/automation/watch.ts';
-import {
-  machineStatesHash,
-  unhealthyInstanceKeys,
-  type MachineStates,
-} from '../../domain/zone/state/witnesses.ts';
+import { machineStatesHash, type MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 
 /** Exponential backoff after failed checks. It starts short, so that one failure does not stop monitoring for minutes. */
@@ -41,31 +36,27 @@ export function activityFailureReason(error: unknown): string {
   return reasonOf(error);
 }
 
-export const pollMachineStates = (
-  place: Place,
-  known: readonly string[],
-  limitMs: number,
-  more: Pick<MachineStatusPollInput, 'wholeZone' | 'knownHash'> = {},
-): Promise<MachineStates> =>
-  scheduleReadOnlyActivity['machines.watch'](
+/** Polls EC2 until the machine states differ from `before`. Without it, returns the current states at once. */
+export function pollMachineStates(place: Place, before?: MachineStates): Promise<MachineStates> {
+  const limitMs = before ? POLL_MS.machines : 0;
+  const troubled = (before?.off.length ?? 0) + (before?.impaired?.length ?? 0);
+  return scheduleReadOnlyActivity['machines.watch'](
     {
       bucket: place.bucket,
       zone: place.zone,
-      known,
       limitMs,
-      withRepairs: true,
+      knownHash: before && machineStatesHash(before),
       approval: pickAutoReplaceApproval(place),
-      ...more,
     },
     {
       startToCloseTimeout: limitMs + 10 * MINUTE,
       heartbeatTimeout: '3 minutes',
       cancellationType: ActivityCancellationType.TRY_CANCEL,
       retry: { initialInterval: '5 seconds', backoffCoefficient: 2, maximumInterval: '5 minutes' },
-      summary:
-        known.length === 0 ? 'all machines are running' : `${known.length} machines are down or unhealthy`,
+      summary: troubled === 0 ? 'all machines are running' : `${troubled} machines are down or unhealthy`,
     },
   );
+}
 
 const pollFromBorder = (
   { zone }: Place,
@@ -156,18 +147,10 @@ export class ZoneMonitor {
     }
   }
 
-  /** Polls EC2 until the machine states differ from `before`, or returns the current states at once if it is absent. */
   async #pollEc2(before: MachineStates | undefined): Promise<MachineStates | string> {
-    const poll = () =>
-      pollMachineStates(
-        this.#place,
-        before ? unhealthyInstanceKeys(before) : [],
-        before ? POLL_MS.machines : 0,
-        { wholeZone: true, knownHash: before && machineStatesHash(before) },
-      );
     this.#atEc2 = new CancellationScope();
     try {
-      return await this.#atEc2.run(poll);
+      return await this.#atEc2.run(() => pollMachineStates(this.#place, before));
     } catch (error) {
       const isRestart = isCancellation(error) && !this.#scope.consideredCancelled;
       return isRestart ? this.#pollEc2(undefined) : activityFailureReason(error);

@@ -29,13 +29,8 @@ const watchInput = autoReplaceRulesSchema.extend({
   /** This and the following fields are state carried over from the previous run. */
   createdAt: z.string().optional(),
   off: z.array(downMachineSchema).default([]),
-  /** This, `asked` and `askedAt` are only for the runs of earlier releases. */
-  retiring: z.array(z.string()).optional(),
   done: z.array(z.iso.datetime()).default([]),
   failed: z.record(z.string(), z.string()).default({}),
-  /** The instance whose replacement users have been asked to approve. */
-  asked: z.string().optional(),
-  askedAt: z.number().optional(),
   /** The lost director for which the watch last started a restore, and when. */
   restored: z.strictObject({ instanceId: z.string(), at: z.iso.datetime() }).optional(),
   /** Time of the last drift check, in milliseconds since the epoch. */
@@ -43,7 +38,11 @@ const watchInput = autoReplaceRulesSchema.extend({
 });
 export type ZoneWatchState = z.output<typeof watchInput>;
 
-export const parseZoneWatchState = (raw: unknown): ZoneWatchState => parseWatchInput(watchInput, raw);
+/** An upgrade resets the watch to an input of release 0.7.0, which can hold three fields that nothing reads. */
+export function parseZoneWatchState(raw: unknown): ZoneWatchState {
+  const { retiring: _retiring, asked: _asked, askedAt: _askedAt, ...input } = Object(raw);
+  return parseWatchInput(watchInput, input);
+}
 
 /** Parses a watch's input. Throws an `ApplicationFailure` if it is invalid; other errors would be retried forever. */
 export function parseWatchInput<S extends z.ZodType>(schema: S, raw: unknown): z.output<S> {

@@ -185,7 +185,7 @@ class Watch {
 
   /** The last result can be an hour old, or come from a restored Temporal database. */
   async #isStillApproved(): Promise<boolean> {
-    const now = await pollMachineStates(this.#state, [], 0).catch(activityFailureReason);
+    const now = await pollMachineStates(this.#state).catch(activityFailureReason);
     if (typeof now === 'string') return false;
     if (isZoneGone(this.#state, now)) this.#lookAgain();
     return !isZoneGone(this.#state, now);

@@ -55,7 +55,7 @@ export const repairMemorySchema = z.object({
 });
 export type RepairMemory = z.output<typeof repairMemorySchema>;
 
-/** The second argument of a continued zone watch. Earlier releases refuse unknown keys in the first, and run it after a rollback. */
+/** The second argument of a continued zone watch. */
 export const carriedSchema = repairMemorySchema.extend({
   troubleSince: z.string().optional(),
   outageSince: z.string().optional(),

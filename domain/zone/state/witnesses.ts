@@ -41,9 +41,7 @@ export interface MachineStates {
   readonly createdAt?: string;
   readonly machines: number;
   readonly off: readonly Omit<DownMachine, 'since'>[];
-  /**
-   * Machine names, keyed by instance id. Temporal workers of earlier releases omit this, `directors` and `impaired`.
-   */
+  /** Machine names, keyed by instance id. This and the next fields are absent if the zone does not exist. */
   readonly names?: Readonly<Record<string, string>>;
   readonly directors?: readonly Director[];
   /** Running instances that fail the EC2 status checks. */
@@ -54,7 +52,7 @@ export interface MachineStates {
   readonly soleRepairs?: Readonly<Record<string, DownMachine['soleRepair']>>;
   /** Running machines that EC2 has scheduled to stop. Absent if there are none. */
   readonly retiring?: readonly ScheduledMachine[];
-  /** Running machines that EC2 has scheduled to reboot or maintain. This and the next fields need `wholeZone`. */
+  /** Running machines that EC2 has scheduled to reboot or maintain. */
   readonly reboots?: readonly ScheduledMachine[];
   /** The names of the machines that have an etcd volume or a data volume. */
   readonly withVolume?: readonly string[];
@@ -98,25 +96,13 @@ export function directorsInZoneManifest(manifest: ZoneManifest): Director[] {
   });
 }
 
-/**
- * Returns one key per instance already known to be down or impaired, so that the next EC2 poll reports only changes.
- */
-export const unhealthyInstanceKeys = ({
-  off,
-  impaired = [],
-}: Pick<MachineStates, 'off' | 'impaired'>): string[] =>
-  [...off.map(({ instanceId }) => instanceId), ...impaired.map((id) => `?${id}`)].toSorted();
-
 /** Lets a poll notice every change, also one that happens while no worker runs. */
 export const machineStatesHash = (seen: MachineStates): string => sha256Hex(canonicalJson(seen)).slice(0, 16);
 
 /** If more than this fraction of the machines is down, the cause is assumed to be a wider outage. */
 const OUTAGE_FRACTION = 0.3;
 
-/**
- * Returns why the down machines look like a wider outage, or `undefined` if they could be independent failures. Do not
- * change the texts: the ZoneWatch workflow compares them with its memo during replay.
- */
+/** Returns why the down machines look like a wider outage, or `undefined` if they could be independent failures. */
 export function outageReason({
   machines,
   off,

@@ -14,7 +14,7 @@ const PARTS = [...larger.stepsBelow(NEW), `${NEW}node`].toSorted();
 const input = { machine: 'worker-0', instanceId: world.idOf(`${OLD}instance`), joining: 'worker-1' };
 
 const reportedUnresponsiveBy = (...witnesses: string[]) => ({
-  input: { onlyOff: true, orSilent: true },
+  input: { repair: { afterMs: 60_000 }, force: true },
   answers: {
     'machines.watch': () => ({
       active: true,
@@ -48,19 +48,29 @@ decisionTable({ type: 'NodeReplace', world, input }, [
     changes: [],
   },
   {
-    when: 'the machine is running again',
-    input: { onlyOff: true },
+    when: 'a repair finds the machine running again',
+    ...reportedUnresponsiveBy(),
     then: 'Declined',
-    message: /is not replaced/,
+    message: /no longer needs it/,
     changes: [],
   },
   {
-    when: 'the watch would delete a local volume, and gets no answer',
-    input: { actor: 'watch:zone03' },
-    answers: { 'node.look': { stored: ['PersistentVolume pv-1 of shop/data'] } },
-    asks: { 'lost-volumes': NO_ANSWER },
+    when: 'a repair would delete a local volume that the watch has not seen',
+    input: reportedUnresponsiveBy().input,
+    answers: {
+      ...reportedUnresponsiveBy('Kubernetes', 'border').answers,
+      'node.look': { data: [{ what: 'PersistentVolume pv-1 of shop/data' }] },
+    },
     then: 'Declined',
-    left: PARTS,
+    message: /may hold the only copy of PersistentVolume pv-1/,
+    changes: [],
+  },
+  {
+    when: 'a restart is no repair',
+    input: { restart: true },
+    then: 'Declined',
+    message: /only a repair/,
+    changes: [],
   },
   { when: 'the slot has another instance', input: { instanceId: 'i-0' }, then: 'Conflict', changes: [] },
   {
@@ -74,7 +84,7 @@ decisionTable({ type: 'NodeReplace', world, input }, [
     when: 'only one source reports the machine as unresponsive',
     ...reportedUnresponsiveBy('border'),
     then: 'Declined',
-    message: /is not replaced/,
+    message: /no longer needs it/,
     changes: [],
   },
   {
@@ -133,10 +143,10 @@ decisionTable({ type: 'NodeReplace', world: slots, input: director }, [
   // The instance and its certificates are recreated under the same steps. The other resources are untouched.
   { when: 'a director is replaced in its slot', then: 'done' },
   {
-    when: 'only a stopped director may be replaced and it is running',
-    input: { onlyOff: true },
+    when: 'a repair finds the director running',
+    input: { repair: { afterMs: 60_000 } },
     then: 'Declined',
-    message: /is not replaced/,
+    message: /no longer needs it/,
     changes: [],
   },
   {
@@ -253,36 +263,6 @@ decisionTable(
     },
   ],
 );
-
-const only = { machine: 'director-0', instanceId: world.idOf('machines/director-0/instance'), restart: true };
-
-decisionTable({ type: 'NodeReplace', world, input: only }, [
-  { when: 'the director to restart is running', then: 'Declined', changes: [] },
-  {
-    when: 'the machine to restart is no director',
-    input,
-    then: 'Declined',
-    message: /no director/,
-    changes: [],
-  },
-  {
-    when: 'the only director hangs, and has no etcd volume',
-    input: { orSilent: true },
-    answers: {
-      'machines.watch': () => ({
-        active: true,
-        machines: 3,
-        off: [],
-        names: { [only.instanceId]: only.machine },
-        impaired: [only.instanceId],
-        soleRepairs: { [only.instanceId]: 'restart' },
-      }),
-      'etcd.spares': fails('GateFailed'),
-    },
-    then: 'done',
-    changes: ['instance.switch-off', 'instance.switch-on'],
-  },
-]);
 
 const monitored = activeZone({ monitoring: true });
 const logStore = { machine: 'border-0', instanceId: monitored.idOf(`${BORDER}instance`) };

@@ -13,7 +13,6 @@ export const QUESTIONS: Readonly<Record<string, Offer>> = {
   approve: { choices: ['approve', 'reject'], default: 'reject' },
   canary: { choices: ['continue', 'roll-back'], default: 'roll-back' },
   'lost-pods': { choices: ['delete', 'abort'], default: 'abort' },
-  'lost-volumes': { choices: ['delete', 'abort'], default: 'abort' },
   drain: { choices: ['wait', 'skip-budgets', 'terminate', 'abort'], default: 'abort' },
   'refused-objects': { choices: ['retry', 'continue', 'stop'], default: 'stop' },
   revived: { choices: ['continue', 'abort'], default: 'abort' },

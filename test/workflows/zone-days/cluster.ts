@@ -6,7 +6,7 @@ import { MINUTE } from '../../../domain/durations.ts';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
 import { availabilityZoneIndex } from '../../../domain/zone/layout/machine-names.ts';
 import { componentHealthFromProblems, zoneHealthFingerprint } from '../../../domain/zone/state/health.ts';
-import { machineStatesHash, unhealthyInstanceKeys } from '../../../domain/zone/state/witnesses.ts';
+import { machineStatesHash } from '../../../domain/zone/state/witnesses.ts';
 import { Unanswered } from '../simulator/activity.ts';
 
 const machineOf = ({ owner }) => owner.step.split('/')[1];
@@ -105,9 +105,7 @@ export class Cluster {
       'machines.watch': async (input) => {
         if (days.isOver) return { active: false, machines: 0, off: [] };
         const seen = await real['machines.watch']({ ...input, limitMs: 0 });
-        const isNews = input.knownHash
-          ? machineStatesHash(seen) !== input.knownHash
-          : unhealthyInstanceKeys(seen).join() !== input.known.join();
+        const isNews = machineStatesHash(seen) !== input.knownHash;
         if (isNews || this.#left(input.limitMs) <= 0) return seen;
         throw new Unanswered({ ms: this.#left(input.limitMs) });
       },

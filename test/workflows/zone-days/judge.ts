@@ -128,9 +128,10 @@ export class Judge {
     const isRepair =
       type === 'EtcdRestore' ||
       (type === 'NodeReplace' &&
-        input.onlyOff &&
+        input.repair &&
+        !input.repair.isRetirement &&
         !input.restart &&
-        !input.repair?.onlyRegisters &&
+        !input.repair.onlyRegisters &&
         input.instanceId);
     if (isRepair && !this.#replaced.has(input.instanceId ?? input.onlyIfLost))
       this.#replaced.set(input.instanceId ?? input.onlyIfLost, now);
