@@ -2,8 +2,15 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { DAY, HOUR, MINUTE } from '../../domain/durations.ts';
+import {
+  launchSettings,
+  machineGiveUpMs,
+  withOutcome,
+  withoutRecovered,
+  withQuestionAsked,
+} from '../../domain/zone/automation/repair-attempts.ts';
 import { NO_INSTANCE_STATE, RETIRING_STATE, VACANT_STATE } from '../../domain/zone/state/witnesses.ts';
-import { ago, attempts, decide, NOW, textOf, type Situation } from './watched-zone.ts';
+import { ago, attempts, decide, NOW, textOf, zoneNow, type Situation } from './watched-zone.ts';
 
 const all = (state: string, ...machines: string[]) => Object.fromEntries(machines.map((one) => [one, state]));
 const stopped = (...machines: string[]) => ({ off: all('stopped', ...machines) });
@@ -23,6 +30,10 @@ const SMALL = { size: [1, 1, 1] } as const;
 const ONLY_BORDER = { size: [1, 3, 9], lacks: 'a border' } as const;
 const ONLY_DIRECTOR = { size: [2, 1, 9], lacks: 'an API server' } as const;
 const NO_QUORUM = { lacks: 'an API server' } as const;
+/** The watch's memory of a machine's last restart. */
+const restarted = (machine: string, result: string, agoMs = 0, more = {}) => ({
+  memory: { attempts: { [machine]: { instanceId: machine, restart: { at: NOW - agoMs, result, ...more } } } },
+});
 const THREE_REPLACED = { memory: { done: [ago(DAY - 1), ago(HOUR), ago(0)] } };
 
 type Row = readonly [when: string, situation: Situation, starts: readonly string[], because?: RegExp];
@@ -40,12 +51,15 @@ function table(title: string, rows: readonly Row[]): void {
 
 type Story = readonly [when: string, situation: Situation, results: readonly string[], steps: string];
 
-/** Each story lists how the attempts end, and the step of each attempt, with the one that follows the last. */
+/** Each story lists how the attempts end, and the step of each attempt, with the one that follows the last. Only a long wait is named. */
 function stories(title: string, rows: readonly Story[]): void {
   describe(title, () => {
     for (const [when, situation, results, steps] of rows)
       test(`${steps} when ${when}`, () => {
-        const made = attempts(situation, results).map(({ repair }) => textOf(repair).replace(/ \S+$/, ''));
+        const made = attempts(situation, results).map(({ repair, waitedMs }) => {
+          const step = textOf(repair).replace(/ \S+$/, '');
+          return waitedMs > 5 * MINUTE ? `${step} after ${waitedMs / MINUTE} min` : step;
+        });
         assert.equal(made.join(', '), steps);
       });
   });
@@ -169,6 +183,16 @@ table('when, and in which order', [
     [],
     /left to the restore/,
   ],
+  [
+    'the zone does not answer while its only node is stopping',
+    { ...SMALL, off: { 'worker-0': 'stopping' }, lacks: 'a border' },
+    ['restart worker-0'],
+  ],
+  [
+    'the zone does not answer while one of two nodes is stopped',
+    { size: [1, 1, 2], ...stopped('worker-0'), lacks: 'a border' },
+    [],
+  ],
 ]);
 
 table('the machine holds data, or the zone cannot work without it', [
@@ -205,6 +229,51 @@ table('the machine holds data, or the zone cannot work without it', [
     ['replace director-0'],
   ],
   ['its data is not known yet', { ...stopped('worker-1'), data: { 'worker-1': 'unknown' } }, [], /not known/],
+  [
+    'it is the only node, whatever data it holds',
+    { ...SMALL, ...stopped('worker-0'), data: { 'worker-0': 'unknown' } },
+    ['restart worker-0'],
+  ],
+  [
+    'the other node has not finished its join, and one source reports it',
+    {
+      size: [2, 3, 2],
+      ...stopped('worker-0'),
+      silent: { border: ['worker-1'] },
+      seen: { unadmitted: ['worker-1'] },
+    },
+    ['restart worker-0'],
+  ],
+  [
+    'a node that was joining is down too, and a third works',
+    { size: [2, 3, 3], ...stopped('worker-0', 'worker-1'), seen: { unadmitted: ['worker-1'] } },
+    ['replace worker-0'],
+  ],
+  [
+    'it is the only node, has a data volume, and has not come up',
+    {
+      ...SMALL,
+      ...cutOff('worker-0'),
+      data: { 'worker-0': VOLUME.data['worker-1'] },
+      seen: { withVolume: ['worker-0'], unproven: ['worker-0'] },
+    },
+    ['restart worker-0'],
+  ],
+  [
+    'it hangs again after less than an hour',
+    { ...SMALL, ...hung('worker-0'), ...restarted('worker-0', 'worked', HOUR - 1) },
+    ['replace worker-0'],
+  ],
+  [
+    'it hangs again after an hour',
+    { ...SMALL, ...hung('worker-0'), ...restarted('worker-0', 'worked', HOUR) },
+    ['restart worker-0'],
+  ],
+  [
+    'it hangs soon after the restart for its retirement',
+    { ...SMALL, ...hung('worker-0'), ...restarted('worker-0', 'worked', 0, { isPlanned: true }) },
+    ['restart worker-0'],
+  ],
 ]);
 
 stories('a restart comes before a replacement', [
@@ -235,6 +304,16 @@ table('any other machine is down', [
     { size: [1, 1, 2], ...stopped('worker-1') },
     ['replace worker-1'],
   ],
+  [
+    'it is one of two borders, and no API server answers',
+    { ...stopped('border-1'), ...NO_QUORUM },
+    ['replace border-1'],
+  ],
+  [
+    'it found no capacity while the zone needed it',
+    { ...stopped('worker-1'), ...restarted('worker-1', 'no capacity') },
+    ['replace worker-1'],
+  ],
 ]);
 
 const isNew = (machine: string) => ({ unproven: [machine], uncertified: [machine] });
@@ -255,6 +334,16 @@ table('a new border or director has not come up', [
       seen: { ...isNew('director-0'), withVolume: ['director-0'] },
     },
     ['replace director-0'],
+  ],
+  [
+    'another border works, but no API server',
+    { seen: isNew('border-1'), ...NO_QUORUM },
+    ['ask to replace border-1'],
+  ],
+  [
+    'it is the only director, but an API server answers',
+    { size: [2, 1, 9], ...cutOff('director-0'), seen: isNew('director-0') },
+    ['ask to replace director-0'],
   ],
 ]);
 
@@ -278,6 +367,12 @@ stories('a replacement would delete data', [
     { off: { 'worker-1': 'shutting-down' }, ...DISK },
     [],
     'replace',
+  ],
+  [
+    'its data is in the folder of a data volume that it lacks',
+    { ...hung('worker-1'), data: VOLUME.data },
+    ['no help'],
+    'restart, ask to replace',
   ],
 ]);
 
@@ -311,6 +406,12 @@ table('many machines are down', [
     { size: [2, 3, 495], ...cutOff(...workers(...Array(100).keys())) },
     ['ask to replace worker-0', 'ask to replace worker-1', 'ask to replace worker-2'],
     /more than 50 of 500 machines/,
+  ],
+  ['3 of 10 are stopped', { size: [2, 3, 5], ...stopped(...workers(0, 1, 2)) }, ['replace worker-0']],
+  [
+    'all nodes may only be cut off, and one holds data',
+    { size: [1, 1, 2], ...cutOff('worker-0', 'worker-1'), ...DISK },
+    ['ask to replace worker-0', 'ask to replace worker-1'],
   ],
 ]);
 
@@ -354,6 +455,20 @@ table('the daily limit', [
     { ...ONLY_BORDER, seen: isNew('border-0'), ...THREE_REPLACED },
     ['replace border-0'],
   ],
+  ...(
+    [
+      [10 * MINUTE - 1, 'ask to replace'],
+      [10 * MINUTE, 'restart'],
+    ] as const
+  ).map(([agoMs, step]): Row => [
+    `the only node found no capacity ${agoMs} ms ago, so that starts and questions take turns`,
+    {
+      ...SMALL,
+      ...stopped('worker-0'),
+      memory: { ...THREE_REPLACED.memory, ...restarted('worker-0', 'no capacity', agoMs).memory },
+    },
+    [`${step} worker-0`],
+  ]),
 ]);
 
 stories('EC2 has no capacity', [
@@ -386,6 +501,12 @@ stories('EC2 has no capacity', [
     { ...stopped(...FIVE), ...onlyFirstIsDue },
     ['no capacity'],
     'restart, restart',
+  ],
+  [
+    'a hung node is not even stopped while many machines are down',
+    { ...hung(...FIVE), ...onlyFirstIsDue },
+    ['no capacity'],
+    'restart, ask to replace',
   ],
 ]);
 
@@ -452,6 +573,36 @@ table('etcd has lost its quorum', [
     { ...ONLY_DIRECTOR, ...terminated('director-0', ...FIVE), ...MAY_RESTORE },
     ['ask to restore director-0'],
   ],
+  [
+    'a border is terminated too',
+    { ...NO_QUORUM, ...terminated('border-0', 'director-1', 'director-2') },
+    ['replace border-0', 'ask to restore director-1'],
+  ],
+  [
+    'one director is terminated, and one hangs again',
+    {
+      ...NO_QUORUM,
+      ...terminated('director-1'),
+      ...hung('director-2'),
+      ...restarted('director-2', 'worked'),
+    },
+    ['restart director-2'],
+  ],
+  [
+    'two of five are terminated, and one of those was still joining',
+    {
+      size: [2, 5, 9],
+      ...NO_QUORUM,
+      ...terminated('director-1', 'director-2'),
+      seen: { unproven: ['director-1'] },
+    },
+    [],
+  ],
+  [
+    'the data is lost, but the zone file allows no restore',
+    { ...LOST, seen: { lostDirector: 'director-0' } },
+    ['ask to restore director-0'],
+  ],
 ]);
 
 stories('the only director has no etcd volume', [
@@ -464,6 +615,12 @@ stories('the only director has no etcd volume', [
   ['it hangs again', { ...ONLY_DIRECTOR, ...hung('director-0') }, ['done'], 'restart, restart'],
   ['an allowed restore fails', { ...LOST, ...MAY_RESTORE }, ['failed'], 'restore, ask to restore'],
   ['an allowed restore could not start', { ...LOST, ...MAY_RESTORE }, ['not run'], 'restore, restore'],
+  [
+    'EC2 refuses twice to start it',
+    { ...ONLY_DIRECTOR, ...stopped('director-0') },
+    ['no help', 'no help'],
+    'restart, restart, ask to restore',
+  ],
 ]);
 
 const retiring = (machine: string, inMs = HOUR) => ({
@@ -509,15 +666,46 @@ table('EC2 retires a machine', [
     [],
     /daily limit of retirements/,
   ],
+  ['no border answers', { ...retires('worker-1'), lacks: 'a border' }, []],
 ]);
 
 stories('a retirement does not end', [
-  ['a restart has not ended it', { ...SMALL, ...retires('border-0') }, ['done'], 'restart, replace'],
+  [
+    'a restart has not ended it',
+    { ...SMALL, ...retires('border-0') },
+    ['done'],
+    'restart, replace after 60 min',
+  ],
   [
     'a restart has not moved a node with data',
     { ...retires('worker-1'), ...DISK },
     ['done'],
-    'restart, ask to replace',
+    'restart, ask to replace after 60 min',
+  ],
+  [
+    'that data is on a data volume',
+    { ...VOLUME, ...retires('worker-1', VOLUME.seen) },
+    ['done'],
+    'restart, replace after 60 min',
+  ],
+  [
+    'the node lacks that volume',
+    { ...VOLUME, ...retires('worker-1') },
+    ['done'],
+    'restart, ask to replace after 60 min',
+  ],
+  [
+    'its drain fails, which counts once toward the daily limit',
+    { ...retires('worker-1'), rules: { most: 1 } },
+    ['failed'],
+    'replace, replace after 60 min',
+  ],
+  ['its restart fails', { ...SMALL, ...retires('border-0') }, ['failed'], 'restart, restart'],
+  [
+    'a user aborts its restart',
+    { ...SMALL, ...retires('border-0') },
+    ['aborted by a user'],
+    'restart, restart after 60 min',
   ],
 ]);
 
@@ -592,5 +780,176 @@ describe('open operations', () => {
   test('a running replacement counts toward the daily limit, but not against itself', () => {
     const both = { ...stopped('worker-1', 'border-0'), rules: { most: 1 } };
     assert.deepEqual(changes({ ...both, ...open(stopped('worker-1')) }), ['ask to replace border-0']);
+  });
+
+  test('a question, a restart, a retirement and a replacement that has counted already do not count', () => {
+    const [asked, restart] = [
+      open({ ...stopped('worker-1'), ...THREE_REPLACED }),
+      open({ ...stopped('worker-1'), ...DISK }),
+    ];
+    const counted = { memory: { attempts: { 'worker-1': { instanceId: 'worker-1', isCounted: true } } } };
+    for (const other of [
+      asked,
+      restart,
+      open(retires('worker-1')),
+      { ...open(stopped('worker-1')), ...counted },
+    ])
+      assert.deepEqual(decide({ ...stopped('border-0'), rules: { most: 1 }, ...other }).start.map(textOf), [
+        'replace border-0',
+      ]);
+  });
+
+  test('a question holds up no repair', () => {
+    const asked = open({ ...stopped('worker-1'), ...THREE_REPLACED });
+    assert.ok(changes({ ...stopped('worker-2'), ...asked }).includes('replace worker-2'));
+  });
+
+  test('a question is withdrawn if its answer would now delete data', () => {
+    const asked = open({ ...stopped('worker-1'), ...THREE_REPLACED });
+    const now = { ...hung('worker-1'), ...DISK, ...restarted('worker-1', 'no help') };
+    assert.deepEqual(changes({ ...now, ...asked }), ['withdraw ask to replace worker-1']);
+  });
+
+  test('once the zone needs the machine, its repair is withdrawn in favour of an urgent one, but a question stays', () => {
+    const needed = { size: [2, 3, 1], ...terminated('worker-0') } as const;
+    assert.deepEqual(changes({ ...needed, ...open(terminated('worker-0')) }), ['withdraw replace worker-0']);
+    const asked = open({ ...terminated('worker-0'), ...THREE_REPLACED });
+    assert.deepEqual(changes({ ...needed, ...THREE_REPLACED, ...asked }), []);
+  });
+});
+
+test('tells an operation what it cannot see itself', () => {
+  const flags = (situation: Situation) =>
+    Object.keys(decide(situation).start[0].facts).filter(
+      (key) => !['afterMs', 'shortages', 'misses'].includes(key),
+    );
+  assert.deepEqual(flags(stopped('worker-1')), []);
+  assert.deepEqual(flags({ ...NO_QUORUM, ...stopped('director-1', 'director-2') }), ['isNeeded']);
+  assert.deepEqual(flags({ ...NO_QUORUM, ...stopped('director-0', 'director-1', 'director-2') }), [
+    'isNeeded',
+    'isUnchecked',
+  ]);
+  assert.deepEqual(flags({ ...hung('worker-1'), ...DISK, ...restarted('worker-1', 'no help') }), [
+    'wasRestarted',
+    'deletes',
+  ]);
+  assert.equal(decide(retires('worker-1')).start[0].off.state, RETIRING_STATE);
+});
+
+describe('what the watch remembers', () => {
+  const { memory: empty } = zoneNow({});
+  const [replacement] = decide(stopped('worker-1')).start;
+  const [question] = decide({ ...stopped('worker-1'), ...THREE_REPLACED }).start;
+  const [restart] = decide({ ...stopped('worker-1'), ...DISK }).start;
+  const [retirement] = decide(retires('worker-1')).start;
+  const after = (repair, result, memory = empty, now = NOW) =>
+    withOutcome(memory, repair, { result, error: result }, now);
+  const attemptsIn = (memory) => memory.attempts['worker-1'];
+  const starts = (situation: Situation, now = NOW) => decide(situation, now).start.map(textOf);
+
+  test('only a replacement that has run unasked counts toward a daily limit', () => {
+    const counts = ({ done, retired, restoredAt }) => [done.length, retired.length, restoredAt];
+    assert.deepEqual(counts(after(replacement, 'done')), [1, 0, undefined]);
+    assert.deepEqual(counts(after(retirement, 'done')), [0, 1, undefined]);
+    for (const [repair, result] of [
+      [replacement, 'not run'],
+      [replacement, 'withdrawn'],
+      [question, 'done'],
+      [restart, 'done'],
+    ])
+      assert.deepEqual(counts(after(repair, result)), [0, 0, undefined], `${textOf(repair)}: ${result}`);
+    assert.deepEqual(counts(after(replacement, 'done', after(restart, 'no help'))), [1, 0, undefined]);
+  });
+
+  test('a new instance in the slot starts without the restarts and the count of the old one', () => {
+    const attempts = { 'worker-1': { instanceId: 'i-old', isCounted: true } };
+    assert.deepEqual(starts({ ...stopped('worker-1'), memory: { ...THREE_REPLACED.memory, attempts } }), [
+      'ask to replace worker-1',
+    ]);
+    assert.equal(attemptsIn(after(replacement, 'done')).restart, undefined);
+  });
+
+  test('a machine that seemed to be up during a failed repair does not get five more minutes', () => {
+    const situation = {
+      ...stopped('worker-1'),
+      downMs: { 'worker-1': 0 },
+      memory: after(replacement, 'failed'),
+    };
+    assert.equal(decide(situation).because, 'the repair of worker-1 is tried again');
+    assert.deepEqual(starts(situation, NOW + MINUTE), ['replace worker-1']);
+  });
+
+  test('the status keeps the error of the last repair that has run', () => {
+    const failed = after(replacement, 'failed');
+    const errors = [
+      after(replacement, 'no help', failed),
+      after(replacement, 'not run', failed),
+      after(question, 'no help', failed),
+    ];
+    assert.deepEqual(
+      errors.map((memory) => attemptsIn(memory).error),
+      ['no help', 'failed', 'failed'],
+    );
+  });
+
+  test('a failed restart or question says nothing about the time that a new machine needs', () => {
+    assert.deepEqual(
+      [restart, question].map((one) => attemptsIn(after(one, 'failed')).misses),
+      [0, 0],
+    );
+  });
+
+  test('a failed replacement does not bring back a restart that was no help', () => {
+    const memory = after(replacement, 'failed', after(restart, 'no help'));
+    assert.equal(attemptsIn(memory).restart.result, 'no help');
+    assert.equal(attemptsIn(after(replacement, 'no help')).restart, undefined);
+  });
+
+  test('an attempt that could not run, or a restart that has failed, is repeated after a minute', () => {
+    for (const memory of [after(replacement, 'not run'), after(restart, 'failed')])
+      assert.equal(attemptsIn(memory).nextAt, NOW + MINUTE);
+  });
+
+  test('a restart that was no help is followed at once by the next step, and a second one within an hour after two minutes', () => {
+    const waitAfter = (ms) =>
+      attemptsIn(after(restart, 'no help', after(restart, 'no help'), NOW + ms)).nextAt - NOW - ms;
+    assert.deepEqual([HOUR - 1, HOUR].map(waitAfter), [2 * MINUTE, 0]);
+  });
+
+  test('a rejected question is not repeated before it would have expired, and delays no repair for that long', () => {
+    const asked = withQuestionAsked(
+      { ...empty, ...THREE_REPLACED.memory, done: Array(3).fill(ago(0)) },
+      question,
+      NOW + HOUR,
+    );
+    const memory = after(question, 'aborted by a user', asked);
+    assert.deepEqual(starts({ ...stopped('worker-1'), memory }, NOW + HOUR - 1), []);
+    assert.deepEqual(starts({ ...stopped('worker-1'), memory }, NOW + HOUR), ['ask to replace worker-1']);
+    assert.deepEqual(starts({ ...stopped('worker-1'), ...DISK, memory }, NOW + MINUTE), ['restart worker-1']);
+  });
+
+  test('a failed or aborted retirement delays no repair', () => {
+    const [moving] = decide({ ...retires('worker-1'), ...DISK }).start;
+    for (const memory of [after(retirement, 'failed'), after(moving, 'aborted by a user')])
+      assert.deepEqual(starts({ ...stopped('worker-1'), memory }), ['replace worker-1']);
+  });
+
+  test('a machine that works again is forgotten, except for a restart within the last hour', () => {
+    const [failed, noHelp] = [after(replacement, 'failed'), after(restart, 'no help')];
+    assert.deepEqual(withoutRecovered(failed, ['worker-1'], NOW), failed);
+    assert.deepEqual(withoutRecovered(failed, [], NOW).attempts, {});
+    assert.equal(attemptsIn(withoutRecovered(noHelp, [], NOW + HOUR - 1)).restart.result, 'worked');
+    assert.deepEqual(withoutRecovered(noHelp, [], NOW + HOUR).attempts, {});
+  });
+
+  test('every third attempt launches the recorded settings, and each gives the machine more time, up to 30 minutes', () => {
+    assert.deepEqual(
+      [0, 1, 2, 3].map((misses) => launchSettings(misses).provenSettings),
+      [true, true, undefined, true],
+    );
+    assert.deepEqual(
+      [0, 1, 2, 20].map((misses) => machineGiveUpMs(misses) / MINUTE),
+      [6, 6, 9, 30],
+    );
   });
 });

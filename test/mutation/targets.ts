@@ -214,10 +214,28 @@ export const TARGETS: readonly Target[] = [
     except: ['unhealthySuffix', 'memberLabel', 'projectLearner', 'projectPromotion', 'unfinished'],
     reasons: { "obstacles: 'id' in change → true": 'Narrows a type: a missing id reads as undefined.' },
   },
-  { file: 'domain/zone/automation/repairs.ts', tests: ['domain/zone-watch'] },
-  { file: 'domain/zone/automation/repair-steps.ts', tests: ['domain/zone-watch'] },
+  {
+    file: 'domain/zone/automation/repairs.ts',
+    tests: ['domain/zone-watch'],
+    reasons: {
+      "ROLE_ORDER: without 'border'": 'A role that is not listed has the index -1, and still comes first.',
+    },
+  },
+  {
+    file: 'domain/zone/automation/repair-steps.ts',
+    tests: ['domain/zone-watch'],
+    reasons: {
+      'restoreOrWait: isDown(one) → true':
+        'A machine that is not back from its restart is down whatever the number of sources.',
+      'restoreOrWait: memory.restoredAt !== undefined → true':
+        'Narrows a type: a missing time parses as NaN.',
+    },
+  },
   { file: 'domain/zone/automation/repair-attempts.ts', tests: ['domain/zone-watch'] },
-  { file: 'domain/zone/state/down-machines.ts', tests: ['domain/zone-watch', 'domain/lasting-facts'] },
+  {
+    file: 'domain/zone/state/down-machines.ts',
+    tests: ['domain/down-machines', 'domain/zone-watch', 'domain/lasting-facts'],
+  },
   {
     file: 'domain/zone/state/witnesses.ts',
     tests: ['domain/zone-watch', 'domain/replacement-limits'],

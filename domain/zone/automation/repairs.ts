@@ -45,9 +45,8 @@ const keyOf = ({ off, step, doubt, facts }: Repair): string =>
   JSON.stringify([
     off.instanceId,
     step,
-    doubt === undefined,
     facts.deletes === undefined,
-    doubt ? '' : facts.isNeeded,
+    doubt ? 'asks' : facts.isNeeded,
     facts.isRetirement,
   ]);
 

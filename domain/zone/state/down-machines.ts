@@ -133,8 +133,7 @@ function stateAmong(
   health: ClusterHealth | undefined,
 ): string {
   const role = roleOf(one);
-  if (role === 'director' && health && canListNodes(health) && isSuperseded(one, all, seen))
-    return SUPERSEDED_STATE;
+  if (health && canListNodes(health) && isSuperseded(one, all, seen)) return SUPERSEDED_STATE;
   const isNew = one.state === UNRESPONSIVE_STATE && seen.unproven?.includes(one.machine) === true;
   if (!isNew || one.witnesses?.every((source) => source === 'EC2')) return one.state;
   // While other directors are missing too, a new director cannot be ready.
