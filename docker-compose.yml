@@ -37,7 +37,7 @@ x-server: &server
     ZONEWRIGHT_METRICS: 0.0.0.0:9464
     AWS_SHARED_CREDENTIALS_FILE: /config/files/aws-credentials
     # A service without a key must not fall back to the host's instance profile.
-    AWS_EC2_METADATA_DISABLED: ${CONTEXT_NAME:+true}
+    AWS_EC2_METADATA_DISABLED: 'true'
   depends_on:
     temporal-namespace:
       condition: service_completed_successfully
@@ -127,16 +127,6 @@ services:
       METRICS_AWS_ACCESS_KEY_ID:
       METRICS_AWS_SECRET_ACCESS_KEY:
       METRICS_AWS_SESSION_TOKEN:
-      # Deprecated, and read only without CONTEXT_NAME.
-      ZONEWRIGHT_NAMESPACE:
-      ZONEWRIGHT_ENVIRONMENT:
-      ZONEWRIGHT_DOMAIN:
-      ZONEWRIGHT_BUCKET:
-      ZONE_PROXY_ADDRESS:
-      AWS_REGION:
-      AWS_ACCESS_KEY_ID:
-      AWS_SECRET_ACCESS_KEY:
-      AWS_SESSION_TOKEN:
     volumes:
       - .:/host/project:ro
       - { <<: *host-path, source: '${CONTEXT_HOME:-/dev/null}', target: /host/CONTEXT_HOME }

@@ -162,9 +162,8 @@ export const temporalUiLink = (
     runId,
     endedAt,
   }: { readonly id: string; readonly runId: string; readonly endedAt?: string | undefined },
-  fallbackUi?: string,
 ): string | undefined => {
-  const { ui = fallbackUi, namespace } = temporal;
+  const { ui, namespace } = temporal;
   return (
     ui &&
     withoutCredentials(ui).replace(/\/$/, '') +

@@ -11,8 +11,8 @@ const HEAD = `# What \`--json\` prints
 With \`--json\`, every command prints one document on stdout, whether it succeeds or fails. Progress and error messages go to
 stderr. The exception is \`op export\`, which prints one JSON line per record.
 
-The \`format\` field names the document's type. The number after the slash increases when a field is removed or changes its
-meaning. New fields can appear in any release, so ignore those that you do not know. Fields marked \`?\` may be absent.
+The \`format\` field names the document's type. The number after the slash increases when a field that this page lists is removed
+or changes its meaning. New fields can appear in any release, so ignore those that you do not know. Fields marked \`?\` may be absent.
 In a path, \`[]\` marks a list. An object that occurs several times is listed once, and the other places link to it.
 
 The CLI reference lists the [exit codes](cli.md#exit-codes).

@@ -1,7 +1,6 @@
 import { parseArgs } from 'node:util';
 import { loadContext } from '../connections/contexts.ts';
 import { ClientError } from '../connections/errors.ts';
-import { withImpliedLockManagerQueue } from './compat/deprecated-hosts.ts';
 import { WORKER_TASK_QUEUE_KINDS, runWorkers, type WorkerTaskQueueKind } from './host.ts';
 
 const isHost = (name: string): name is WorkerTaskQueueKind =>
@@ -33,10 +32,9 @@ export async function run(args: readonly string[]): Promise<void> {
   }
   if (values.record !== undefined) process.env['ZONEWRIGHT_RECORD'] = values.record;
   const metrics = values.metrics ?? (process.env['ZONEWRIGHT_METRICS'] || undefined);
-  const context = loadContext();
   await runWorkers({
-    context,
-    hosts: withImpliedLockManagerQueue(hosts, context),
+    context: loadContext(),
+    hosts,
     takesOver: values['take-over'],
     servesAttached: values.attached,
     metrics,

@@ -1,7 +1,6 @@
 import type { V1Service, V2HorizontalPodAutoscaler } from '@kubernetes/client-node';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
-import { MACHINE_NAMES_RESERVED } from '../../domain/compat/deprecated-services.ts';
 import {
   borderVersionDependentAttributes,
   needsCurrentRouters,
@@ -48,7 +47,7 @@ export async function describeService(
   const ofDeployment = await deploymentGenerations(api, service, pods, routing.hosts);
   const names = new Set(sets.map(({ name }) => name));
   const { definition, frozenSince } = routing;
-  const known = [...borderVersionDependentAttributes(), MACHINE_NAMES_RESERVED];
+  const known = borderVersionDependentAttributes();
   return {
     generations: [
       ...sets.map(({ generation, version, first, replicas: count }) => {

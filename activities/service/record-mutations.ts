@@ -1,6 +1,6 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
-import { sha256Hex, isEqualJson } from '../../domain/hash.ts';
+import { isEqualJson } from '../../domain/hash.ts';
 import {
   currentServicesRecord,
   zoneStateOf,
@@ -81,18 +81,6 @@ export const servicesRecordMutations = ({ s3 }: Pick<WorkerAwsClients, 's3'>) =>
       );
       await planStore(s3, bucket).write(servicesKey(digest), text, signal);
       return digest;
-    },
-  ),
-
-  /** Stores services under their hash, as the CLI does before it starts `ApplyServices`. */
-  'services.store': asActivity(
-    'store services',
-    async ({ bucket, text }: { readonly bucket: string; readonly text: string }): Promise<void> => {
-      await planStore(s3, bucket).write(
-        servicesKey(sha256Hex(text)),
-        text,
-        Context.current().cancellationSignal,
-      );
     },
   ),
 

@@ -7,7 +7,6 @@ import { CliCommand } from './shared/command.ts';
 import { addContextCommands } from './setup/context.ts';
 import { addCodecCommands } from './servers/codec.ts';
 import { addDashboardCommand } from './servers/dashboard.ts';
-import { addDeprecatedSpellings } from './compat/deprecated-commands.ts';
 import { addDoctorCommand } from './setup/doctor.ts';
 import { addEtcdCommands } from './etcd/commands.ts';
 import { addHelpCommand } from './shell/help.ts';
@@ -88,7 +87,6 @@ export function buildProgram(): CliCommand {
     program.commandsGroup(`${heading}:`);
     for (const add of group) add(program, buildProgram);
   }
-  addDeprecatedSpellings(program);
   for (const command of flattenCommands(program)) applyCommonSettings(command);
   return program;
 }

@@ -8,6 +8,7 @@ import { zoneQueue } from '../../domain/queues.ts';
 import {
   checksReachability,
   findReachabilityProblem,
+  requiresPublicProxy,
   warnOfUnreachableProxy,
   zonesBehindProxy,
 } from '../../planning/account/proxy-reachability.ts';
@@ -18,7 +19,6 @@ import {
 } from '../../planning/account/temporal-identity.ts';
 import { listZoneManifests } from '../../planning/zones/zone-manifests.ts';
 import type { SkippedCheckReporter } from './skipping.ts';
-import { mayHavePrivateProxy } from '../../planning/compat/private-zone-proxy.ts';
 
 export async function findBorderConnectionIssues(
   context: ZonewrightContext,
@@ -37,7 +37,7 @@ export async function findBorderConnectionIssues(
   // Other checks report a zone store or a Temporal that does not respond.
   const isReached = await isAnyBorderConnected(context, aws).catch(() => false);
   if (isReached) return tlsIssues;
-  if (!mayHavePrivateProxy(context)) return [...tlsIssues, problem.issue];
+  if (requiresPublicProxy(context)) return [...tlsIssues, problem.issue];
   warnOfUnreachableProxy(problem.issue);
   return tlsIssues;
 }

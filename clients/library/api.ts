@@ -175,7 +175,7 @@ export interface Step {
 
 export interface ListFilter {
   readonly zone?: string | undefined;
-  readonly type?: OperationType | undefined;
+  readonly type?: OperationType | 'NodeRoll' | undefined;
   /** Also list the finished operations that Temporal still has. */
   readonly all?: boolean | undefined;
   /** The maximum number of operations (default: 100). */

@@ -14,7 +14,6 @@ import { describeWorkflow, UnknownOperation } from '../../planning/runs/describe
 import { explainOperation, type OperationStatusWithSource } from '../runs/explain.ts';
 import type { FollowOutcome } from '../terminal/conclude.ts';
 import { followRun, type FollowRunOptions, type OperationRun } from './follow.ts';
-import { resolveApplyId, type OperationUse } from '../runs/compat/apply-ids.ts';
 
 /** Who sends a control, and why. */
 export interface ControlSender extends Omit<ControlRequest, 'question' | 'choice'> {
@@ -46,16 +45,6 @@ export class OperationHandle<R = unknown> {
   constructor(session: TemporalSession, id: string) {
     this.session = session;
     this.id = id;
-  }
-
-  /** The handle for an id that a user has given, which may be the id of an earlier release. */
-  static async named<R>(
-    session: TemporalSession,
-    name: string,
-    use: OperationUse,
-    actor?: string,
-  ): Promise<OperationHandle<R>> {
-    return new OperationHandle(session, await resolveApplyId(session.client, name, use, actor));
   }
 
   /** @throws {UnknownOperation} */

@@ -314,14 +314,8 @@ export interface OperationInputs {
   };
 }
 
-/** `exact` also checks the fields whose forms differ between releases. A later release may add forms to them. */
-type Checking = 'compatible' | 'exact';
-
-// oxlint-disable-next-line typescript/no-explicit-any -- no other type suits the readers and writers of every release
-type IfExact<C extends Checking, T> = C extends 'exact' ? T : any;
-
-/** The contents of a zone file. */
-export interface ZoneFile<C extends Checking = 'compatible'> {
+/** The contents of a zone file. The type argument has no effect. */
+export interface ZoneFile<_Checking extends 'exact' = 'exact'> {
   /** The environment that the zone belongs to: a group of zones under one DNS domain. */
   readonly environment: {
     /** Display name, e.g. "prod". */
@@ -432,8 +426,7 @@ export interface ZoneFile<C extends Checking = 'compatible'> {
               /** Protocol to allow. Default: "tcp" with a "port", otherwise "all". */
               readonly protocol?: ('all' | 'tcp' | 'udp' | 'ALL' | 'TCP' | 'UDP' | (string & {})) | undefined;
               /** Destination port, a range such as "9092-9094", or a list of them, each of which counts as a rule. Default: all ports. */
-              readonly port?:
-                IfExact<C, number | string | `${number}` | readonly (number | string)[]> | undefined;
+              readonly port?: number | string | `${number}` | readonly (number | string)[] | undefined;
             }[]
           | null
           | undefined;
@@ -467,8 +460,7 @@ export interface ZoneFile<C extends Checking = 'compatible'> {
                           ('all' | 'tcp' | 'udp' | 'ALL' | 'TCP' | 'UDP' | (string & {})) | undefined;
                         /** Destination port, a range such as "9092-9094", or a list of them, each of which counts as a rule. Default: all ports. */
                         readonly port?:
-                          | IfExact<C, number | string | `${number}` | readonly (number | string)[]>
-                          | undefined;
+                          number | string | `${number}` | readonly (number | string)[] | undefined;
                       }[]
                     | null
                     | undefined;
@@ -482,8 +474,7 @@ export interface ZoneFile<C extends Checking = 'compatible'> {
                           ('all' | 'tcp' | 'udp' | 'ALL' | 'TCP' | 'UDP' | (string & {})) | undefined;
                         /** Destination port, a range such as "9092-9094", or a list of them, each of which counts as a rule. Default: all ports. */
                         readonly port?:
-                          | IfExact<C, number | string | `${number}` | readonly (number | string)[]>
-                          | undefined;
+                          number | string | `${number}` | readonly (number | string)[] | undefined;
                       }[]
                     | null
                     | undefined;
@@ -648,7 +639,7 @@ export interface ZoneFile<C extends Checking = 'compatible'> {
       | false
       | undefined;
     /** Number of worker nodes in the pool. With "min" and "max" it is optional, and only the size at which the zone is created. Default: "min". */
-    readonly count?: IfExact<C, number | `${number}`> | undefined;
+    readonly count?: number | `${number}` | undefined;
     /** Fewest nodes of a pool that scales with demand. Needs "max". Changing it replaces no machine. Default: the pool has a fixed "count". */
     readonly min?: number | `${number}` | undefined;
     /** Most nodes of a pool that scales with demand. Needs "min". Approving the plan approves scaling up to it. Changing it replaces no machine. Default: the pool has a fixed "count". */
@@ -661,8 +652,7 @@ export interface ZoneFile<C extends Checking = 'compatible'> {
     readonly securityGroups?: readonly (string | boolean)[] | null | undefined;
     /** Kubernetes taints of the nodes. Services whose "scheduling_group" is in "groups" tolerate them. Changing them replaces the nodes. Default: none. */
     readonly taints?:
-      | readonly IfExact<
-          C,
+      | readonly (
           | {
               /** Key of the taint. */
               readonly key: string | number | boolean;
@@ -672,7 +662,7 @@ export interface ZoneFile<C extends Checking = 'compatible'> {
               readonly effect: 'NoSchedule' | 'PreferNoSchedule' | 'NoExecute' | (string & {});
             }
           | string
-        >[]
+        )[]
       | null
       | undefined;
     /** How many nodes of the pool an update replaces at a time; a wave has at most 20. Changing it replaces no machine. Default: 1. */
@@ -891,8 +881,8 @@ export interface ZoneFile<C extends Checking = 'compatible'> {
   readonly labels?: Readonly<Record<string, string | number | boolean>> | null | undefined;
 }
 
-/** The contents of a services file: services by name. */
-export type ServicesFile<C extends Checking = 'compatible'> = Readonly<
+/** The contents of a services file: services by name. The type argument has no effect. */
+export type ServicesFile<_Checking extends 'exact' = 'exact'> = Readonly<
   Record<
     string,
     {
@@ -1087,10 +1077,10 @@ export type ServicesFile<C extends Checking = 'compatible'> = Readonly<
                   readonly instances?: number | string | `${number}` | undefined;
                   /** The canary's share of the traffic, in steps such as [5, 25, 50]. The roll pauses at each, with at least that share of the instances started. Default: one step, in which every instance gets an equal share. */
                   readonly traffic_percent?:
-                    | IfExact<
-                        C,
-                        readonly (number | `${number}`)[] | number | string | readonly (number | string)[]
-                      >
+                    | readonly (number | `${number}`)[]
+                    | number
+                    | string
+                    | readonly (number | string)[]
                     | undefined;
                   /** Seconds that the canary serves before the roll continues. Default: until a user approves. */
                   readonly pause_seconds?: number | `${number}` | undefined;

@@ -7,7 +7,6 @@ import type { ScreenState } from '../terminal/presenter.ts';
 import type { ControlOptions, FollowOptions, Operation, Outcome, Question, Status } from './api.ts';
 import type { LibraryConnection } from './connection.ts';
 import { OperationHandle } from './operation-handle.ts';
-import type { OperationUse } from '../runs/compat/apply-ids.ts';
 
 export const callbackSchema = z.custom((value) => typeof value === 'function', 'a function');
 
@@ -23,25 +22,25 @@ const followOptionsSchema = z.strictObject({
 
 export function publicOperation<R>(connection: LibraryConnection, id: string): Operation<R> {
   const { session, actor } = connection;
-  const handle = (use: OperationUse): Promise<OperationHandle<R>> =>
-    OperationHandle.named(session, parse(nameSchema, id, "the operation's id"), use, actor);
+  const handle = (): OperationHandle<R> =>
+    new OperationHandle(session, parse(nameSchema, id, "the operation's id"));
   const control = (name: 'pause' | 'resume' | 'abort', options: ControlOptions = {}): Promise<void> =>
     connection.call(async () => {
       const sender = { actor, ...parse(controlOptionsSchema, options, `the options of ${name}()`) };
-      await (await handle('control'))[name](sender);
+      await handle()[name](sender);
     });
   return {
     id,
     follow: (options = {}) => follow(connection, handle, options),
     explain: () =>
       connection.call(async () => {
-        const { explanation, unpolled } = await (await handle('read')).explain();
+        const { explanation, unpolled } = await handle().explain();
         return publicStatus(explanation, unpolled);
       }),
     answer: (choice, options = {}) =>
       connection.call(async () => {
         const request = { actor, ...parse(answerOptionsSchema, options, 'the options of answer()') };
-        await (await handle('control')).answer(parse(nameSchema, choice, 'the choice'), request);
+        await handle().answer(parse(nameSchema, choice, 'the choice'), request);
       }),
     pause: (options) => control('pause', options),
     resume: (options) => control('resume', options),
@@ -51,7 +50,7 @@ export function publicOperation<R>(connection: LibraryConnection, id: string): O
 
 async function follow<R>(
   connection: LibraryConnection,
-  handle: (use: OperationUse) => Promise<OperationHandle<R>>,
+  handle: () => OperationHandle<R>,
   options: FollowOptions,
 ): Promise<Outcome<R>> {
   const callbackFailed = new AbortController();
@@ -68,7 +67,7 @@ async function follow<R>(
   const outcome = await connection.call(async () => {
     parse(followOptionsSchema, options, 'the options of follow()');
     const { signal, onStatus, onStep, onQuestion } = options;
-    return (await handle('read')).follow({
+    return handle().follow({
       signal: AbortSignal.any([connection.closing, callbackFailed.signal, ...(signal ? [signal] : [])]),
       onState:
         (onStatus ?? onStep ?? onQuestion) &&

@@ -20,7 +20,6 @@ import {
   OPERATIONS_FOLDER,
 } from '../../domain/store/operation-text.ts';
 import { warnUnreadableDocument } from '../unreadable.ts';
-import { zoneOfApplyId } from './compat/apply-ids.ts';
 
 export const operationRecordSchema = z.looseObject({
   /** Workflow id and the last eight characters of its first run's id. */
@@ -65,8 +64,6 @@ export interface OperationRecordFilter {
   readonly except?: ReadonlySet<string>;
   /** Only this operation: a workflow id, optionally with a run suffix. */
   readonly name?: string;
-  /** With the `name` `services-ZONE`: also the releases of that zone's applications. */
-  readonly includesApplications?: boolean;
   /** Only operations whose id starts with this, such as those of one schedule. */
   readonly idPrefix?: string;
 }
@@ -121,11 +118,10 @@ async function listIndexedRecords({ s3 }: Store, Bucket: string, since: Date): P
 export async function* readOperationRecords(
   aws: Store,
   bucket: string,
-  { since, except, name, includesApplications, idPrefix = '' }: OperationRecordFilter,
+  { since, except, name, idPrefix = '' }: OperationRecordFilter,
 ): AsyncGenerator<OperationRecord> {
   const { workflowId, run } = parseOperationName(name ?? '');
-  const isPrefix = name === undefined || includesApplications;
-  const prefix = isPrefix ? (name ?? idPrefix) : `${workflowId}.${run === undefined ? '' : `${run}/`}`;
+  const prefix = name === undefined ? idPrefix : `${workflowId}.${run === undefined ? '' : `${run}/`}`;
   const found =
     prefix === '' && since !== undefined && (await indexCovers(aws, bucket, since))
       ? await listIndexedRecords(aws, bucket, since)
@@ -145,7 +141,7 @@ export async function* readOperationRecords(
       ),
     );
     // The prefix also matches longer workflow ids that start with this id and a dot.
-    for (const one of read) if (one && (isPrefix || one.workflowId === workflowId)) yield one;
+    for (const one of read) if (one && (name === undefined || one.workflowId === workflowId)) yield one;
   }
 }
 
@@ -155,8 +151,7 @@ export async function findOperationRecord(
   bucket: string,
   name: string,
 ): Promise<OperationRecord | undefined> {
-  const includesApplications = zoneOfApplyId(name) !== undefined;
-  for await (const record of readOperationRecords(aws, bucket, { name, includesApplications })) return record;
+  for await (const record of readOperationRecords(aws, bucket, { name })) return record;
   return undefined;
 }
 

@@ -15,9 +15,11 @@ import { findUnderAnotherId, refuseDuplicate } from '../../planning/running-oper
 import { controlOperation } from './controls.ts';
 import type { Requester } from './start-options.ts';
 import { lockScopeOf } from '../../domain/lock/scope.ts';
-import { INTENT_MEMO, type Intent } from '../../domain/operations/service-ids.ts';
+import { INTENT_MEMO } from '../../domain/operations/service-ids.ts';
 import { findDuplicateApply } from '../../planning/services/open-releases.ts';
-import { LIST_DELAY_MS } from './compat/apply-ids.ts';
+
+/** Temporal's list can lack a workflow that has just started. */
+const LIST_DELAY_MS = 1_000;
 
 /** A longer plan is not passed on to the approver, because the memo is part of every list of operations. */
 const LONGEST_PLAN_IN_MEMO = 30_000;
@@ -91,7 +93,7 @@ async function startUnderFreeId(
     if (duplicate) throw alreadyRunning(duplicate.workflowId);
     const handle = await startWorkflow(client, { ...request, id }, requester, requestId);
     if (handle === undefined) continue;
-    // The user's next command can find this id only in Temporal's list.
+    // A later apply can find this one as its duplicate only in Temporal's list.
     if (id !== request.id) await sleep(LIST_DELAY_MS);
     return handle;
   }
@@ -133,7 +135,7 @@ async function startWorkflow(
   const memo = {
     ...(plan === undefined || plan.length > LONGEST_PLAN_IN_MEMO ? {} : { [STARTERS_PLAN_MEMO]: plan }),
     ...(requestId === undefined ? {} : { request: requestId }),
-    ...(conflicts === 'services' && { [INTENT_MEMO]: intentOf(input, requester) }),
+    ...(conflicts === 'services' && { [INTENT_MEMO]: { locks: lockScopeOf(input) } }),
     // The operation sets this too, but a control can be sent before a worker has run it.
     ...(proof === undefined ? {} : { [WANTS_PROOFS_MEMO]: true }),
   };
@@ -158,12 +160,6 @@ async function startWorkflow(
     return undefined;
   }
 }
-
-const intentOf = (input: object, { actor }: Requester): Intent => ({
-  locks: lockScopeOf(input),
-  actor,
-  isQueued: 'queued' in input,
-});
 
 /** Who started the operation and why, as Markdown. */
 const detailsOf = (requester: Requester): string =>

@@ -1,17 +1,13 @@
 /** Creates and updates the Temporal schedules that start operations periodically. */
 import type { Client } from '@temporalio/client';
-import { printDeprecationWarning } from '../../connections/deprecation.ts';
 import { ClientError } from '../../connections/errors.ts';
-import { formatDuration, MINUTE } from '../../domain/durations.ts';
+import { formatDuration } from '../../domain/durations.ts';
 import { operations } from '../../domain/operations.ts';
 import { upsertSchedule } from '../../connections/state/schedules.ts';
 import { scheduleOf } from '../../domain/scheduled-operation.ts';
 import { type Cadence, MIN_SCHEDULE_INTERVAL_MS, type StoredSchedule } from '../../domain/schedules.ts';
 import type { OperationRequest } from '../../planning/request.ts';
 import type { Requester } from '../runs/start-options.ts';
-
-/** The shortest backup interval that 0.1.0 allowed. It is still accepted, with a deprecation warning. */
-const DEPRECATED_BACKUP_INTERVAL_MS = 5 * MINUTE;
 
 /**
  * Schedules an operation instead of starting it now. Creates the schedule or updates the existing one;
@@ -36,15 +32,7 @@ export async function putSchedule(
       'refused',
       `Cannot schedule "${id}": ${type} can only be started by a user, not by a schedule`,
     );
-  if (
-    type === 'EtcdBackupRestore' &&
-    everyMs >= DEPRECATED_BACKUP_INTERVAL_MS &&
-    everyMs < MIN_SCHEDULE_INTERVAL_MS
-  ) {
-    printDeprecationWarning(
-      `--every below ${MIN_SCHEDULE_INTERVAL_MS / MINUTE} minutes: a backup is skipped while the previous one still runs`,
-    );
-  } else if (everyMs < MIN_SCHEDULE_INTERVAL_MS) {
+  if (everyMs < MIN_SCHEDULE_INTERVAL_MS) {
     throw new ClientError('usage', `Cannot start "${id}" every ${formatDuration(everyMs)}`, {
       expectation: `an interval of at least ${formatDuration(MIN_SCHEDULE_INTERVAL_MS)}`,
     });

@@ -31,7 +31,6 @@ import { SupervisedProcess } from './supervised-process.ts';
 import { programForDatabase } from './temporal-program.ts';
 import { keepAttachedSchedules } from '../schedules/attached-schedules.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
-import { withMergedProcesses } from './compat/merged-processes.ts';
 
 /** How long the embedded Temporal's built-in namespace keeps closed workflows, and how long it should. */
 const RETENTION_SECONDS = { builtIn: 86_400, wanted: 30 * 86_400 } as const;
@@ -96,7 +95,6 @@ class ControlPlane {
   #loops: Promise<unknown> | undefined;
   #temporal: SupervisedProcess | undefined;
   #client: Client | undefined;
-  #isMonitoring = false;
 
   constructor(settings: ServeSettings, log: (line: string) => void) {
     this.#settings = settings;
@@ -113,12 +111,7 @@ class ControlPlane {
   }
 
   #statuses(): HealthReport['processes'] {
-    const supervised = [this.#temporal ?? [], this.#essential, this.#auxiliary].flat();
-    return withMergedProcesses(
-      this.#settings,
-      supervised.map(({ status }) => status),
-      this.#isMonitoring,
-    );
+    return [this.#temporal ?? [], this.#essential, this.#auxiliary].flat().map(({ status }) => status);
   }
 
   async start(): Promise<void> {
@@ -137,7 +130,7 @@ class ControlPlane {
       keepAttachedSchedules(context, this.#log, signal),
       isBackupOnlyContext(context) &&
         import('./monitoring.ts').then(({ runMonitoring }) =>
-          runMonitoring(this.#settings, this.#log, signal, () => (this.#isMonitoring = true)),
+          runMonitoring(this.#settings, this.#log, signal),
         ),
     ]);
     return this.#loops;

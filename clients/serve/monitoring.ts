@@ -12,7 +12,6 @@ export async function runMonitoring(
   { context, metrics, notifyFile }: ServeSettings,
   log: (line: string) => void,
   signal: AbortSignal,
-  onReady: () => void,
 ): Promise<void> {
   const receivers = notifyFile === undefined ? [] : await readNotificationReceivers(notifyFile);
   const session = { context, client: await connectTemporal(context) };
@@ -21,7 +20,6 @@ export async function runMonitoring(
       new MetricsExporter(session, (line) => log(`[metrics] ${line}`)),
       metrics,
     );
-    onReady();
     if (receivers.length > 0)
       await withServerAws(context, (aws) =>
         new Notifier({ session, aws, receivers, log: (line) => log(`[notify] ${line}`) }).run(signal),

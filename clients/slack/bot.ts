@@ -126,8 +126,7 @@ export class SlackBot {
   }
 
   #link(run: Parameters<OperationBoardOptions['link']>[0]): string | undefined {
-    const { session, settings } = this.#options;
-    return temporalUiLink(session.context, run, settings.policy.temporalUi);
+    return temporalUiLink(this.#options.session.context, run);
   }
 
   async #poll(board: OperationBoard): Promise<void> {

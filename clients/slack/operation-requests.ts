@@ -28,9 +28,8 @@ export class OperationRequests {
     return renderOperationList(await listOperations(this.#session.client, { limit: MAX_LISTED }));
   }
 
-  async explain(name: string, user: string): Promise<SlackMessage> {
+  async explain(id: string, user: string): Promise<SlackMessage> {
     await this.#permissions.mustBeListed(user);
-    const { id } = await OperationHandle.named(this.#session, name, 'read', slackUserIdentity(user));
     // Temporal may have deleted the operation. The handle then explains it from its record.
     const found = await describeOperation(this.#session.client, id).catch((error: unknown) => {
       if (error instanceof UnknownOperation) return undefined;

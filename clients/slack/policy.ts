@@ -1,12 +1,10 @@
 /** The Slack bot's authorization policy. Everything that the policy file does not allow is denied. */
 import { existsSync, statSync } from 'node:fs';
 import { z } from 'zod';
-import { deprecatedPolicyKeys, policyDeprecationNotes } from '../../domain/compat/deprecated-keys.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
-import { printDeprecationWarning } from '../../connections/deprecation.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { readFileUpToLimit } from '../../connections/read-limited.ts';
 
@@ -64,7 +62,6 @@ export const policySchema = z.strictObject({
   /** Folder with the recipes that commands may name. Default: `files`. */
   recipes: z.string().min(1).exactOptional(),
   rules: z.array(rule),
-  ...deprecatedPolicyKeys,
 });
 export type SlackPolicy = z.output<typeof policySchema>;
 /** `start-destructive` is the permission to start a type with an option that deletes data or replaces a schedule. */
@@ -82,7 +79,6 @@ export function readSlackPolicy(file: string): SlackPolicy {
   const policy = parse(policySchema, parseYaml(readFileUpToLimit(file), where, policySchema), where);
   if (policy.files !== undefined && statSync(policy.files, { throwIfNoEntry: false })?.isDirectory() !== true)
     throw new InvalidInput(where, [{ path: 'files', value: policy.files, expected: 'a folder that exists' }]);
-  for (const note of policyDeprecationNotes(policy)) printDeprecationWarning(note);
   return policy;
 }
 

@@ -4,7 +4,7 @@ import { basename, dirname, join, parse as parsePath } from 'node:path';
 import { contextFromDocument } from '../../connections/contexts.ts';
 import { printWarning, withWarningsSentTo } from '../../connections/deprecation.ts';
 import { regionSpellingProblem } from '../../domain/aws/partitions.ts';
-import { assertNoMachineImpersonation } from '../../domain/compat/deprecated-services.ts';
+import { assertNoMachineImpersonation } from '../../domain/services/spec/machine-names.ts';
 import { contextSchema } from '../../domain/context.ts';
 import { monthlyCosts, type Costs, type PriceList } from '../../domain/costs.ts';
 import { InvalidInput, issueText, type InputIssue } from '../../domain/errors.ts';
@@ -60,7 +60,7 @@ export interface ValidatedFile {
   kind: FileKind | null;
   /** Empty if the file is valid. */
   readonly errors: FileError[];
-  /** Deprecated or doubtful forms, and parts that were not checked. They do not change the exit code. */
+  /** Doubtful forms, and parts that were not checked. They do not change the exit code. */
   readonly warnings: string[];
   /** For a valid zone file: the machines of a new zone. */
   machines?: readonly Pick<MachinePlan, 'name' | 'role' | 'instanceType' | 'availabilityZone'>[];
@@ -208,7 +208,7 @@ async function validateServices(
   for (const [name, service] of Object.entries(unvalidated)) {
     const spec = services?.[name] ?? serviceSchema.safeParse(service).data;
     if (spec === undefined) continue;
-    await check(() => assertNoMachineImpersonation(name, spec, undefined), written);
+    await check(() => assertNoMachineImpersonation(name, spec), written);
     await check(() => assertCanBeRolled(name, spec), written);
   }
 }

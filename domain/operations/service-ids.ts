@@ -26,14 +26,9 @@ export const serviceOperationIds = (zone: string | undefined, names: readonly st
 /** The starter writes this memo field, so neither a right nor the lock depends on it. */
 export const INTENT_MEMO = 'intent';
 
-const intentSchema = z.object({
-  locks: lockScopeSchema,
-  /** The starter as their own client names them, before any verification. */
-  actor: z.string().optional(),
-  isQueued: z.boolean().optional(),
-});
-export type Intent = z.output<typeof intentSchema>;
+const intentSchema = z.object({ locks: lockScopeSchema });
+type Intent = z.output<typeof intentSchema>;
 
-/** An operation without the field, such as that of an older client, may lock every service. */
+/** An operation without the field, such as one that was started in the Temporal UI, may lock every service. */
 export const intentIn = (memo: Readonly<Record<string, unknown>> | undefined): Intent =>
   intentSchema.safeParse(memo?.[INTENT_MEMO]).data ?? { locks: { part: 'services' } };

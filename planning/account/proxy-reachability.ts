@@ -18,7 +18,6 @@ import { probePrefix } from '../../domain/plans/zone/proxy-probe.ts';
 import type { ProxyEndpoint } from '../../domain/zone/layout/facts.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { certificateDaysLeft, PLANNING_TIMEOUT_MS } from './temporal-identity.ts';
-import { mayHavePrivateProxy } from '../compat/private-zone-proxy.ts';
 
 const DNS_TIMEOUT_MS = 5_000;
 
@@ -55,12 +54,18 @@ export async function checkProxyForNewZone(
   const problem = await findReachabilityProblem(context, PLANNING_TIMEOUT_MS);
   if (problem === undefined) return { isProxyUntried };
   const { issue, isConclusive } = problem;
-  if (isConclusive && isProxyUntried && !mayHavePrivateProxy(context))
+  if (isConclusive && isProxyUntried && requiresPublicProxy(context))
     throw new InvalidInput(`context "${context.name}"`, [issue]);
   warnOfUnreachableProxy(issue);
   // An instance outside the zone cannot reach a private proxy.
   return { isProxyUntried: isProxyUntried && !isConclusive };
 }
+
+/** True if an unreachable proxy is an error. Without any of these settings, only borders may be meant to reach it. */
+export const requiresPublicProxy = ({ zoneProxy, temporal }: ZonewrightContext): boolean =>
+  zoneProxy?.checkReachability !== undefined ||
+  zoneProxy?.users !== undefined ||
+  Boolean(temporal.awsIdentity);
 
 export const warnOfUnreachableProxy = ({ path, value, expected }: InputIssue): void =>
   printWarning(`warning: ${path}: ${JSON.stringify(value)} — expected ${expected}`);

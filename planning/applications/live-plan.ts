@@ -44,6 +44,20 @@ export interface ComparedReleases {
   readonly applications: string[] | undefined;
 }
 
+export type WithLivePlans<Plan> = Omit<Plan, 'releases'> & {
+  readonly releases?: readonly (ReleasePlan & Pick<ComparedRelease, 'live'>)[];
+};
+
+/** A plan as `--json` prints it: with the hash to approve, and with what each release does to the cluster. */
+export const withLivePlans = <Plan extends { readonly hash: string }>(
+  plan: Plan,
+  { releases, hash }: ComparedReleases,
+): WithLivePlans<Plan> => ({
+  ...plan,
+  hash,
+  ...(releases.length > 0 && { releases: releases.map((one) => ({ ...one.plan, live: one.live })) }),
+});
+
 const TIMEOUT_MS = 6 * MINUTE;
 
 /**

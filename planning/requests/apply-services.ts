@@ -16,12 +16,11 @@ import { documentName, type UserDocument } from '../input/yaml-file.ts';
 import type { OperationRequest } from '../request.ts';
 import { parseRollFlags, type RollFlags, rollFlagsOf } from '../services/roll-options.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
-import { withDeprecatedApplyFields } from '../compat/json-fields.ts';
 import type { PendingBundles } from '../applications/bundles.ts';
 import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
 import { withRunningServices } from '../services/running-services.ts';
 import { readFileInZone, type FileInZone } from '../services/applications-in-zone.ts';
-import { compareWithZone } from '../applications/live-plan.ts';
+import { compareWithZone, withLivePlans } from '../applications/live-plan.ts';
 import { applicationOf } from '../../domain/services/spec/deployment.ts';
 import { deletionsOf } from '../../domain/plans/service/queued-apply.ts';
 import { servicesNamed, type ZoneState } from '../../domain/services/state/zone-state.ts';
@@ -31,7 +30,6 @@ import { serviceUrls } from '../../domain/services/state/urls.ts';
 import { rollChecksOf, routingDefinitionWithFqdns } from '../../domain/plans/service/roll.ts';
 import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 import { findDroppedServices, unprunedServicesNotes } from '../compat/stateful-set-manifests/pruning.ts';
-import { withDeployments } from '../compat/deployment-fields.ts';
 import { concurrentApplyId, queuedId } from '../../domain/operations/service-ids.ts';
 import { checkResultLines } from '../../domain/services/health/check-results.ts';
 import { unservedField, unservedLines } from '../../domain/applications/unserved.ts';
@@ -213,7 +211,7 @@ async function requestApply(
     ].join('\n'),
     destroys: deletionsOf(prune ? gone : [], lives),
     document: {
-      plan: withDeployments(withDeprecatedApplyFields(plan), compared, ground),
+      plan: withLivePlans(plan, compared),
       checks: [...plan.rolls.flatMap((one) => rollChecksOf(one).listed), ...compared.checks],
       hash,
     },

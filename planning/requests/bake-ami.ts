@@ -7,7 +7,6 @@ import { followBakeLog } from '../images/bake-log.ts';
 import { prepareBakeRequest, uploadBakeRecipe, type BakeRequest } from '../images/request-bake.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { withDeprecatedBakeFields } from '../compat/json-fields.ts';
 import { bakeNetworkSchema } from '../../domain/zone/spec/bake-network.ts';
 import { assertIdsAllowed } from '../account/allowed-networks.ts';
 import { namedPlacement } from '../images/bake-network.ts';
@@ -77,7 +76,7 @@ export function buildBakeOperationRequest(
     plan: planText(id, bake),
     document: {
       bake: id,
-      content: withDeprecatedBakeFields(content, bake.sourceImage.rootDevice, bake.packed.recipe.test),
+      content,
       image: existing?.id ?? null,
     },
     hash: id,

@@ -17,7 +17,6 @@ import { findActiveZone } from '../zones/find-zone.ts';
 import { assertSupportedZone } from '../zones/releases.ts';
 import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { deprecatedRestoreFields } from '../compat/json-fields.ts';
 import { formatPlanTime } from '../../domain/text/time.ts';
 import { computePlan } from '../compute-plan.ts';
 
@@ -76,7 +75,6 @@ export async function prepare(
     ],
     document: {
       ...shown,
-      ...deprecatedRestoreFields(plan.uses),
       ...(recovery && { recovery: recoverySummary(recovery) }),
       steps: steps.map(({ step, kind, summary }) => ({ step, kind, summary })),
     },

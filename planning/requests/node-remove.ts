@@ -18,7 +18,6 @@ import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { GENESIS_DIRECTOR, isExternalHostId } from '../../domain/hosts.ts';
 import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
-import { withDisruptionBudgetNames } from '../compat/json-fields.ts';
 import type { queryNodeLoad } from '../zones/inspect.ts';
 import { readZoneStateForManifest } from '../zones/zone-state.ts';
 import { servicesWithoutSurge, withPlannedSurgePods } from '../../domain/services/kubernetes/surge-pods.ts';
@@ -62,7 +61,7 @@ export async function prepare(
     question: `Remove ${machine} from ${domain}?`,
     plan: formatNodeRemovalPlan(manifest, plan, state, load),
     destroys: machineDestructionLines(manifest, plan, load),
-    document: { ...plan, state: state.state, load: load ? withDisruptionBudgetNames(load) : null },
+    document: { ...plan, state: state.state, load: load ?? null },
     hash: plan.hash,
     input,
     done: formatNodeRemovalResult,

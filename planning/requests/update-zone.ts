@@ -55,7 +55,7 @@ import { scalingLines, scalingRangeOf } from '../../domain/plans/zone/scaling.ts
 import { withLiveSizes } from '../../domain/zone/layout/pool-changes.ts';
 import { withPoolSizes } from '../../domain/zone/spec/pool-size.ts';
 import { assertUpdateFitsVpc } from '../zones/existing-vpc.ts';
-import { checkWindow } from '../compat/time-zones.ts';
+import { assertWindowIsValid } from '../../domain/maintenance-window.ts';
 import { readAgeNotes } from '../zones/age.ts';
 
 /** Plans updating a zone to match its file. @throws {InvalidInput} if the file is invalid or changes a fixed field */
@@ -67,7 +67,7 @@ export async function prepare(
   const zoneFile = requireDocument(input, 'spec', what);
   const healthTimeoutMs = durationMs(input, 'healthTimeout', what);
   const { window } = input;
-  if (window !== undefined) checkWindow(window, what);
+  if (window !== undefined) assertWindowIsValid(window, what);
   const read = await readExistingZoneSpec(zoneFile);
   const file = documentName(zoneFile);
   const { context, tool: resolveTool, progress: onProgress } = sources;

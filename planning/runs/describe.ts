@@ -4,7 +4,6 @@ import { ClientError } from '../../connections/errors.ts';
 import { withDecodedActivities } from '../../connections/payloads/pending-activities.ts';
 import { operationIdOfRun } from '../../domain/operations/operation-id.ts';
 import { visibilityEqualsCondition } from '../../domain/text/visibility-query.ts';
-import { describeByDeprecatedId } from '../compat/operation-ids.ts';
 
 /** Matches `roll-zone03-web.c2ca84dc`: the workflow id, then the last eight characters of the first run id. */
 const NAME_WITH_RUN = /^(.+)\.([0-9a-f]{8})$/;
@@ -37,8 +36,6 @@ export async function describeWorkflow(
   } catch (error) {
     if (!(error instanceof WorkflowNotFoundError)) throw error;
   }
-  const proof = runId === undefined ? await describeByDeprecatedId(client, name) : undefined;
-  if (proof !== undefined) return proof;
   throw new UnknownOperation(name);
 }
 

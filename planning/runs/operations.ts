@@ -48,8 +48,6 @@ export interface OperationFilter {
   readonly until?: Date | undefined;
   /** Include finished operations. */
   readonly all?: boolean | undefined;
-  /** Of the operations within `limit`, only those that pass this test. */
-  readonly matches?: ((operation: OperationSummary, memo: WorkflowRunInfo['memo']) => boolean) | undefined;
   readonly limit: number;
 }
 
@@ -68,7 +66,7 @@ export async function listOperations(client: Client, filter: OperationFilter): P
       )
     )
       continue;
-    if (filter.matches?.(one, info.memo) ?? true) found.push(one);
+    found.push(one);
     if (++matched === limit) break;
   }
   return found.toSorted((a, b) => b.startedAt.localeCompare(a.startedAt));

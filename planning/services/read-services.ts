@@ -1,14 +1,11 @@
 import { stat } from 'node:fs/promises';
-import { printDeprecationWarning, printWarning } from '../../connections/deprecation.ts';
+import { printWarning } from '../../connections/deprecation.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { validateDocument } from '../input/validate-all.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { imageName } from '../../domain/services/spec/attributes.ts';
-import {
-  assertDockerOptionsTranslate,
-  servicesDeprecationNotes,
-  withoutUnrunnableServices,
-} from '../../domain/compat/deprecated-services.ts';
+import { assertDockerOptionsTranslate } from '../../domain/services/spec/docker-options.ts';
+import { machineNameWarnings } from '../../domain/services/spec/machine-names.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/spec.ts';
 import { normalizeCommandLines } from '../../domain/services/spec/written-command-lines.ts';
@@ -100,14 +97,14 @@ export async function servicesFromDocument(written: unknown, path: string): Prom
       expected: 'another name for the service: this one is reserved',
     });
   const [services] = await validateDocument(path, written, [
-    () => parse(servicesSchema, withoutUnrunnableServices(written), path),
+    () => parse(servicesSchema, written, path),
     () => assertDockerOptionsTranslate(written, path),
     () => {
       if (issues.length > 0) throw new InvalidInput(path, issues);
     },
   ]);
-  for (const note of notes) printWarning(`warning: ${printableMessage(`${path}: ${note}`)}`);
-  for (const note of servicesDeprecationNotes(written)) printDeprecationWarning(`${path}: ${note}`);
+  for (const note of [...notes, ...machineNameWarnings(Object.keys(services))])
+    printWarning(`warning: ${printableMessage(`${path}: ${note}`)}`);
   return services;
 }
 

@@ -22,14 +22,12 @@ import type { PlanningState } from './running-services.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { withDeprecatedServiceChangeFields } from '../compat/json-fields.ts';
 import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
-import { compareWithZone } from '../applications/live-plan.ts';
+import { compareWithZone, withLivePlans, type WithLivePlans } from '../applications/live-plan.ts';
 import type { ServiceReleasePlan } from '../../domain/plans/application/plan.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
 import type { PendingBundles } from '../applications/bundles.ts';
 import { computePlan } from '../compute-plan.ts';
-import { deploymentFields, type DeploymentFields } from '../compat/deployment-fields.ts';
 import { unservedLines } from '../../domain/applications/unserved.ts';
 import { checkResultLines, type PlannedCheck } from '../../domain/services/health/check-results.ts';
 import { rollChecksOf } from '../../domain/plans/service/roll.ts';
@@ -102,7 +100,7 @@ interface PlannedChange {
   /** The plan's text, and then any notes. */
   readonly lines: readonly string[];
   readonly hash: string;
-  readonly plan: ReturnType<typeof withDeprecatedServiceChangeFields> | DeploymentFields;
+  readonly plan: ServiceChange | WithLivePlans<ServiceReleasePlan>;
   readonly checks: readonly PlannedCheck[];
   readonly applications?: string[] | undefined;
 }
@@ -120,7 +118,7 @@ async function describeNumberedChange(
   ];
   const applications = 'next' in plan && plan.replaces ? [plan.replaces.application] : undefined;
   const checks = 'next' in plan ? rollChecksOf(plan).listed : [];
-  return { lines, checks, hash: plan.hash, plan: withDeprecatedServiceChangeFields(plan), applications };
+  return { lines, checks, hash: plan.hash, plan, applications };
 }
 
 /** @throws {ZonewrightError} `Conflict` if the Deployment already matches its spec */
@@ -151,7 +149,7 @@ async function describeRelease(
     hash,
     checks,
     applications,
-    plan: deploymentFields(compared, zoneState).find((one) => one.service === service) as DeploymentFields,
+    plan: withLivePlans(planned, compared),
   };
 }
 

@@ -19,7 +19,6 @@ import { documentName, readYamlFile, type UserDocument } from '../input/yaml-fil
 import { UNIT_THAT_TAKES_TOKEN_ISSUER } from '../../domain/machines/aws-roles.ts';
 import { isStoredTimeZone, isTimeZone } from '../../domain/local-time.ts';
 import { assertComponentSettingsWork } from './component-settings.ts';
-import { dropEmptySpot } from '../compat/empty-spot.ts';
 
 export interface LoadedZoneSpec {
   readonly spec: ZoneSpec;
@@ -65,7 +64,6 @@ export async function zoneSpecFromDocument(
   schema: z.ZodType<ZoneSpec> = zoneSpecSchema,
 ): Promise<LoadedZoneSpec> {
   for (const [, section] of scheduleSections(document)) normalizeInterval(section);
-  dropEmptySpot(document, path);
   const isAnyZone = freeIndex !== undefined && isRecord(document) && !('zone' in document);
   const [spec, , recipeFolder] = await validateDocument(path, document, [
     () => parse(schema, isAnyZone ? { ...document, zone: 0 } : document, path),

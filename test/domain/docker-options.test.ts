@@ -12,7 +12,7 @@ import {
 } from '../../domain/plans/service/change.ts';
 import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
-import { assertDockerOptionsTranslate } from '../../domain/compat/deprecated-services.ts';
+import { assertDockerOptionsTranslate } from '../../domain/services/spec/docker-options.ts';
 import { translateDockerOptions } from '../../domain/services/spec/docker-options.ts';
 import { REFUSALS, TRANSLATIONS } from '../../domain/services/spec/docker-translations.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
@@ -188,15 +188,14 @@ suite('a refused option is named with its reason, and changes nothing', () => {
   });
 });
 
-test('a refused option is an error, unless 0.1.0 accepted the service', () => {
+test('a refused option in a file is an error', () => {
   const check = (...args: Parameters<typeof written>) =>
     assertDockerOptionsTranslate({ web: written(...args) }, 'services.yml');
-  check('--privileged', { args: 'serve' }, { num_instances: 2 });
   check('--read-only', { user: 7 });
   const message =
     /services\.yml.*web\.containers\[0\]\.docker_options: "--privileged" .*control of its node.*"--init"/s;
   assert.throws(() => check('--privileged --read-only --init', { user: 7 }), message);
-  assert.throws(() => check('--privileged --init', {}, { one_per_node: true }), message);
+  assert.throws(() => check('--privileged --init'), message);
 });
 
 test('the manual lists every option that is translated, or refused with a reason of its own', () => {

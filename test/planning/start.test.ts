@@ -119,13 +119,9 @@ test('only schedulable operations can be scheduled, and the schedule passes vali
   assert.deepEqual([actor, reason, limitMs], ['schedule:prove-3', 'bits rot', 3_120_000]);
 });
 
-test('backups can be scheduled every five minutes, as in 0.1.0, with the time limit of a ten-minute schedule', async () => {
-  const backup = { ...shown, type: 'EtcdBackupRestore', id: 'backup-5m', input: zone };
-  await assert.rejects(putSchedule(client, backup, 299_000, {}), refused(/Cannot start "backup-5m" every/));
-  await putSchedule(client, backup, 300_000, {});
-  const { action, spec } = await client.schedule.getHandle('backup-5m').describe();
-  const { limitMs } = parse(operations.EtcdBackupRestore.input, action.args?.[0], 'the scheduled input');
-  assert.deepEqual([spec.intervals?.[0]?.every, limitMs], [300_000, 270_000]);
+test('backups cannot be scheduled more often than every ten minutes', async () => {
+  const backup = { ...shown, type: 'EtcdBackupRestore', id: 'backup-9m', input: zone };
+  await assert.rejects(putSchedule(client, backup, 540_000, {}), refused(/Cannot start "backup-9m" every/));
 });
 
 test('invalid option values are reported with the expected values', () => {

@@ -30,7 +30,6 @@ import { startCloud, type Cloud } from '../activities/emulator.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
-import { withWarningsSentTo } from '../../connections/deprecation.ts';
 
 type Settings = Partial<ZoneSpecInput>;
 
@@ -149,23 +148,8 @@ test('a plan shows a changed value, and when its window opens', async () => {
   const { plan: text } = await plan({ workers }, { window: `${day} 12:00-13:00 Asia/Tokyo` });
   assert.match(text, /^workers\[0\].maxSurge: \(not set\) → 2$/m);
   assert.match(text, /opens on (Sat|Wed) \S+ 12:00:00 Asia\/Tokyo \(\1 \S+ 03:00:00 UTC\)$/m);
-  await assert.rejects(plan({ workers }, { window: 'Sat 02:00-06:00 BST' }), /several meanings/);
-});
-
-test('a window in IST or CST is accepted, with a warning that says how it is read', async () => {
-  const workers = [{ instanceType: 't3.medium', count: 1, maxSurge: 2 }];
-  for (const [name, place] of [
-    ['IST', /read as Asia\/(Calcutta|Kolkata)/],
-    ['cst', /read as America\/Chicago/],
-  ]) {
-    const [window, warnings] = [`Sat 02:00-06:00 ${name}`, []];
-    const { input } = await withWarningsSentTo(
-      (line) => warnings.push(line),
-      () => plan({ workers }, { window }),
-    );
-    assert.equal(input.window, window);
-    assert.match(warnings.join(), place);
-  }
+  for (const name of ['BST', 'IST', 'cst'])
+    await assert.rejects(plan({ workers }, { window: `Sat 02:00-06:00 ${name}` }), /several meanings/);
 });
 
 test('the plan of turning on https shows the permissions, the record and the one machine that is replaced', async () => {

@@ -31,7 +31,6 @@ interface Invocation {
   readonly shell?: Readonly<Record<string, string>>;
 }
 
-/** What release 0.6.0 starts. */
 const CONTROL_PLANE = [
   'configure',
   'postgresql',
@@ -47,10 +46,7 @@ const CONTROL_PLANE = [
 ];
 
 const EXAMPLE = readFileSync(join(CHECKOUT, '.env.example'), 'utf8');
-const exampleOf = (release: string): string =>
-  readFileSync(join(CHECKOUT, `test/fixtures/compose/${release}.env`), 'utf8');
-const filledIn = (example: string): string => example.replaceAll(/=$/gm, '=value1');
-const SETTINGS = filledIn(EXAMPLE);
+const SETTINGS = EXAMPLE.replaceAll(/=$/gm, '=value1');
 
 /** The services and resources that Compose enables. Also asserts that it warns of nothing. */
 async function modelOf(t: TestContext, { files = {}, flags = [], shell }: Invocation): Promise<Model> {
@@ -83,9 +79,7 @@ suite('a plain "docker compose up"', { skip: await skipWithout('docker-compose')
   });
 
   const cases: Record<string, Invocation & { readonly also?: readonly string[] }> = {
-    'the .env of 0.1.0': { files: { '.env': filledIn(exampleOf('0.1.0')) } },
-    'the .env of 0.2.0': { files: { '.env': filledIn(exampleOf('0.2.0')) } },
-    'the .env of 0.6.0': { files: { '.env': filledIn(exampleOf('0.6.0')) } },
+    'a .env': { files: { '.env': SETTINGS } },
     'a .env that is not filled in': { files: { '.env': EXAMPLE } },
     '--env-file': { files: { 'prod.env': SETTINGS }, flags: ['--env-file=prod.env'] },
     'settings in the shell': { shell: { POSTGRES_PASSWORD: 'password1', CONTEXT_NAME: 'prod' } },

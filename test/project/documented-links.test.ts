@@ -9,13 +9,17 @@ const root = dirname(dirname(import.meta.dirname));
 
 test('every link leads to an existing file and heading', () => assertLinksWork(root));
 
+/** False for a path outside the repository's folders, such as a file of a user's project. */
+const isMissing = (path: string): boolean =>
+  existsSync(join(root, path.split('/')[0])) && !existsSync(join(root, path));
+
 // The package lacks most source files, so pages name them by their paths instead of linking to them.
 test('every source file that a page names exists', () => {
   const missing = globSync('docs/**/*.md', { cwd: root }).flatMap((page) =>
     (readFileSync(join(root, page), 'utf8').match(/(?<=`)[\w-]+\/[\w./-]+\.ts(?=`)/g) ?? [])
-      // The build may be older than the sources.
-      .filter((path) => !path.startsWith('dist/'))
-      .filter((path) => existsSync(join(root, path.split('/')[0])) && !existsSync(join(root, path)))
+      // The build may be missing or older than the sources, so look for the source of a built file.
+      .map((path) => path.replace(/^dist\/(.*)\.d\.ts$/, '$1.ts'))
+      .filter((path) => path.startsWith('dist/') || isMissing(path))
       .map((path) => `${page}: ${path}`),
   );
   assert.deepEqual(missing, []);

@@ -224,7 +224,6 @@ test('only commands that run unbundled load a module by its path', () => {
     'dist/clients/etcd/attach.js': ['etcd'],
     'dist/clients/node-roll/roll.js': ['node roll'],
     'dist/clients/serve/temporary-temporal.js': ['etcd', 'control-plane'],
-    'dist/clients/worker-health.js': [],
   };
   assert.deepEqual(files.filter(loadsByPath).toSorted(), Object.keys(commandsByModule));
   for (const command of Object.values(commandsByModule).flat())

@@ -7,7 +7,6 @@ import { suite, test } from 'node:test';
 import { readServices } from '../../planning/services/read-services.ts';
 import { readYamlFile } from '../../planning/input/yaml-file.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
-import { migrateDeprecatedInput } from '../../domain/compat/deprecated-inputs.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { FILE_SCHEMAS } from '../../schema/schemas.ts';
@@ -63,7 +62,7 @@ for (const release of releases) {
     test('its workflow inputs are accepted', () => {
       for (const path of samplesOf(release, 'inputs/*.json')) {
         const type = basename(path, '.json') as OperationType;
-        const input = migrateDeprecatedInput(type, JSON.parse(read(path)));
+        const input = JSON.parse(read(path));
         assert.doesNotThrow(() => parse(operations[type].input, input, path));
       }
     });

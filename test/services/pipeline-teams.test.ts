@@ -77,12 +77,6 @@ test('an open apply does not block another service, whose release does not outda
   assert.equal(await ask('bob', apply('bank', 2)), ID);
   assert.equal(await ask('push', apply('hello', 2)), `${ID}_hello`);
   await refused('push', `${apply('hello', 3)} --yes`, /already running/);
-  await refused('push', `op abort ${ID} --yes`, /Cannot tell which operation/);
-  for (const [user, id] of [
-    ['bob', ID],
-    ['push', `${ID}_hello`],
-  ])
-    assert.equal(JSON.parse(await team.good(user, `op show ${ID} --json`)).operation.id, id);
   assert.equal(await approve('bob', `${ID}_hello`), 'done');
   assert.equal(await approve('bob', ID), 'done');
   assert.equal(await images(), 'web:2 web:2');

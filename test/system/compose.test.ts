@@ -207,7 +207,6 @@ suite('docker-compose.yml', { skip }, () => {
     const scripts = [
       'clients/cli/main.ts',
       ...['account', 'main', 'take-over'].map((name) => `clients/control-plane/instance/${name}.ts`),
-      'clients/worker-health.ts',
     ];
     const files = globSync('clients/**/*.ts', { cwd: ROOT }).filter((file) => !scripts.includes(file));
     const onDemand = files.flatMap((file) =>
@@ -426,12 +425,8 @@ suite('docker-compose.yml', { skip }, () => {
     await engine.podman('volume', 'exists', `${PROJECT}_postgresql`);
   });
 
-  test('"configure" accepts a .env file of release 0.2.0 with a warning, and refuses an empty one', async () => {
-    const oldEnv = readFileSync(join(oldCli.root, '.env.example'), 'utf8');
-    const files = `ZONE_PROXY_CERTIFICATE_FILE=${home('data/prod/zone-proxy-ca.crt')}\nZONE_PROXY_KEY_FILE=${home('data/prod/zone-proxy-ca.key')}\n`;
+  test('"configure" refuses an empty .env', async () => {
     const configure = ['up', '--no-build', '--pull=never', '--exit-code-from=configure', 'configure'];
-    await composeWith(oldEnv + files, configure);
-    assert.match(await compose('logs', 'configure'), /deprecated: \.env without CONTEXT_NAME/);
     await assert.rejects(composeWith('', configure));
     assert.match(await compose('logs', 'configure'), /error: Cannot use \.env: CONTEXT_NAME is not set/);
   });

@@ -42,16 +42,6 @@ const ENV: Variables = {
   ...key('ZONE_PROXY_', 'zone-proxy'),
 };
 /** The `.env.example` of release 0.2.0, filled in. */
-const OLD_ENV: Variables = {
-  ...PORTS,
-  ZONEWRIGHT_NAMESPACE: 'prod',
-  ZONEWRIGHT_ENVIRONMENT: 'prod',
-  ZONEWRIGHT_DOMAIN: 'prod.example.com',
-  ZONEWRIGHT_BUCKET: 'prod-example-com-zones',
-  AWS_REGION: 'us-east-1',
-  ZONE_PROXY_ADDRESS: 'zones.example.com:7234',
-  ...key('', 'shared'),
-};
 
 /** A host with the files that `init` writes. Each file's text names it. @param changes values by dotted context key */
 function createHost(t: TestContext, changes: Readonly<Record<string, unknown>> = {}) {
@@ -119,15 +109,11 @@ test('each service gets the context of "init" with its own key and role, and non
   assert.deepEqual(host.contextOf('pki').people, people);
 });
 
-test('the UI gets only the namespace, from the context or from a .env file of release 0.2.0', (t) => {
+test('the UI gets only the namespace of the context', (t) => {
   const host = createHost(t, { 'temporal.namespace': 'acme' });
   const namespace = (): string => readFileSync(join(host.volumes, 'ui/namespace'), 'utf8');
   host.configure(ENV);
   assert.deepEqual([readdirSync(join(host.volumes, 'ui')), namespace()], [['namespace'], 'acme']);
-  host.mount('project/secrets/zone-proxy.crt');
-  host.mount('project/secrets/zone-proxy.key');
-  host.configure(OLD_ENV);
-  assert.equal(namespace(), 'prod');
 });
 
 test('payload keys and the price list are copied, and Slack secrets go only to the bot', (t) => {
@@ -218,24 +204,6 @@ test('a certificate from another CA can be anywhere on the host, and only the pr
   const { zoneProxy } = host.contextOf('zone-proxy');
   assert.equal(host.read('zone-proxy', zoneProxy?.certFile), 'text-of-ZONE_PROXY_CERTIFICATE_FILE');
   assert.deepEqual(host.servicesWith('text-of-ZONE_PROXY_KEY_FILE'), ['zone-proxy']);
-});
-
-test('a .env file of release 0.2.0 still works, with a warning that names the services that share a key', (t) => {
-  const host = createHost(t);
-  host.mount('project/secrets/zone-proxy.crt');
-  host.mount('project/secrets/zone-proxy.key');
-  const warnings = host.configure({ ...OLD_ENV, ...key('PKI_', 'pki'), AWS_SESSION_TOKEN: 'shared-token' });
-  assert.match(
-    warnings.join('\n'),
-    /^deprecated: .*share AWS credentials: aws, keeper, zone-proxy, slack, metrics/,
-  );
-  for (const text of ['secret-of-shared', 'shared-token'])
-    assert.deepEqual(host.servicesWith(text), ['aws', 'keeper', 'zone-proxy', 'slack', 'metrics']);
-  const sample = join(RELEASES, '0.2.0/files/context/docker-compose.yaml');
-  const { zoneProxy: oldProxy, ...old } = contextSchema.parse(parse(readFileSync(sample, 'utf8')));
-  const { zoneProxy, ...context } = host.contextOf('zone-proxy');
-  assert.deepEqual([context, zoneProxy?.address], [old, oldProxy?.address]);
-  assert.equal(host.read('zone-proxy', zoneProxy?.keyFile), 'text-of-zone-proxy.key');
 });
 
 const KMS_KEY = {

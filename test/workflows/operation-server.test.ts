@@ -1,4 +1,3 @@
-import { Runtime } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { MAX_DURATION_MS } from '../../domain/durations.ts';
@@ -68,23 +67,6 @@ test('an operation that has continued as new is listed with the id of its first 
   const { firstRunId } = (await handle.describe()).raw.workflowExecutionInfo;
   assert.notEqual(runId, firstRunId);
   assert.deepEqual([operation, reason], [`${handle.workflowId}.${firstRunId.slice(-8)}`, 'long']);
-});
-
-test("a deprecated input field is noted once in the worker's log", async (t) => {
-  const { mock } = t.mock.method(Runtime.instance().logger, 'log');
-  const run = await frame.startRaw('ToyZone', {
-    actor: 'alice',
-    environment: 'test',
-    under: 'create-zone03',
-  });
-  await run.handle.result();
-  await explain(run); // replays the history
-  const notes = mock.calls
-    .map((call) => call.arguments.slice(0, 2).join(' '))
-    .filter((line) => line.includes('deprecated'));
-  assert.deepEqual(notes, [
-    'WARN deprecated: "under" in the input of ToyZone: it is ignored, so leave it out',
-  ]);
 });
 
 test('the explanation is readable without a worker, and only one of two concurrent answers is accepted', async () => {

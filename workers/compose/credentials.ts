@@ -29,7 +29,7 @@ export interface AwsKey {
 
 export type AwsKeys = Partial<Record<Service, AwsKey | undefined>>;
 
-export function readKey(env: Variables, prefix: string): AwsKey | undefined {
+function readKey(env: Variables, prefix: string): AwsKey | undefined {
   const [idName, secretName] = [`${prefix}AWS_ACCESS_KEY_ID`, `${prefix}AWS_SECRET_ACCESS_KEY`];
   const [id, secret] = [env[idName], env[secretName]];
   if (id && secret) return { id, secret, sessionToken: env[`${prefix}AWS_SESSION_TOKEN`] || undefined };

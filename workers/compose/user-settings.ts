@@ -9,12 +9,11 @@ import { parse } from '../../domain/input/parse.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { payloadKmsKeysOf } from '../../domain/payload-encryption.ts';
 import { type AwsKeys, separateKeys, type Variables } from './credentials.ts';
-import { contextFromVariables } from '../compat/compose-variables.ts';
 
 type ZoneProxy = NonNullable<ContextFile['zoneProxy']>;
 
 export interface UserSettings {
-  /** The context as the user wrote it, without the schema's defaults, which an earlier release might not know. */
+  /** The context as the user wrote it, without the schema's defaults. */
   readonly context: ContextFile & { readonly zoneProxy: ZoneProxy };
   readonly keys: AwsKeys;
   /** True if a path of the host is below CONTEXT_HOME. */
@@ -42,7 +41,7 @@ const SLACK_SECRET_VARIABLES = {
  * @throws {ClientError} or {InvalidInput} if a setting is missing or wrong
  */
 export function readUserSettings(env: Variables, mounts: string): UserSettings {
-  const settings = env['CONTEXT_NAME'] ? fromContext(env, mounts) : fromVariables(env, mounts);
+  const settings = fromContext(env, mounts);
   const slackSecrets: Record<string, Buffer> = {};
   for (const [name, variable] of Object.entries(SLACK_SECRET_VARIABLES)) {
     const path = env[variable] ? join(mounts, variable) : join(mounts, 'project/secrets', name);
@@ -70,6 +69,11 @@ function readMounted(mounted: string, hostPath: string, setting: string): Buffer
 
 function fromContext(env: Variables, mounts: string): Omit<UserSettings, 'slackSecrets'> {
   const { CONTEXT_HOME: home = '', CONTEXT_NAME: name } = env;
+  if (!name) {
+    throw new ClientError('usage', 'Cannot use .env: CONTEXT_NAME is not set', {
+      expectation: 'CONTEXT_NAME and CONTEXT_HOME, as in .env.example',
+    });
+  }
   const mounted = join(mounts, 'CONTEXT_HOME');
   const file = [`contexts/${name}.yaml`, `contexts/${name}.yml`].find((one) =>
     existsSync(join(mounted, one)),
@@ -123,10 +127,3 @@ function composeIssues({ temporal, zoneProxy }: ContextFile, env: Variables): In
   }
   return [...issues, ...portIssues('zoneProxy.listen', zoneProxy.listen, 'ZONE_PROXY_PORT')];
 }
-
-const fromVariables = (env: Variables, mounts: string): Omit<UserSettings, 'slackSecrets'> => ({
-  ...contextFromVariables(env),
-  isMounted: () => false,
-  readFile: (key, path) =>
-    readMounted(join(mounts, 'project', path), path, CERTIFICATE_VARIABLES[key] ?? key),
-});

@@ -4,13 +4,11 @@ import {
   CancelledFailure,
   TemporalFailure,
   isCancellation,
-  log,
   workflowInfo,
 } from '@temporalio/workflow';
 import type { z } from 'zod';
 import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
-import { migrateDeprecatedInput, inputDeprecationNotes } from '../../domain/compat/deprecated-inputs.ts';
 import {
   isStartedBySchedule,
   isStartedByZoneWatch,
@@ -178,11 +176,9 @@ function parseInput<S extends InputSchema>(
 ) {
   const { workflowType } = workflowInfo();
   const what = `the input of ${workflowType}`;
-  // The Temporal worker logs these deprecation warnings. The SDK suppresses them during a replay.
-  for (const note of inputDeprecationNotes(workflowType, raw)) log.warn(`deprecated: ${note}`);
   try {
     refuseOversized(raw, what);
-    const input = parse(schema, migrateDeprecatedInput(workflowType, raw), what);
+    const input = parse(schema, raw, what);
     refuseDisallowedActor(input, startedBy, what);
     refuseForgedState(input, what);
     // The proof is read from the raw input. It must not reach a plan, a record or the next run.

@@ -12,15 +12,11 @@
 import { ApplicationFailure } from '@temporalio/workflow';
 import { DEFAULT_DRAIN_SECONDS } from '../../domain/discovery/values.ts';
 import { operations, type InputOf } from '../../domain/operations.ts';
-import { isHandWrittenInput } from '../../domain/operations/hand-written-inputs.ts';
-import { extractInlineServicesSpec } from '../../domain/compat/deprecated-inputs.ts';
 import { changedServices, type ApplyOutline, type ServiceRemoval } from '../../domain/plans/service/apply.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import { type Generation, generationsOf, runningServiceOf } from '../../domain/services/state/record.ts';
-import { scheduleMutation } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { storePlanAndReturnSummary, readPlanItem } from '../runtime/plan.ts';
-import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { runOperation, type Proposal } from '../runtime/run-operation.ts';
 import { continueAsNewIfHistoryIsLong } from '../runtime/continue-as-new.ts';
 import { readServicesInBatches, readRecordedServices } from '../shared/services.ts';
@@ -62,7 +58,6 @@ interface Checkpoint extends ReportedChecks, Pick<ApplyServicesResult, 'warnings
 export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
   runOperation(operations.ApplyServices, raw, {
     async plan(operation, input): Promise<Proposal<Checkpoint | undefined>> {
-      await storeInlineServices(operation, input, raw);
       await operation.authorization.checkRelease(input);
       const action = `change services of ${input.zone}`;
       if (input.queued) return { plan: undefined, hash: queuedApplyHash(input), action };
@@ -136,16 +131,6 @@ function reportedChecks(
   const all = [...checks, ...more];
   const omitted = omittedChecks + all.splice(MAX_REPORTED_CHECKS).length;
   return { ...(all.length > 0 && { checks: all }), ...(omitted > 0 && { omittedChecks: omitted }) };
-}
-
-/** Saves services given inline to the zone store, where the planner reads them. This needs no approval: no zone changes. */
-async function storeInlineServices(operation: Operation, { bucket }: Input, raw: unknown): Promise<void> {
-  // The services of a hand-written input have been uploaded already.
-  if (isHandWrittenInput('ApplyServices', raw)) return;
-  const inline = extractInlineServicesSpec(raw);
-  if (inline === undefined) return;
-  const options = { ...SHORT_ACTIVITY_OPTIONS, summary: 'storing the services given in the input' };
-  await scheduleMutation['services.store']({ bucket, text: inline.text }, operation, options);
 }
 
 const itemsOf = (

@@ -124,7 +124,6 @@ async function list(
   const { contextOfStoreOptions } = await import('../../../connections/store-options.ts');
   const { isAttachedClusterName } = await import('../../../domain/attached-cluster.ts');
   const { shownRetention } = await import('../../../domain/etcd/retention-record.ts');
-  const { withSnapshotHashes } = await import('../../../planning/compat/json-fields.ts');
   const { isProven } = await import('../../../domain/etcd/catalogue.ts');
   const { retentionRulesText } = await import('../../../domain/etcd/retention.ts');
   const { findZoneOfBackups, assessZoneBackups, readExpiryRuleWarnings } =
@@ -184,7 +183,7 @@ async function list(
       zone,
       retention,
       drills,
-      backups: backups.map(withSnapshotHashes),
+      backups,
       problems,
       warnings,
       ...replica,

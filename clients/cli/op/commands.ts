@@ -51,9 +51,7 @@ function addExplainCommand(op: CliCommand): void {
       commandAction(async (output, id: string) => {
         const { formatExplainOutput } = await import('../../terminal/explanation.ts');
         const { OperationHandle } = await import('../../library/operation-handle.ts');
-        const explained = await withTemporal(async (session) =>
-          (await OperationHandle.named(session, id, 'read')).explain(),
-        );
+        const explained = await withTemporal((session) => new OperationHandle(session, id).explain());
         output.result({ format: 'explanation/1', ...explained }, formatExplainOutput(explained));
       }),
     );

@@ -1,5 +1,4 @@
 /** `zonewright op decide`, `pause`, `resume` and `abort`: commands that control a running operation. */
-import type { CommandOptions } from 'commander';
 import type { CliCommand } from '../shared/command.ts';
 import { withTemporal } from '../../../connections/session.ts';
 import { confirm } from '../../terminal/confirm.ts';
@@ -32,12 +31,8 @@ export function addOperationDecisionCommands(op: CliCommand): void {
 }
 
 /** Adds `op <choice> <operation>`, short for `op decide <operation> <choice>`. */
-export const addDecisionShortcutCommand = (
-  op: CliCommand,
-  choice: string,
-  settings: CommandOptions = {},
-): CliCommand =>
-  withQuestion(op.command(choice, settings).argument('<operation>', 'operation id'))
+const addDecisionShortcutCommand = (op: CliCommand, choice: string): CliCommand =>
+  withQuestion(op.command(choice).argument('<operation>', 'operation id'))
     .description(`answer an operation's open question with "${choice}"`)
     .example(`op ${choice} roll-zone03-web`)
     .action(
@@ -51,8 +46,8 @@ const withQuestion = (command: CliCommand): CliCommand =>
 
 async function decide(output: Output, id: string, choice: string, options: DecideOptions): Promise<void> {
   const { OperationHandle } = await import('../../library/operation-handle.ts');
-  const { question, reply: answer } = await withTemporal(async (session) =>
-    (await OperationHandle.named(session, id, 'control')).answer(choice, {
+  const { question, reply: answer } = await withTemporal((session) =>
+    new OperationHandle(session, id).answer(choice, {
       question: options.question,
       reason: options.reason,
     }),
@@ -97,8 +92,6 @@ async function send(
   reason: string,
 ): Promise<void> {
   const { OperationHandle } = await import('../../library/operation-handle.ts');
-  const answer = await withTemporal(async (session) =>
-    (await OperationHandle.named(session, id, 'control'))[control]({ reason }),
-  );
+  const answer = await withTemporal((session) => new OperationHandle(session, id)[control]({ reason }));
   output.result({ format: 'control/1', operation: id, control, answer }, answer);
 }

@@ -55,10 +55,8 @@ async function show(
 ): Promise<ExitCode> {
   const { describeOperation } = await import('../../../planning/runs/operations.ts');
   const { withStoredOperationFallback } = await import('../../runs/history.ts');
-  const { resolveApplyId } = await import('../../runs/compat/apply-ids.ts');
   const { client } = session;
-  const id = await resolveApplyId(client, name, 'read');
-  const operation = await withStoredOperationFallback(session, id, describeOperation(client, id));
+  const operation = await withStoredOperationFallback(session, name, describeOperation(client, name));
   if ('workflowId' in operation) return showRecord(output, operation);
   if (options.follow === true || options.wait !== undefined) {
     const { OperationHandle } = await import('../../library/operation-handle.ts');

@@ -151,10 +151,9 @@ async function runLightDemo(demo: Demo): Promise<ExitCode> {
 const summaryOf = ({ zone, domain, state, createdAt }: ZoneManifest) => ({ zone, domain, state, createdAt });
 
 async function showExistingZone(demo: Demo, manifest: ZoneManifest): Promise<ExitCode> {
-  const { withDeprecatedStartFields } = await import('../../../planning/compat/json-fields.ts');
   const { output } = demo;
   output.result(
-    withDeprecatedStartFields({ format: 'start/1', zone: summaryOf(manifest) }),
+    { format: 'start/1', zone: summaryOf(manifest) },
     `${manifest.domain} already exists (created ${manifest.createdAt})`,
   );
   await printHints(demo, manifest);
@@ -164,7 +163,6 @@ async function showExistingZone(demo: Demo, manifest: ZoneManifest): Promise<Exi
 async function runDemo(demo: Demo): Promise<ExitCode> {
   const { output, narrator, options, file, read } = demo;
   const { readSandboxState, sandboxHome } = await import('../../../sandbox/state.ts');
-  const { withDeprecatedStartFields } = await import('../../../planning/compat/json-fields.ts');
   const { createDemoZone, demoZoneOf, fullChapters, indentLines } = await import('./demo.ts');
   narrator.print(`Temporal UI: ${readSandboxState()?.temporalUi ?? ''}`);
   const existing = await activeZone(read);
@@ -176,10 +174,7 @@ async function runDemo(demo: Demo): Promise<ExitCode> {
     `  ${manifest === undefined ? 'the zone was not created' : 'the zone is ready'} after ${narrator.elapsed()}`,
   );
   if (manifest === undefined || options.zoneOnly === true) {
-    output.result(
-      withDeprecatedStartFields({ format: 'start/1', zone: created.document ?? null }),
-      created.text,
-    );
+    output.result({ format: 'start/1', zone: created.document ?? null }, created.text);
     if (manifest !== undefined) await printHints(demo, manifest);
     return created.code;
   }
@@ -194,7 +189,6 @@ async function runChapters(
   chapters: readonly Chapter[],
 ): Promise<ExitCode> {
   const { output, narrator } = demo;
-  const { withDeprecatedStartFields } = await import('../../../planning/compat/json-fields.ts');
   const { demoZoneOf, formatDemoSummary, runDemoOperations } = await import('./demo.ts');
   const outcome = await runDemoOperations(narrator, demoZoneOf(manifest), chapters);
   const { code, results, load = null, badReleaseLoad = null } = outcome;
@@ -202,7 +196,7 @@ async function runChapters(
     `\nThe demo ${code === EXIT.done ? 'finished' : 'stopped early'} after ${narrator.elapsed()}`,
   );
   output.result(
-    withDeprecatedStartFields({ format: 'start/1', zone, results, load, badReleaseLoad }),
+    { format: 'start/1', zone, results, load, badReleaseLoad },
     `${manifest.domain}: ${formatDemoSummary(outcome)}`,
   );
   if (code === EXIT.done) await printHints(demo, manifest);

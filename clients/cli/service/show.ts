@@ -15,7 +15,6 @@ import { committedVersionOf } from '../../../domain/services/state/committed.ts'
 import { formatServiceLeftovers, type ServiceLeftovers } from '../../../domain/services/state/leftovers.ts';
 import { findServiceLeftovers } from '../../../planning/leftovers/services.ts';
 import { isSurgePodNumber } from '../../../domain/discovery/traffic.ts';
-import { deploymentPlacementField } from '../../../planning/compat/deployment-fields.ts';
 import { hasNoDeployment } from '../../../domain/services/spec/without-deployment.ts';
 import { printable } from '../../../domain/text/printable.ts';
 
@@ -33,7 +32,6 @@ export async function printService(output: Output, name: string, service: string
       format: 'service/1',
       zone,
       service,
-      ...deploymentPlacementField(recorded),
       ...recorded,
       ...attempted,
       urls,

@@ -38,7 +38,7 @@ export class CliCommand extends Command {
       .slice(0, GROUP_EXAMPLES);
   }
 
-  /** The subcommands that the help lists; deprecated ones are hidden. */
+  /** The subcommands that the help lists. */
   visibleCommands(): CliCommand[] {
     const visible = this.createHelp().visibleCommands(this);
     return this.commands.filter((command) => visible.includes(command));

@@ -9,7 +9,6 @@ import type { RequestDependencies } from '../../../planning/sources.ts';
 import { parseStartOptions } from '../../runs/start-options.ts';
 import { cadenceFromOptions } from '../../schedules/cadence-options.ts';
 import { reportOutcome } from '../../terminal/conclude.ts';
-import { deprecatedNodeJoinFields, deprecatedScheduleFields } from '../../../planning/compat/json-fields.ts';
 import type { Output } from '../../terminal/output.ts';
 import { approvePlans, startAndFollowOperation, type CliInvocation } from './run-operation.ts';
 import type { StartOptions } from './operation-options.ts';
@@ -118,9 +117,7 @@ async function performAll(
     if (code === EXIT.done) code = ended;
     if (outcome.state === 'failed') break;
   }
-  const types = requests.map(({ type }) => type);
-  const deprecated = deprecatedNodeJoinFields(types, documents);
-  output.result({ format: 'outcomes/1', operations: documents, ...deprecated }, texts.join('\n'));
+  output.result({ format: 'outcomes/1', operations: documents }, texts.join('\n'));
   return code;
 }
 
@@ -137,8 +134,7 @@ async function schedule(
   const { created, kept } = await putSchedule(await sources.temporal(), request, cadence, fields);
   await saveScheduleCopy(sources.context, kept);
   const text = `schedule ${id} ${created ? 'created' : 'updated'}: ${request.type} ${cadenceText(cadence)}`;
-  const deprecated = deprecatedScheduleFields(request.document);
-  output.result({ format: 'scheduled/1', schedule: id, created, ...cadence, ...deprecated }, text);
+  output.result({ format: 'scheduled/1', schedule: id, created, ...cadence }, text);
   return EXIT.done;
 }
 

@@ -9,7 +9,7 @@ import {
   type HealthCheck,
   type ServiceDefinition,
 } from '../../services/kubernetes/shape.ts';
-import { assertNoMachineImpersonation } from '../../compat/deprecated-services.ts';
+import { assertNoMachineImpersonation } from '../../services/spec/machine-names.ts';
 import { withDockerOptionsAsAttributes } from '../../services/spec/docker-options.ts';
 import { NEW_EFFECTS_NOTE, specInEffect, withoutFormerlyIgnored } from '../../compat/formerly-ignored.ts';
 import {
@@ -178,7 +178,7 @@ export const isRoll = (change: ServiceChange): change is RollPlan => 'next' in c
 export function planServiceChange(request: ChangeRequest): ServiceChange | undefined {
   const { zone, service, spec, running, known, restart = false } = request;
   assertBorderSupportsService(zone, service, withDockerOptionsAsAttributes(spec), known);
-  assertNoMachineImpersonation(service, spec, known);
+  assertNoMachineImpersonation(service, spec);
   assertUsableNamespace(service, spec, request.specified);
   // Only a roll can take over from an autoscaler, whose count the plan does not know.
   const losesAutoscaler = autoscalerOf(request.specified?.from) && !autoscalerOf(spec.from);

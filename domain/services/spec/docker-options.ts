@@ -5,20 +5,19 @@
  *
  * A service's version is a hash of the result, so a change to a translation rolls the services that use the option.
  */
+import { InvalidInput } from '../../errors.ts';
 import { nearestWord } from '../../text/spelling.ts';
 import type { Container } from './attributes.ts';
 import { DOCKER_SWITCHES, parseDockerOptions, type DockerOption } from './docker-command-line.ts';
 import { DOCKER_OPTION_NAMES, REFUSALS, Refusal, TRANSLATIONS, type Draft } from './docker-translations.ts';
 import type { DockerContainerSettings, DockerPodSettings } from '../kubernetes/docker-settings.ts';
-import type { ServiceSpec } from './service.ts';
+import { serviceSchema, type ServiceSpec } from './service.ts';
 
 export interface RefusedDockerOption {
   /** The index of the container. */
   readonly container: number;
   readonly option: string;
   readonly reason: string;
-  /** False for text that Docker would refuse too, such as a misspelt option. */
-  readonly isDockerOption: boolean;
 }
 
 export type TranslatedContainer = Container & { readonly docker?: DockerContainerSettings };
@@ -47,9 +46,7 @@ export function translateDockerOptions(spec: ServiceSpec): DockerTranslation {
     );
     for (const option of options) {
       const reason = reasons.get(option);
-      const isDockerOption = DOCKER_OPTION_NAMES.has(option.name);
-      if (reason !== undefined)
-        refused.push({ container: index, option: option.written, reason, isDockerOption });
+      if (reason !== undefined) refused.push({ container: index, option: option.written, reason });
     }
     return isEmpty(draft.settings) ? container : { ...container, docker: draft.settings };
   });
@@ -89,7 +86,26 @@ export const withDockerOptionsAsAttributes = (spec: ServiceSpec): ServiceSpec =>
   containers: [...translateDockerOptions(spec).containers],
 });
 
-/** One sentence for each option that is not applied. */
+/**
+ * Checks the `docker_options` of unparsed services. The schema accepts any option, because stored services can have refused ones.
+ *
+ * @throws {InvalidInput} naming each option that is refused, with the reason
+ */
+export function assertDockerOptionsTranslate(services: unknown, file: string): void {
+  const issues = Object.entries(services ?? {}).flatMap(([name, service]) => {
+    const spec = serviceSchema.safeParse(service).data;
+    return (spec ? translateDockerOptions(spec).refused : []).map(({ container, option, reason }) => ({
+      path: `${name}.containers[${container}].docker_options`,
+      value: option,
+      expected: reason.startsWith('expected ')
+        ? reason.slice('expected '.length)
+        : `options without this one: ${reason}`,
+    }));
+  });
+  if (issues.length > 0) throw new InvalidInput(file, issues);
+}
+
+/** One sentence for each option of a stored service that is not applied. */
 export const refusedDockerOptionNotes = (spec: ServiceSpec): string[] =>
   translateDockerOptions(spec).refused.map(
     ({ container, option, reason }) =>

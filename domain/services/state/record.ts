@@ -55,7 +55,7 @@ const recordedSchema = z.object({
   /** Present from the start of a roll until its commit or undo: the version before it, or null for a new service. */
   committed: serviceVersionSchema.nullable().optional(),
   definition: definitionSchema,
-  /** The nodes that the service is assigned to. Absent if an earlier release left that to the Kubernetes scheduler. */
+  /** The nodes that the service is assigned to. Absent if the Kubernetes scheduler chooses them, as for a Deployment. */
   placement: placementSchema.optional(),
   /** The running generations, oldest first. There are two during a roll, or after an incomplete one. */
   generations: z.array(generationSchema),

@@ -23,12 +23,6 @@ const WEB_FAILS: Script = {
 
 decisionTable({ type: 'ApplyServices', world, input: { services } }, [
   { when: 'every step passes', then: 'done', left: [...API, 'services/web/g2'], gone: ['services/web/g1'] },
-  {
-    when: 'the input contains the services, as in 0.1.0',
-    input: { services: servicesOf({ api: 'api:7' }) as never },
-    then: 'done',
-    left: API,
-  },
   { when: 'the plan is not approved', asks: { approve: NO_ANSWER }, then: 'Declined', changes: [] },
   {
     when: 'the file lacks a service',

@@ -55,7 +55,6 @@ type StoreActivity = Extract<
   keyof Responses,
   | `manifest.${string}`
   | 'services.copy'
-  | 'services.store'
   | 'services.ground'
   | 'services.names'
   | 'services.note'
@@ -140,10 +139,6 @@ export const zoneStore: Pick<Responses, StoreActivity> = {
     const { digest } = serializeServicesSpec(services);
     world.sent = { ...world.sent, [digest]: services };
     return digest;
-  },
-  'services.store': ({ text }, world) => {
-    const services = JSON.parse(text) as ReturnType<typeof committedServiceSpecs>;
-    world.sent = { ...world.sent, [serializeServicesSpec(services).digest]: services };
   },
   'services.names': ({ services }, world) => [
     ...new Set([...Object.keys(world.services), ...Object.keys(uploadedServices(world, services))]),
