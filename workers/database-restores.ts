@@ -23,7 +23,6 @@ import {
 import { timeOfFinalRecord } from '../activities/cloud/store/final-records.ts';
 import { getNamespaceId } from '../activities/lock/temporal-namespace.ts';
 import { MINUTE } from '../domain/durations.ts';
-import { operations, type OperationType } from '../domain/operations.ts';
 import { operationIdOfRun } from '../domain/operations/operation-id.ts';
 import { BOUNDED_CONCURRENCY } from '../domain/pagination.ts';
 import {
@@ -115,11 +114,8 @@ export class RestoreDetector {
   /** Returns `undefined` if the schedule is missing. */
   async #countInTemporal(): Promise<number | undefined> {
     try {
-      const { state, action } = await this.#temporal.schedule.getHandle(RESTORE_MARKER_SCHEDULE).describe();
-      // The UI replaces the note when it pauses or resumes a schedule. Workers of 0.6.0 use only the note.
-      const inNote = /by this count: (\d+)$/.exec(state.note ?? '')?.[1];
-      const inAction = /^count-(\d+)$/.exec(action.workflowId ?? '')?.[1];
-      return Math.max(Number(inNote ?? 0), Number(inAction ?? 0));
+      const { action } = await this.#temporal.schedule.getHandle(RESTORE_MARKER_SCHEDULE).describe();
+      return Number(/^count-(\d+)$/.exec(action.workflowId ?? '')?.[1] ?? 0);
     } catch (error) {
       if (error instanceof ScheduleNotFoundError) return undefined;
       throw error;
@@ -127,7 +123,8 @@ export class RestoreDetector {
   }
 
   async #writeToTemporal(count: number, isNew: boolean): Promise<void> {
-    const note = `Never runs. zonewright detects a restore of Temporal's database by this count: ${count}`;
+    const note =
+      "Never runs. zonewright detects a restore of Temporal's database by the count in the workflow id.";
     const schedule = {
       spec: {},
       // The timeout ends a run that a user has triggered.
@@ -172,9 +169,7 @@ export class RestoreDetector {
     return this.#forOpenOperations(
       `${IS_OPERATION} AND ${IS_RUNNING} AND StartTime <= '${at}'`,
       async (run) => {
-        const hasEnded = await this.#tellIfEnded(run, signal);
-        // A run on a Temporal worker of 0.6.0 ignores that signal. If it has ended and needs the zone lock, it is refused.
-        if (hasEnded && operations[run.type as OperationType]?.conflicts !== 'nothing') return;
+        if (await this.#tellIfEnded(run, signal)) return;
         await this.#temporal.workflow.getHandle(run.workflowId).signal(RESTORED_SIGNAL);
         const message = "this operation comes from a restored backup of Temporal's database";
         writeLog({ level: 'WARN', message, operation: run.workflowId });

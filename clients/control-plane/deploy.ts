@@ -2,6 +2,7 @@
 import { ClientError } from '../../connections/errors.ts';
 import type { Deployment, Installation } from '../../domain/control-plane/installation.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import { isOlderRelease, PREVIOUS_RELEASE } from '../../domain/release.ts';
 import type { Installer, ControlPlaneAccount } from './installer.ts';
 import { readStatus, withSafeguardWarnings } from './status.ts';
 import type { ControlPlaneStatus, UpResult } from '../../domain/control-plane/results.ts';
@@ -108,11 +109,19 @@ export const needsUpError = (command: string, why: string): ClientError =>
     expectation: '"zonewright control-plane up" first',
   });
 
-/** Returns what the command would go back to. @throws {ClientError} if the control plane is half installed or half removed */
+/** Returns what the command would go back to. @throws {ClientError} if the control plane is too old, half installed or half removed */
 export function requireLastHealthy(
   { lastHealthy, unfinished }: Installation,
   command: 'update' | 'upgrade',
 ): Deployment {
+  if (lastHealthy !== undefined && isOlderRelease(lastHealthy.release, PREVIOUS_RELEASE))
+    throw new ClientError(
+      'refused',
+      `Cannot ${command} the control plane: it runs zonewright ${lastHealthy.release}`,
+      {
+        expectation: `${PREVIOUS_RELEASE} or later; first run "zonewright control-plane upgrade" with zonewright ${PREVIOUS_RELEASE}`,
+      },
+    );
   if (lastHealthy !== undefined && unfinished !== 'down') return lastHealthy;
   throw new ClientError('refused', `Cannot ${command} the control plane: "${unfinished}" has not finished`, {
     expectation: `"zonewright control-plane ${unfinished}" first`,

@@ -59,21 +59,15 @@ const findGroup = async (client: AutoScaling, record: Installation): Promise<Aut
     ({ AutoScalingGroupName }) => AutoScalingGroupName === groupName(record),
   );
 
-/** The image of 0.5.0 cannot attach its own volume and address. */
-const canTakeOver = ({ wanted }: Installation): boolean => wanted.release !== '0.5.0';
-
 export async function groupWarnings(account: ControlPlaneAccount, record: Installation): Promise<string[]> {
   const group = await withAutoScaling(account, (client) => findGroup(client, record));
   if (group?.DesiredCapacity === 1) return [];
-  return [
-    `nothing would replace a lost instance; run "zonewright control-plane ${canTakeOver(record) ? 'update' : 'upgrade'}"`,
-  ];
+  return ['nothing would replace a lost instance; run "zonewright control-plane update"'];
 }
 
 /** Continues where an interrupted call has stopped. */
 export const ensureGroup = ({ account, record }: Installer): Promise<void> =>
   withAutoScaling(account, async (client) => {
-    if (!canTakeOver(record)) return;
     const [group, instance] = await Promise.all([findGroup(client, record), findInstance(account, record)]);
     if (group?.DesiredCapacity === 1 || instance?.InstanceId === undefined) return;
     if (group === undefined) {
@@ -174,7 +168,7 @@ export const removeGroups = ({ account, record, progress }: Installer): Promise<
       listGroups(client, record),
       ec2.send(new DescribeLaunchTemplatesCommand(ownedBy(record))),
     ]).catch((error: unknown) => {
-      // The permissions that sufficed for 0.5.0 cannot create a group either.
+      // A user who may not list the groups cannot have created one either.
       if (!isAccessDenied(error)) throw error;
       progress(`warning: cannot look for an Auto Scaling group: ${reasonOf(error)}`);
       return [];

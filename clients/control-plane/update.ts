@@ -22,8 +22,6 @@ import { contextPath } from '../../connections/contexts.ts';
 import { personWithArn } from '../../domain/access.ts';
 import { rulesOf, isConfinedUser } from '../../domain/approvals/permissions.ts';
 import { InvalidInput } from '../../domain/errors.ts';
-import { ClientError } from '../../connections/errors.ts';
-import { isOlderRelease } from '../../domain/release.ts';
 import { asksForMove, moveLines, withChosenTemporal, type MoveOptions } from './move.ts';
 import { sharedRoleWarnings } from './first-user.ts';
 
@@ -53,14 +51,6 @@ export async function planNewSettings(
   const { account, record } = installer;
   const lastHealthy = requireLastHealthy(record, 'update');
   const before = await readSettings(account, lastHealthy);
-  if (asksForMove(move) && isOlderRelease(lastHealthy.release, '0.6.0'))
-    throw new ClientError(
-      'refused',
-      `Cannot move a control plane with zonewright ${lastHealthy.release} to another Temporal`,
-      {
-        expectation: '"zonewright control-plane upgrade" first',
-      },
-    );
   const begun = record.moving ? await readSettings(account, record.wanted) : before;
   const after = withChosenTemporal(await change(before), begun, move);
   const [was, now] = [sharedContextOf(before), sharedContextOf(after)];

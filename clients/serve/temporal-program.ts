@@ -42,7 +42,7 @@ export async function programForDatabase(folder: string, obtain: Obtain, log: Lo
   const record = join(folder, RECORD);
   const [pinned, lastPath, lastVersion] = existsSync(record) ? readFileSync(record, 'utf8').split('\n') : [];
   const kept = join(folder, KEPT_PROGRAM);
-  // Release 0.4.0 recorded its program without a check, and kept no copy.
+  // Only a program of which the folder has a copy has passed the check.
   const checkedVersion = versionOf(kept) === lastVersion ? lastVersion : undefined;
   const known = [lastPath ?? kept, kept].map((path) => async () => path);
   const obtained = [false, true].map((isPinned) => () => obtain({ pinned: isPinned }));

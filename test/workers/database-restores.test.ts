@@ -40,9 +40,9 @@ test('a worker tells an open operation about a database with an older mark, and 
     assert.doesNotMatch(workers.at(-1).log(), /restored/, String(press));
   }
 
-  // This is how 0.6.0 wrote an earlier count.
-  const action = { type: 'startWorkflow', workflowType: 'None', taskQueue: 'none' };
-  await marker.update(() => ({ spec: {}, action, state: { paused: true, note: 'by this count: 1' } }));
+  // A restored database has an earlier count.
+  const action = { type: 'startWorkflow', workflowType: 'None', taskQueue: 'none', workflowId: 'count-1' };
+  await marker.update(() => ({ spec: {}, action, state: { paused: true } }));
   workers.push(await startWorker(['--host', 'keeper'], toys.env));
   assert.match(workers.at(-1).log(), /comes from a restored backup[^]*worker ready/);
 });
