@@ -1,6 +1,7 @@
 /** Reads and sets Temporal worker deployment versions. An operation is pinned to the version that it started on. */
 import { isGrpcServiceError, type Client } from '@temporalio/client';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isOlderRelease, isSameRelease, ZONEWRIGHT_VERSION } from '../domain/release.ts';
 
 export const WORKER_DEPLOYMENT_NAME = 'zonewright';
 
@@ -11,7 +12,7 @@ export const WORKER_DEPLOYMENT_NAME = 'zonewright';
 export type WorkerVersionState = 'current' | 'draining' | 'drained' | 'inactive';
 
 export interface WorkerVersion {
-  /** Hash of the workflow code. */
+  /** The release and a hash of its workflow code, such as `0.8.0-3f9a1c2b7d4e`. */
   readonly version: string;
   readonly state: WorkerVersionState;
   /** When the first Temporal worker of this version connected. */
@@ -26,6 +27,12 @@ export interface WorkerVersions {
   /** Temporal's conflict token. A change of the current version fails if the deployment changed after this read. */
   readonly conflictToken: Uint8Array;
 }
+
+/** The last release whose worker versions are only a hash. Temporal's database can keep such versions for ever. */
+const LAST_UNNAMED_RELEASE = '0.7.0';
+
+export const releaseOfWorkerVersion = (version: string): string =>
+  /^(.+)-[0-9a-f]+$/.exec(version)?.[1] ?? LAST_UNNAMED_RELEASE;
 
 /** Maps Temporal's `WorkerDeploymentVersionStatus`. zonewright never uses ramping. */
 const STATES: Readonly<Record<number, WorkerVersionState>> = {
@@ -45,6 +52,23 @@ const RECHECK_MS = 300;
 export async function workerVersions(client: Client): Promise<WorkerVersions> {
   const first = await describe(client);
   return first.versions.length > 0 ? first : sleep(RECHECK_MS).then(() => describe(client));
+}
+
+export async function currentWorkerVersion(client: Client): Promise<string | undefined> {
+  return (await workerVersions(client)).versions.find(({ state }) => state === 'current')?.version;
+}
+
+/**
+ * Returns the current release if a server of this release would replace it, and undefined otherwise.
+ *
+ * @param takesOver the server also replaces a newer release
+ */
+export async function releaseToReplace(client: Client, takesOver: boolean): Promise<string | undefined> {
+  const current = await currentWorkerVersion(client);
+  if (current === undefined) return undefined;
+  const release = releaseOfWorkerVersion(current);
+  if (isSameRelease(release, ZONEWRIGHT_VERSION)) return undefined;
+  return takesOver || isOlderRelease(release, ZONEWRIGHT_VERSION) ? release : undefined;
 }
 
 async function describe(client: Client): Promise<WorkerVersions> {

@@ -1,6 +1,6 @@
 /** Checks whether Temporal workers are polling the task queues that an operation waits on. */
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
-import { versionsInUse, workerVersions, type WorkerVersion } from './deployments.ts';
+import { currentWorkerVersion, versionsInUse, type WorkerVersion } from './deployments.ts';
 import { ClientError } from './errors.ts';
 import { pendingActivitiesOf } from './pending-work.ts';
 
@@ -64,7 +64,7 @@ export const noPollerError = (queue: string): ClientError =>
   });
 
 /** The worker version that a workflow is pinned to; undefined if it upgrades automatically. */
-const pinnedVersionOf = ({
+export const pinnedVersionOf = ({
   workflowExecutionInfo,
 }: WorkflowExecutionDescription['raw']): string | undefined => {
   const { behavior, deploymentVersion, versioningOverride } = workflowExecutionInfo?.versioningInfo ?? {};
@@ -93,11 +93,7 @@ export async function versionsWithoutWorkers(client: Client, queue: string): Pro
 export const missingWorkerAdvice = ({ version, state }: WorkerVersion): string =>
   state === 'current'
     ? `new operations cannot start; start a Temporal worker of version ${version}, or choose another with "zonewright workers promote"`
-    : `its open operations cannot continue until the current version takes them over; if that takes more than two minutes, start a Temporal worker of version ${version} until it has drained`;
-
-async function currentVersion(client: Client): Promise<string | undefined> {
-  return (await workerVersions(client)).versions.find(({ state }) => state === 'current')?.version;
-}
+    : `its open operations cannot continue; the current version takes over those of its own release within two minutes; for any other, start a Temporal worker of version ${version} until it has drained, or run "zonewright op abort ID --terminate"`;
 
 /** Lists the workflow and activity task queues that an open operation waits on and that no worker polls. */
 export async function unpolledQueues(client: Client, described: Described): Promise<string[]> {
@@ -105,7 +101,7 @@ export async function unpolledQueues(client: Client, described: Described): Prom
   const untaken = queuesWithWaitingTasks(described);
   // An operation that has not had its first task is not pinned yet: it waits for the current version.
   const version =
-    pinnedVersionOf(raw) ?? (untaken.includes(taskQueue) ? await currentVersion(client) : undefined);
+    pinnedVersionOf(raw) ?? (untaken.includes(taskQueue) ? await currentWorkerVersion(client) : undefined);
   const isServed = await isTaskQueuePolled(client, taskQueue, 'workflows', version);
   const own = version === undefined ? taskQueue : `${taskQueue} (version ${version})`;
   return [...new Set([...(isServed ? [] : [own]), ...(await unpolledActivityQueues(client, described))])];

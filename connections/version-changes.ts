@@ -1,10 +1,12 @@
 /** Promotes a Temporal worker version, moves runs to it, and deletes old versions. */
-import { type Client, isGrpcServiceError } from '@temporalio/client';
+import { type Client, isGrpcServiceError, WorkflowNotFoundError } from '@temporalio/client';
 import { randomUUID } from 'node:crypto';
 import { LOCK_MANAGER_WORKFLOW_TYPE } from '../domain/lock/messages.ts';
+import { isSameRelease } from '../domain/release.ts';
 import { ZONE_WATCH_WORKFLOW_TYPE } from '../domain/zone/automation/watch.ts';
 import {
   WORKER_DEPLOYMENT_NAME,
+  releaseOfWorkerVersion,
   setCurrentWorkerVersion,
   workerVersions,
   type WorkerVersions,
@@ -21,9 +23,16 @@ const NOT_FOUND = 5;
 /** Number of worker versions to keep. Temporal refuses a new version once a deployment has 100. */
 const KEPT_VERSIONS = 50;
 
+const ENDLESS_WORKFLOW_TYPES = [
+  LOCK_MANAGER_WORKFLOW_TYPE,
+  ZONE_WATCH_WORKFLOW_TYPE,
+  SPOT_WATCH_WORKFLOW_TYPE,
+  POOL_WATCH_WORKFLOW_TYPE,
+];
+
 /**
- * Makes a worker version the current one. On a rollback, the ZoneKeeper and ZoneWatch workflows are reset to the start of
- * their run, because they auto-upgrade to the current version and older code cannot replay what newer code recorded.
+ * Makes a worker version the current one. The lock managers and watches move to it, so those are reset whose history it
+ * might not replay: after a rollback, and after a change of the release.
  *
  * @param versions the versions as read before the change
  * @returns false if the versions have changed since, or no worker of this version runs
@@ -37,60 +46,53 @@ export async function promoteWorkerVersion(
   const createdAt = versions.find((one) => one.version === version)?.createdAt ?? '';
   // Also true if the version was current already, so that repeating an interrupted promotion completes it.
   const isRollback = versions.some((one) => one.createdAt > createdAt && one.activeSince !== undefined);
-  if (isRollback) await restartKeepersAndWatches(client);
+  if (isRollback) await resetEndlessWorkflows(client, (ranOn) => ranOn !== version);
+  else await resetWorkflowsOfOtherReleases(client, version);
   return true;
 }
 
+/** Resets the lock managers and watches that last ran on another release than the current `version`. It is safe to repeat. */
+export const resetWorkflowsOfOtherReleases = (client: Client, version: string): Promise<void> =>
+  resetEndlessWorkflows(
+    client,
+    (ranOn) => !isSameRelease(releaseOfWorkerVersion(ranOn), releaseOfWorkerVersion(version)),
+  );
+
 /**
- * Resets all running ZoneKeeper and ZoneWatch workflows. This loses nothing: the lock is in the zone store, waiting
- * operations repeat their lock request, and a node replacement that ZoneWatch has started continues on its own.
+ * Resets lock managers and watches to the start of their run. The lock is in the zone store, waiting operations repeat their
+ * lock request, and an operation that a watch has started continues on its own. A watch forgets the attempts of this run.
+ *
+ * @param needsReset gets the worker version that completed the run's last workflow task
  */
-async function restartKeepersAndWatches(client: Client): Promise<void> {
-  const query = `WorkflowType IN ('${LOCK_MANAGER_WORKFLOW_TYPE}', '${ZONE_WATCH_WORKFLOW_TYPE}', '${SPOT_WATCH_WORKFLOW_TYPE}', '${POOL_WATCH_WORKFLOW_TYPE}') AND ExecutionStatus = 'Running'`;
+async function resetEndlessWorkflows(client: Client, needsReset: (ranOn: string) => boolean): Promise<void> {
+  const query = `WorkflowType IN ('${ENDLESS_WORKFLOW_TYPES.join("', '")}') AND ExecutionStatus = 'Running'`;
   for await (const { workflowId } of client.workflow.list({ query })) {
     try {
-      await restartRun(client, workflowId, 'an earlier worker version became current');
+      // Temporal's workflow list is eventually consistent: the workflow might have ended or continued as new.
+      const { status, runId, raw } = await client.workflow.getHandle(workflowId).describe();
+      const ranOn = raw.workflowExecutionInfo?.versioningInfo?.deploymentVersion?.buildId;
+      if (status.name === 'RUNNING' && ranOn && needsReset(ranOn))
+        await resetToStart(client, { workflowId, runId }, `the current worker version replaces ${ranOn}`);
     } catch (error) {
-      if (!isGrpcServiceError(error) || Number(error.code) !== NOT_FOUND) throw error;
+      if (!(error instanceof WorkflowNotFoundError) && !isNotFound(error)) throw error;
     }
   }
 }
 
-/** How Temporal's SDK 1.24 fails every workflow task once an abandoned activity has timed out. Watches before 0.7.0 abandon their polls. */
-const ABANDONED_POLL_FAILURE = 'ActivityMachine in state Canceled';
+const isNotFound = (error: unknown): boolean => isGrpcServiceError(error) && Number(error.code) === NOT_FOUND;
 
-/**
- * Resets each ZoneWatch whose history the SDK of an earlier release could no longer process.
- *
- * @returns their workflow ids
- */
-export async function restartHungWatches(client: Client): Promise<string[]> {
-  const query = `WorkflowType = '${ZONE_WATCH_WORKFLOW_TYPE}' AND ExecutionStatus = 'Running'`;
-  const restarted: string[] = [];
-  for await (const { workflowId, runId } of client.workflow.list({ query })) {
-    const handle = client.workflow.getHandle(workflowId, runId);
-    if (((await handle.describe()).raw.pendingWorkflowTask?.attempt ?? 1) <= 1) continue;
-    const failure = (await handle.fetchHistory()).events?.findLast(
-      (event) => event.workflowTaskFailedEventAttributes ?? event.workflowTaskCompletedEventAttributes,
-    )?.workflowTaskFailedEventAttributes?.failure;
-    if (!failure?.message?.includes(ABANDONED_POLL_FAILURE)) continue;
-    await restartRun(client, workflowId, 'an abandoned poll has timed out, which fails every workflow task');
-    restarted.push(workflowId);
-  }
-  return restarted;
+interface Run {
+  readonly workflowId: string;
+  readonly runId: string;
 }
 
-async function restartRun(client: Client, workflowId: string, reason: string): Promise<void> {
-  const { namespace } = client.options;
-  // Temporal's workflow list is eventually consistent: the workflow might have ended or continued as new.
-  const { status, runId } = await client.workflow.getHandle(workflowId).describe();
-  if (status.name !== 'RUNNING') return;
-  const { events } = await client.workflow.getHandle(workflowId, runId).fetchHistory();
+async function resetToStart(client: Client, run: Run, reason: string): Promise<void> {
+  const { events } = await client.workflow.getHandle(run.workflowId, run.runId).fetchHistory();
   const firstTask = events?.find(({ eventType }) => Number(eventType) === WORKFLOW_TASK_COMPLETED)?.eventId;
   if (!firstTask) return; // no code has run yet
   await client.workflowService.resetWorkflowExecution({
-    namespace,
-    workflowExecution: { workflowId, runId },
+    namespace: client.options.namespace,
+    workflowExecution: run,
     workflowTaskFinishEventId: firstTask,
     resetReapplyExcludeTypes: EXCLUDE_SIGNALS_AND_UPDATES,
     reason,
@@ -106,7 +108,7 @@ async function restartRun(client: Client, workflowId: string, reason: string): P
  */
 export async function pinRunToVersion(
   client: Client,
-  workflowExecution: { readonly workflowId: string; readonly runId: string },
+  workflowExecution: Run,
   buildId: string,
 ): Promise<boolean> {
   const { namespace, identity } = client.options;
@@ -121,7 +123,7 @@ export async function pinRunToVersion(
     });
     return true;
   } catch (error) {
-    if (isGrpcServiceError(error) && Number(error.code) === NOT_FOUND) return false;
+    if (isNotFound(error)) return false;
     throw error;
   }
 }

@@ -21,6 +21,7 @@ import {
 } from '../connections/temporal.ts';
 import { TASK_QUEUES } from '../domain/queues.ts';
 import { MAX_ZONES } from '../domain/zone/layout/addresses.ts';
+import { waitForUpgradeRule } from '../planning/runs/upgrade-rule.ts';
 import { workflowBundle } from './bundle.ts';
 import { causeWatchActivities } from './cause-watch.ts';
 import { RestoreDetector } from './database-restores.ts';
@@ -172,6 +173,13 @@ async function optionsOf(
   const activities = await activitiesOf(host, context, tracing, overrides);
   return {
     ...options,
+    // This routes no task. It tells the workers that wait for this one which release it runs.
+    ...(host === 'aws' && {
+      workerDeploymentOptions: {
+        version: pinnedDeploymentOptions(workflowBundleVersion(bundle)).version,
+        useWorkerVersioning: false,
+      },
+    }),
     activities: wrap ? wrap(activities) : activities,
     interceptors: { activity: [planStepLoggingInterceptor, ...tracing.activity] },
     // Each zone's ZoneWatch and SpotWatch can permanently occupy one activity slot each with their long polls.
@@ -226,6 +234,8 @@ export async function createWorkers(config: WorkerProcessOptions): Promise<Creat
 
 /** Runs workers until the process is signalled to stop. Running activities then have ten seconds to finish. */
 export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
+  // First, because Temporal's runtime catches the signals that must end this wait.
+  await waitUntilReleaseMayServe(config);
   installTemporalRuntime(config.metrics);
   const { workers, connection, bundle, tracing } = await createWorkers(config);
   const ended = new AbortController();
@@ -251,6 +261,22 @@ export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
   if (detector) await detector.stopped;
   await connection.close();
   await tracing.stop();
+}
+
+/** No worker polls meanwhile, because an operation of another release must not get this release's activities either. */
+async function waitUntilReleaseMayServe({
+  context,
+  hosts,
+  takesOver = false,
+}: WorkerProcessOptions): Promise<void> {
+  const client = await connectTemporal(context, await loadPayloadCodec(context, hosts[0]));
+  await waitForUpgradeRule({
+    context,
+    client,
+    takesOver,
+    checksMachines: hosts.includes('aws'),
+    report: (message) => writeLog({ level: 'WARN', message }),
+  }).finally(() => client.connection.close());
 }
 
 async function startScheduleCopyLoop({ context }: WorkerProcessOptions, ended: AbortSignal): Promise<void> {

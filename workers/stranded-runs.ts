@@ -1,17 +1,19 @@
 /**
- * Moves the open runs of a worker version that has no workers left to the current version. Each history is replayed
- * first, because a run that this code cannot replay would stay stuck here even if its old workers returned.
+ * Moves the open runs of a worker version that has no workers left to the current version, if both are of one release. Each
+ * history is replayed first, because a run that this code cannot replay would stay stuck here even if its old workers returned.
  */
-import type { Client } from '@temporalio/client';
+import { ScheduleNotFoundError, ScheduleOverlapPolicy, type Client } from '@temporalio/client';
 import { Worker, type ReplayWorkerOptions } from '@temporalio/worker';
-import { openRunsQuery } from '../connections/deployments.ts';
+import { openRunsQuery, releaseOfWorkerVersion } from '../connections/deployments.ts';
 import { versionsWithoutWorkers } from '../connections/pollers.ts';
 import { pinRunToVersion } from '../connections/version-changes.ts';
 import { MINUTE } from '../domain/durations.ts';
 import { TASK_QUEUES } from '../domain/queues.ts';
+import { isSameRelease } from '../domain/release.ts';
+import { isDisposable, scheduleOfRun } from '../planning/runs/upgrade-rule.ts';
 import { writeLog } from './log.ts';
 
-/** How soon a run that failed its replay is tried, and reported, again. */
+/** How soon a run that cannot move is tried, and reported, again. */
 const RETRY_MS = 10 * MINUTE;
 /** Without this the SDK replays in the main thread, where it would hold up the heartbeats of this process's activities. */
 const IN_OWN_THREAD = { debugMode: false };
@@ -26,7 +28,7 @@ export class StrandedRuns {
   readonly #client: Client;
   readonly #version: string;
   readonly #replay: () => ReplayWorkerOptions;
-  /** When the last replay failed, by run id. */
+  /** When a run was last refused, by run id. */
   readonly #refusedAt = new Map<string, number>();
   readonly #requiredChecks: number;
   /** By version, how many checks in a row have found no worker. */
@@ -47,6 +49,11 @@ export class StrandedRuns {
   /** Moves each stranded run that replays to this worker's version, which must be the current one. */
   async takeOver(): Promise<void> {
     const runs = await this.#list();
+    for (const run of runs.values()) {
+      if (isSameRelease(releaseOfWorkerVersion(run.version), releaseOfWorkerVersion(this.#version))) continue;
+      runs.delete(run.workflowId);
+      await this.#endIfDisposable(run);
+    }
     if (runs.size === 0) return;
     const options = { ...this.#replay(), ...IN_OWN_THREAD };
     const replays = Worker.runReplayHistories(options, this.#histories(runs.values()));
@@ -54,7 +61,7 @@ export class StrandedRuns {
       const run = runs.get(workflowId);
       if (run === undefined) continue;
       if (error === undefined) await this.#move(run);
-      else this.#refuse(run, error);
+      else this.#refuse(run, error.message);
     }
   }
 
@@ -85,9 +92,31 @@ export class StrandedRuns {
     writeLog({ level: 'INFO', message, operation: workflowId, run: runId });
   }
 
-  #refuse({ workflowId, runId, version }: StrandedRun, error: Error): void {
+  /** A scheduled backup would otherwise keep its schedule from starting the next one. */
+  async #endIfDisposable(run: StrandedRun): Promise<void> {
+    const handle = this.#client.workflow.getHandle(run.workflowId, run.runId);
+    const described = await handle.describe();
+    if (described.status.name !== 'RUNNING') return;
+    if (!isDisposable(described)) return this.#refuse(run, 'it began on another release');
+    const schedule = scheduleOfRun(described);
+    // Triggered first, so that no backup is lost if this process dies in between.
+    if (schedule !== undefined) await this.#startAfterOpenRun(schedule);
+    const message = `terminated a run of version ${run.version}, which has no workers; it starts again on this release`;
+    await handle.terminate(message);
+    writeLog({ level: 'INFO', message, operation: run.workflowId, run: run.runId });
+  }
+
+  async #startAfterOpenRun(schedule: string): Promise<void> {
+    try {
+      await this.#client.schedule.getHandle(schedule).trigger(ScheduleOverlapPolicy.BUFFER_ONE);
+    } catch (error) {
+      if (!(error instanceof ScheduleNotFoundError)) throw error;
+    }
+  }
+
+  #refuse({ workflowId, runId, version }: StrandedRun, error: string): void {
     this.#refusedAt.set(runId, performance.now());
-    const message = `version ${this.#version} cannot replay an open operation; start a Temporal worker of version ${version} to finish it`;
-    writeLog({ level: 'ERROR', message, operation: workflowId, run: runId, error: error.message });
+    const message = `version ${this.#version} cannot continue an open operation; start a Temporal worker of version ${version} to finish it, or run "zonewright op abort ${workflowId} --terminate"`;
+    writeLog({ level: 'ERROR', message, operation: workflowId, run: runId, error });
   }
 }

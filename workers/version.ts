@@ -4,24 +4,30 @@ import type { ReplayWorkerOptions, WorkerDeploymentOptions } from '@temporalio/w
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { WORKER_DEPLOYMENT_NAME, workerVersions, type WorkerVersion } from '../connections/deployments.ts';
+import {
+  WORKER_DEPLOYMENT_NAME,
+  releaseOfWorkerVersion,
+  workerVersions,
+  type WorkerVersion,
+} from '../connections/deployments.ts';
 import {
   deleteOldWorkerVersions,
   promoteWorkerVersion,
-  restartHungWatches,
+  resetWorkflowsOfOtherReleases,
 } from '../connections/version-changes.ts';
 import { MINUTE } from '../domain/durations.ts';
 import { reasonOf } from '../domain/failures/failure.ts';
+import { isOlderRelease, isSameRelease, ZONEWRIGHT_VERSION } from '../domain/release.ts';
 import { writeLog } from './log.ts';
 import { StrandedRuns } from './stranded-runs.ts';
 
 /**
- * The version of a workflow bundle: a hash of its code, which is the same wherever it was built. The source map is left
- * out, because it contains the build directory.
+ * The version of a workflow bundle: this release, and a hash of the code that is the same wherever it was built. The source
+ * map is left out, because it contains the build directory.
  */
 export function workflowBundleVersion({ codePath }: { readonly codePath: string }): string {
   const [code = ''] = readFileSync(codePath, 'utf8').split('\n//# sourceMappingURL=', 1);
-  return createHash('sha256').update(code).digest('hex').slice(0, 12);
+  return `${ZONEWRIGHT_VERSION}-${createHash('sha256').update(code).digest('hex').slice(0, 12)}`;
 }
 
 /** Pins operations to the version that they started on. Workflows that never end opt out with `AUTO_UPGRADE`. */
@@ -39,7 +45,12 @@ export function shouldPromoteWorkerVersion(version: string, versions: readonly W
   const own = versions.find((one) => one.version === version);
   const current = versions.find(({ state }) => state === 'current');
   if (own === undefined || own === current || own.activeSince !== undefined) return false;
-  return current === undefined || current.createdAt <= own.createdAt;
+  if (current === undefined) return true;
+  const release = releaseOfWorkerVersion(version);
+  const currentRelease = releaseOfWorkerVersion(current.version);
+  return isSameRelease(release, currentRelease)
+    ? current.createdAt <= own.createdAt
+    : isOlderRelease(currentRelease, release);
 }
 
 const POLL_MS = 200;
@@ -78,7 +89,7 @@ const RECHECK_MS = 10_000;
  */
 const CHECKS_BEFORE_TAKEOVER = 4;
 
-/** How often to look for hung watches, which takes a request for each zone. */
+/** How often to look for lock managers and watches that a promotion has missed, which takes a request for each. */
 const WATCH_CHECK_MS = MINUTE;
 
 interface MaintainedVersion {
@@ -93,7 +104,7 @@ const FIRST_CHECK_MS = 60_000;
 
 /**
  * Until `ended` aborts, registers this worker version again whenever Temporal has no current version, and takes over the
- * runs of versions without workers, and hung watches, whenever this version is the current one. Returns after the first check.
+ * work of other versions whenever this version is the current one. Returns after the first check.
  */
 export async function maintainWorkerVersion(
   client: Client,
@@ -110,12 +121,7 @@ export async function maintainWorkerVersion(
     await stranded.takeOver().catch(logFailure);
     if (performance.now() < watchesCheckedAt + WATCH_CHECK_MS) return;
     watchesCheckedAt = performance.now();
-    for (const operation of await restartHungWatches(client))
-      writeLog({
-        level: 'WARN',
-        message: 'restarted a zone watch of an earlier version that hung',
-        operation,
-      });
+    await resetWorkflowsOfOtherReleases(client, version);
   };
   const check = async (): Promise<void> => {
     try {

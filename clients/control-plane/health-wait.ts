@@ -4,6 +4,7 @@ import { ClientError } from '../../connections/errors.ts';
 import type { ControlPlaneStatus } from '../../domain/control-plane/results.ts';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import { UPGRADE_REFUSAL } from '../../domain/release.ts';
 
 export interface WatchedMachine {
   readStatus(): Promise<ControlPlaneStatus>;
@@ -44,7 +45,7 @@ class StartDeadline {
   }
 }
 
-/** @throws {ClientError} if the instance ends, its servers keep exiting, or it makes no progress for ten minutes */
+/** @throws {ClientError} if the upgrade rule refuses its release, the instance ends, its servers keep exiting, or it makes no progress for ten minutes */
 export async function waitForHealth(
   machine: WatchedMachine,
   pollMs: number = POLL_MS,
@@ -59,6 +60,7 @@ export async function waitForHealth(
     if (status === undefined) continue;
     if (status.healthy) return status;
     const problems = status.problems.join('; ');
+    if (problems.startsWith(UPGRADE_REFUSAL)) throw new ClientError('refused', problems);
     if (problems !== shown) machine.progress(`waiting: ${problems}`);
     shown = problems;
     // Until `serve` is ready, only the log tells which of its processes have started.

@@ -1,6 +1,11 @@
 /** `control-plane upgrade`: replaces the instance with one that runs this release. */
 import { type Deployment, sharedContextOf } from '../../domain/control-plane/installation.ts';
-import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
+import { isSameRelease, ZONEWRIGHT_VERSION } from '../../domain/release.ts';
+import { ClientError } from '../../connections/errors.ts';
+import { connectTemporal } from '../../connections/temporal.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
+import { upgradeRefusal } from '../../planning/runs/upgrade-rule.ts';
+import { connectedContext } from './local-context.ts';
 import { planAccountChange } from './account.ts';
 import { deployOnNewInstance, deployOrGoBack, requireLastHealthy, planNewInstance } from './deploy.ts';
 import type { ControlPlaneChange, Installer } from './installer.ts';
@@ -44,6 +49,7 @@ export async function planThisRelease(
   before: Deployment,
   securityUpdates?: boolean,
 ): Promise<Omit<ControlPlaneChange<Pick<Deployment, 'release' | 'imageId'>>, 'question'>> {
+  await assertUpgradeRule(installer, before);
   const { name, temporal, aws } = installer.account.context;
   const stored = sharedContextOf(await readSettings(installer.account, before));
   const setup = await planAccountChange(installer, { ...stored, name, temporal, aws });
@@ -55,8 +61,38 @@ export async function planThisRelease(
     async apply() {
       const bake = await prepareServerImage(installer);
       const imageId = await bake(securityUpdates);
+      // The bake takes minutes, and nothing has changed so far.
+      await assertUpgradeRule(installer, before);
       await setup.apply();
       return { release: ZONEWRIGHT_VERSION, imageId };
     },
   };
+}
+
+/**
+ * The new instance makes the same check before it serves. That covers an operation that starts after this one, and a
+ * control plane that this user cannot reach.
+ *
+ * @throws {ClientError} if an operation of another release is open, or a machine is too old
+ */
+async function assertUpgradeRule(
+  { account, record, progress }: Installer,
+  before: Deployment,
+): Promise<void> {
+  if (isSameRelease(before.release, ZONEWRIGHT_VERSION)) return;
+  const context = connectedContext(
+    account.context,
+    await readSettings(account, before),
+    record.address ?? '',
+  );
+  const change = { from: before.release, to: ZONEWRIGHT_VERSION, context: account.context };
+  const refusal = await connectTemporal(context)
+    .then((client) => upgradeRefusal({ ...change, client }).finally(() => client.connection.close()))
+    .catch((error: unknown) => {
+      progress(
+        `warning: cannot list the open operations, so only the new instance checks them: ${reasonOf(error)}`,
+      );
+      return upgradeRefusal(change);
+    });
+  if (refusal !== undefined) throw new ClientError('refused', refusal);
 }

@@ -9,12 +9,13 @@ import {
   type WorkflowUpdateHandle,
 } from '@temporalio/client';
 import { ClientError, type ClientErrorOptions } from '../../connections/errors.ts';
-import { TASK_PICKUP_MS } from '../../connections/pollers.ts';
+import { canOperationBeQueried, TASK_PICKUP_MS } from '../../connections/pollers.ts';
 import type { Signing } from '../../connections/proofs.ts';
 import { controlSubject, WANTS_PROOFS_MEMO } from '../../domain/approvals/proof.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { inputLimitIssue } from '../../domain/input/limits.ts';
 import { firstRunIdOf } from '../../domain/operations/operation-id.ts';
+import { CLEAN_UP_COMMAND } from '../../domain/operations/terminated.ts';
 import { withRedactedReason } from '../../domain/text/actors.ts';
 import { currentUserIdentity } from './actor.ts';
 import { describeWorkflow } from '../../planning/runs/describe.ts';
@@ -73,6 +74,30 @@ export async function controlOperation(
     if (!isUpdateTimeout(error)) throw error;
     throw update === undefined ? queuedError(control, name, operation) : unfinishedError(control, name);
   }
+}
+
+/**
+ * Ends an operation that cannot roll back, because its worker version has no workers.
+ *
+ * @throws {ClientError} if it has ended, or a Temporal worker could still run it
+ */
+export async function terminateStrandedOperation(
+  client: Client,
+  name: string,
+  reason: string,
+): Promise<string> {
+  const operation = await describeWorkflow(client, name);
+  if (operation.status.name !== 'RUNNING')
+    throw new ClientError('refused', `Cannot terminate "${name}": it has ended`);
+  if (await canOperationBeQueried(client, operation))
+    throw new ClientError('refused', `Cannot terminate "${name}": a Temporal worker can still roll it back`, {
+      expectation: `"zonewright op abort ${name}"; if its last worker has just stopped, try again in 75 seconds`,
+    });
+  const by = withRedactedReason({ reason });
+  await client.workflow
+    .getHandle(operation.workflowId, operation.runId)
+    .terminate([currentUserIdentity(), by.reason].filter(Boolean).join(': '));
+  return `"${name}" is terminated. When the Temporal workers are running, "${CLEAN_UP_COMMAND}" removes what it has left.`;
 }
 
 /** Sends an update, and waits until the operation's validator has accepted or rejected it. */

@@ -4,7 +4,9 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Client } from '@temporalio/client';
 import { msToTs } from '@temporalio/common/time';
+import { releaseToReplace } from '../../connections/deployments.ts';
 import { ClientError } from '../../connections/errors.ts';
+import { loadPayloadCodec } from '../../connections/payloads/keys.ts';
 import { assertServerContext, connectTemporal } from '../../connections/temporal.ts';
 import { createProgressEstimator, obtainToolByName } from '../../toolchain/index.ts';
 import { withLock } from '../../toolchain/lock.ts';
@@ -31,6 +33,7 @@ import { SupervisedProcess } from './supervised-process.ts';
 import { programForDatabase } from './temporal-program.ts';
 import { keepAttachedSchedules } from '../schedules/attached-schedules.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
+import { reasonOf } from '../../domain/failures/failure.ts';
 
 /** How long the embedded Temporal's built-in namespace keeps closed workflows, and how long it should. */
 const RETENTION_SECONDS = { builtIn: 86_400, wanted: 30 * 86_400 } as const;
@@ -93,6 +96,9 @@ class ControlPlane {
   readonly #checkBackups: () => Promise<BackupHealth>;
   /** The work in this process. It ends when the control plane stops, and rejects if it cannot go on. */
   #loops: Promise<unknown> | undefined;
+  #monitoring: Promise<void> | undefined;
+  /** Why this release may not take over yet. */
+  #upgrade: string | undefined;
   #temporal: SupervisedProcess | undefined;
   #client: Client | undefined;
 
@@ -107,7 +113,8 @@ class ControlPlane {
 
   async health(): Promise<HealthReport> {
     const [credentials, backups] = await Promise.all([this.#checkCredentials(), this.#checkBackups()]);
-    return checkHealth(this.#client, () => this.#statuses(), credentials, backups);
+    const report = await checkHealth(this.#client, () => this.#statuses(), credentials, backups);
+    return { ...report, ...(this.#upgrade !== undefined && { upgrade: this.#upgrade }) };
   }
 
   #statuses(): HealthReport['processes'] {
@@ -116,22 +123,57 @@ class ControlPlane {
 
   async start(): Promise<void> {
     if (this.#settings.context.temporal.embedded) await this.#startTemporal();
-    await this.#setUpNamespace();
+    const client = await this.#setUpNamespace();
+    // If this call fails, the wait repeats it.
+    if (await releaseToReplace(client, true).catch(() => true)) await this.#waitForUpgradeRule();
     this.#stopping.signal.throwIfAborted();
     await Promise.all(this.#essential.map((one) => one.start()));
     this.#stopping.signal.throwIfAborted();
+    this.#startAuxiliary();
+  }
+
+  /** Temporal keeps running, so that a user can end the open operations. So do the alarms, because no backup runs. */
+  async #waitForUpgradeRule(): Promise<void> {
+    const { context } = this.#settings;
+    const { waitForUpgradeRule } = await import('../../planning/runs/upgrade-rule.ts');
+    const client = await connectTemporal(context, await loadPayloadCodec(context, 'aws'));
+    const report = (reason: string): void => {
+      this.#upgrade = reason;
+      this.#log(`${reason}\nNo operation, backup or repair runs until then.`);
+      this.#startAuxiliary();
+      this.#runMonitoring().catch((error: unknown) =>
+        this.#log(`cannot send notifications: ${reasonOf(error)}`),
+      );
+    };
+    const { signal } = this.#stopping;
+    await waitForUpgradeRule({
+      context,
+      client,
+      takesOver: true,
+      checksMachines: true,
+      report,
+      signal,
+    }).finally(() => client.connection.close());
+    this.#upgrade = undefined;
+  }
+
+  #startAuxiliary(): void {
     // A failure is logged and shown by the health endpoint, and the process is restarted.
     for (const one of this.#auxiliary) one.start().catch(() => {});
   }
 
+  /** Without zones, the metrics and notifications run in this process. Only the first call starts them. */
+  async #runMonitoring(): Promise<void> {
+    if (!isBackupOnlyContext(this.#settings.context)) return;
+    await (this.#monitoring ??= import('./monitoring.ts').then(({ runMonitoring }) =>
+      runMonitoring(this.#settings, this.#log, this.#stopping.signal),
+    ));
+  }
+
   runLoops(): Promise<unknown> {
-    const [{ context }, { signal }] = [this.#settings, this.#stopping];
     this.#loops = Promise.all([
-      keepAttachedSchedules(context, this.#log, signal),
-      isBackupOnlyContext(context) &&
-        import('./monitoring.ts').then(({ runMonitoring }) =>
-          runMonitoring(this.#settings, this.#log, signal),
-        ),
+      keepAttachedSchedules(this.#settings.context, this.#log, this.#stopping.signal),
+      this.#runMonitoring(),
     ]);
     return this.#loops;
   }
@@ -140,7 +182,7 @@ class ControlPlane {
     this.#log('stopping');
     this.#stopping.abort();
     await Promise.all([...this.#auxiliary, ...this.#essential].map((one) => one.stop()));
-    await this.#loops?.catch(() => undefined);
+    await Promise.allSettled([this.#loops, this.#monitoring]);
     await this.#client?.connection.close();
     await this.#temporal?.stop();
   }
@@ -162,14 +204,16 @@ class ControlPlane {
     await this.#temporal.start();
   }
 
-  async #setUpNamespace(): Promise<void> {
+  async #setUpNamespace(): Promise<Client> {
     // This client reads no payload, so it does not need the payload keys.
     const { payloadEncryption: _, ...context } = this.#settings.context;
     const client = await connectTemporal(context);
     this.#client = client;
-    if (this.#stopping.signal.aborted) return client.connection.close();
+    if (this.#stopping.signal.aborted) await client.connection.close();
+    this.#stopping.signal.throwIfAborted();
     await setUpTemporalNamespace(client);
     if (context.temporal.embedded) await extendBuiltInRetention(client);
+    return client;
   }
 }
 

@@ -25,6 +25,8 @@ export interface HealthReport extends BackupHealth {
   /** `unknown` if AWS does not answer. */
   readonly credentials: 'valid' | 'rejected' | 'unknown';
   readonly processes: readonly ProcessStatus[];
+  /** Why this release has not taken over from another one yet. Its worker is down meanwhile. */
+  readonly upgrade?: string;
 }
 
 /** @param client undefined until `serve` has connected to Temporal */

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { waitForHealth } from '../../clients/control-plane/health-wait.ts';
+import { UPGRADE_REFUSAL } from '../../domain/release.ts';
 
 interface Minute {
   readonly problem?: string;
@@ -38,6 +39,11 @@ test('a start whose steps take nine minutes each succeeds', async (t) => {
     'slack is starting',
   ];
   assert.deepEqual(await play(t, (minute) => ({ problem: steps[Math.floor(minute / 9)] })), ['healthy', 36]);
+});
+
+test('an instance that the upgrade rule keeps waiting ends the wait at once, with its reason', async (t) => {
+  const refusal = `${UPGRADE_REFUSAL} 0.7.0 to 0.8.0 yet.`;
+  assert.deepEqual(await play(t, (minute) => ({ problem: minute < 2 ? STARTING : refusal })), [refusal, 2]);
 });
 
 test('each process of "serve" that begins to log is progress, and its further lines are not', async (t) => {

@@ -25,7 +25,7 @@ const OTHERS_WITHOUT_ROOT =
 
 /** These boot the Kubernetes that `init` writes, which may have to be built from source. */
 const WITH_DEFAULT_KUBERNETES =
-  /^test\/(system\/(aws-guide|control-plane|no-domain|own-machine|self-test|unattended|upgrade-from-0\.6\.0)|zone\/(small-zone|conformance.*))\.test\.ts$/;
+  /^test\/(system\/(aws-guide|control-plane|no-domain|own-machine|self-test|unattended)|zone\/(small-zone|conformance.*))\.test\.ts$/;
 
 const SANDBOX_TOOLS = [
   'debian-packages',

@@ -1,15 +1,12 @@
-/** Operations that the workflow code of 0.4.0 began continue on today's, on a real Temporal server with a fake cloud. */
+/** Operations continue on another worker version of their release, on a real Temporal server with a fake cloud. */
 import { Context } from '@temporalio/activity';
 import { ApplicationFailure, type WorkflowHandle } from '@temporalio/client';
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { copyFileSync, mkdtempDisposableSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import { mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { promisify } from 'node:util';
 import { canOperationBeQueried, versionsWithoutWorkers } from '../../connections/pollers.ts';
 import { DAY } from '../../domain/durations.ts';
 import type { Explanation } from '../../domain/explain.ts';
@@ -17,7 +14,6 @@ import type { LockRequest } from '../../domain/lock/leases.ts';
 import { LOCK_MANAGER_MESSAGES } from '../../domain/lock/messages.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { TASK_QUEUES, zoneQueue } from '../../domain/queues.ts';
-import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { workflowBundle } from '../../workers/bundle.ts';
 import {
   maintainWorkerVersion,
@@ -27,28 +23,16 @@ import {
 } from '../../workers/version.ts';
 import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { Cloud, type Script } from '../workflows/decisions/cloud.ts';
-import { World } from '../workflows/decisions/world.ts';
-import { obtainCheckout } from '../system/old-checkout.ts';
+import { servicesOf, withServices } from '../workflows/decisions/running-services.ts';
+import type { World } from '../workflows/decisions/world.ts';
+import { activeZone, withWorkers } from '../workflows/decisions/zones.ts';
+import { zoneFacts, zoneSpec } from '../domain/zone-fixtures.ts';
 import { untilValue } from '../waiting.ts';
 import { toyBundle } from '../workflows/toy-bundle.ts';
 import { silenceSdkLogs } from '../workflows/sdk-logs.ts';
 import { startTemporal } from '../temporal-server.ts';
 
 silenceSdkLogs();
-const checkout = await obtainCheckout('0.4.0');
-/** Until the upgrade, the plans and replies come from the fake cloud of 0.4.0. */
-const old = Object.assign(
-  {},
-  ...(await Promise.all(
-    ['domain/zone-fixtures', 'decisions/cloud', 'decisions/zones', 'decisions/running-services'].map(
-      (name) => import(join(checkout, `test/${name}.ts`)),
-    ),
-  )),
-);
-const { stdout: oldBundle } = await promisify(execFile)(process.execPath, ['workers/bundle.ts'], {
-  cwd: checkout,
-  env: { ...process.env, ZONEWRIGHT_CACHE: join(cacheRoot(), 'releases/0.4.0') },
-});
 
 const extraArgs = [
   // Temporal lists a stopped worker for minutes by default.
@@ -58,14 +42,9 @@ const extraArgs = [
 ];
 const env = await startTemporal({ extraArgs });
 const { client, nativeConnection: connection } = env;
-/** A bundle runs only on the SDK that has built it. */
-const requireOld = createRequire(join(checkout, 'package.json'));
-const { Worker: OldWorker, NativeConnection, bundleWorkflowCode } = requireOld('@temporalio/worker');
-const oldSdk = { Worker: OldWorker, connection: await NativeConnection.connect({ address: env.address }) };
 const stops = new Set<() => Promise<void>>();
 after(async () => {
   await Promise.all([...stops].map((stop) => stop()));
-  await oldSdk.connection.close();
   await env.teardown();
 });
 
@@ -84,11 +63,11 @@ function run(worker: Worker, ended = new AbortController()): () => Promise<void>
 /** Starts a `workflows` worker as `serve` does, and returns the function that stops it. */
 async function serve(
   bundle: { readonly codePath: string },
-  { takesOver = true, sdk = { Worker, connection } } = {},
+  { takesOver = true } = {},
 ): Promise<() => Promise<void>> {
   const [version, ended] = [workflowBundleVersion(bundle), new AbortController()];
-  const worker = await sdk.Worker.create({
-    connection: sdk.connection,
+  const worker = await Worker.create({
+    connection,
     taskQueue: TASK_QUEUES.workflows,
     workflowBundle: bundle,
     workerDeploymentOptions: pinnedDeploymentOptions(version),
@@ -112,7 +91,7 @@ async function perform(activity: string, input: unknown): Promise<unknown> {
   await client.workflow.getHandle(workflowId).signal(LOCK_MANAGER_MESSAGES.answer, answer);
   throw ApplicationFailure.create({ type: 'NotYet', message: 'asked', nextRetryDelay: '1 minute' });
 }
-const names = [...Cloud.activities, ...old.Cloud.activities, 'keeper.ask', 'keeper.release', 'keeper.yield'];
+const names = [...Cloud.activities, 'keeper.ask', 'keeper.release', 'keeper.yield'];
 const activities = Object.fromEntries(names.map((name) => [name, (input: unknown) => perform(name, input)]));
 for (const taskQueue of [TASK_QUEUES.aws, TASK_QUEUES.pki, TASK_QUEUES.keeper, zoneQueue('zone03')])
   run(await Worker.create({ connection, taskQueue, activities }));
@@ -133,7 +112,7 @@ const assertAborted = (handle: WorkflowHandle): Promise<void> =>
   assert.rejects(handle.result(), (error: Error) => (error.cause as ApplicationFailure).type === 'Aborted');
 
 async function begin(type: string, workflowId: string, input: object, world: World, script: Script = {}) {
-  clouds.set(workflowId, new old.Cloud(world, script));
+  clouds.set(workflowId, new Cloud(world, script));
   const args = [{ actor: 'alice', environment: 'prod.example.com', zone: 'zone03', ...input }];
   const handle = await client.workflow.start(type, { taskQueue: TASK_QUEUES.workflows, workflowId, args });
   await control(handle, 'decide', { question: await waitForQuestion(handle, /^approve/), choice: 'approve' });
@@ -142,9 +121,9 @@ async function begin(type: string, workflowId: string, input: object, world: Wor
 
 /** Starts an update of two worker nodes, and returns when it waits for a window that opens in `inMs`. */
 async function beginUpdate(id: string, inMs: number): Promise<WorkflowHandle> {
-  const spec = old.zoneSpec({ ...old.withWorkers(2), workers: [{ instanceType: 'm6i.large', count: 2 }] });
-  const input = { bucket: 'store', spec, window: 'Sat 02:00-06:00', imageId: old.zoneFacts().imageId };
-  const handle = await begin('UpdateZone', id, input, old.activeZone(old.withWorkers(2)), {
+  const spec = zoneSpec({ ...withWorkers(2), workers: [{ instanceType: 'm6i.large', count: 2 }] });
+  const input = { bucket: 'store', spec, window: 'Sat 02:00-06:00', imageId: zoneFacts().imageId };
+  const handle = await begin('UpdateZone', id, input, activeZone(withWorkers(2)), {
     'window.opens': ({ nowMs }) => nowMs + inMs,
   });
   const isWaiting = ({ waits = [] }: Partial<Explanation>) => waits.some(({ what }) => /window/.test(what));
@@ -154,8 +133,8 @@ async function beginUpdate(id: string, inMs: number): Promise<WorkflowHandle> {
 
 /** Starts a roll, and returns when it asks whether to continue after its canary. */
 async function beginRoll(id: string): Promise<WorkflowHandle> {
-  const spec = { ...old.servicesOf({ web: 'web:2' }).web, strategy: { canary: { instances: 1 } } };
-  const world = old.withServices(old.activeZone(), old.servicesOf({ web: 'web:1' }));
+  const spec = { ...servicesOf({ web: 'web:2' }).web, strategy: { canary: { instances: 1 } } };
+  const world = withServices(activeZone(), servicesOf({ web: 'web:1' }));
   const input = { bucket: 'store', service: 'web', spec };
   const handle = await begin('RollingServiceUpdate', id, input, world);
   await waitForQuestion(handle, /^canary/);
@@ -165,8 +144,8 @@ async function beginRoll(id: string): Promise<WorkflowHandle> {
 const stepsOf = (id: string, pattern: RegExp): string[] =>
   (clouds.get(id)?.world.things ?? []).map(({ owner }) => owner.step).filter((step) => pattern.test(step));
 
-test("waiting operations of 0.4.0 continue on today's worker, and an abort reaches them", async () => {
-  const stopOld = await serve({ codePath: oldBundle.trim() }, { sdk: oldSdk });
+test('waiting operations continue on the next version, and an abort reaches them', async (t) => {
+  const stopOld = await serve(asNewVersion(t, await workflowBundle()));
   const [roll, abortedRoll, abortedUpdate] = await Promise.all([
     beginRoll('roll'),
     beginRoll('aborted-roll'),
@@ -181,7 +160,7 @@ test("waiting operations of 0.4.0 continue on today's worker, and an abort reach
   );
   const aborting = control(abortedRoll, 'abort');
   for (const [id, { world }] of clouds)
-    clouds.set(id, new Cloud(Object.assign(new World(), world), { 'window.opens': ({ nowMs }) => nowMs }));
+    clouds.set(id, new Cloud(world, { 'window.opens': ({ nowMs }) => nowMs }));
 
   const stop = await serve(await workflowBundle());
   await update.result();
@@ -208,22 +187,11 @@ test("waiting operations of 0.4.0 continue on today's worker, and an abort reach
 
 const toyReleases = () =>
   Promise.all(['old', 'new'].map((name) => toyBundle(`test/workflows/toys-release-${name}.ts`)));
-async function oldToysOnOldSdk(t) {
-  const folder = mkdtempDisposableSync(join(tmpdir(), 'zonewright-old-toys-'));
-  t.after(() => folder.remove());
-  symlinkSync(join(checkout, 'node_modules'), join(folder.path, 'node_modules'));
-  for (const name of ['toys-release.ts', 'toys-release-old.ts'])
-    copyFileSync(join(import.meta.dirname, '../workflows', name), join(folder.path, name));
-  const { code } = await bundleWorkflowCode({ workflowsPath: join(folder.path, 'toys-release-old.ts') });
-  const codePath = join(folder.path, 'toys.js');
-  writeFileSync(codePath, code);
-  return { codePath };
-}
-/** The same code as a version that Temporal has not seen. Returning to a known version would be a rollback, which resets every watch. */
+/** The same code as a version that Temporal has not seen. */
 function asNewVersion(t, bundle) {
-  const folder = mkdtempDisposableSync(join(tmpdir(), 'zonewright-new-toys-'));
+  const folder = mkdtempDisposableSync(join(tmpdir(), 'zonewright-version-'));
   t.after(() => folder.remove());
-  const codePath = join(folder.path, 'toys.js');
+  const codePath = join(folder.path, 'workflows.js');
   writeFileSync(codePath, readFileSync(bundle.codePath, 'utf8').replace('\n', '\n\n'));
   return { codePath };
 }
@@ -257,26 +225,6 @@ test('a version that Temporal does not list as polling gets time to return befor
   assert.ok(!(await waiting.describe()).raw.workflowExecutionInfo.versioningInfo.versioningOverride);
   await waitForMove(waiting, second);
   assert.equal(await endOf(waiting), 'new');
-  await stopSecond();
-});
-
-test('an upgrade frees a zone watch whose abandoned poll has timed out, and resets no other watch', async (t) => {
-  const second = asNewVersion(t, (await toyReleases())[1]);
-  // Only the SDK of earlier releases has this fault.
-  const stopFirst = await serve(await oldToysOnOldSdk(t), { sdk: oldSdk });
-  const watch = (workflowId: string, abandons: boolean) =>
-    client.workflow.start('ZoneWatch', { workflowId, taskQueue: TASK_QUEUES.workflows, args: [abandons] });
-  const [healthy, hung] = [await watch('watch-healthy', false), await watch('watch-hung', true)];
-  await untilValue(
-    () => hung.describe(),
-    ({ raw }) => raw.pendingWorkflowTask?.attempt > 1,
-  );
-  await stopFirst();
-  const stopSecond = await serve(second);
-  assert.equal((await healthy.describe()).runId, healthy.firstExecutionRunId);
-  assert.notEqual((await hung.describe()).runId, hung.firstExecutionRunId);
-  assert.equal(await endOf(client.workflow.getHandle(hung.workflowId)), 'new');
-  await healthy.terminate();
   await stopSecond();
 });
 

@@ -1,4 +1,4 @@
-/** Workers of two releases running side by side on a real Temporal server. */
+/** Workers of two versions of one release running side by side on a real Temporal server. */
 import type { WorkflowHandle, WorkflowOptions } from '@temporalio/client';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
@@ -195,7 +195,7 @@ suite('releases side by side', () => {
     );
     const { code, stdout } = await workers(t, 'promote', old.version);
     assert.equal(code, 0);
-    assert.match(stdout, /New operations start on \w+; open operations stay on their version/);
+    assert.match(stdout, /New operations start on \S+; open operations stay on their version/);
     assert.equal(await endOf(await begin('ToyOperation')), 'old');
     for (const { workflowId } of lasting)
       assert.equal(
@@ -212,7 +212,7 @@ suite('releases side by side', () => {
   test('op list, op explain, doctor and the metric name a version that has open operations and no worker', async (t) => {
     await next.stop();
     await untilValue(polled, (seen) => seen[next.version] === 0 && seen[old.version] === 1);
-    const advice = `its open operations cannot continue until the current version takes them over; if that takes more than two minutes, start a Temporal worker of version ${next.version} until it has drained`;
+    const advice = `its open operations cannot continue; the current version takes over those of its own release within two minutes; for any other, start a Temporal worker of version ${next.version} until it has drained, or run "zonewright op abort ID --terminate"`;
     const listed = await cli(t, 'op', 'list');
     assert.ok(listed.stdout.includes(stranded.workflowId), listed.stdout);
     assert.equal(listed.stderr, `warning: no Temporal worker runs version ${next.version}, so ${advice}\n`);
@@ -319,4 +319,15 @@ test('a version becomes current only if it is the newest and has never been curr
     ]),
     false,
   );
+});
+
+test('a version of an older release never becomes current by itself, even if Temporal saw it later', () => {
+  const [first, second] = ['2030-01-01T00:00:00.000Z', '2030-01-02T00:00:00.000Z'];
+  const promotes = (version: string, createdAt: string): boolean =>
+    shouldPromoteWorkerVersion(version, [
+      { version, state: 'inactive', createdAt },
+      { version: '0.9.0-aa', state: 'current', createdAt: '2030-01-01T12:00:00.000Z' },
+    ]);
+  assert.equal(promotes('0.8.0-bb', second), false);
+  assert.equal(promotes('0.10.0-bb', first), true);
 });

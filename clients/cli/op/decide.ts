@@ -75,14 +75,27 @@ export function addAbortCommand(op: CliCommand): void {
     .argument('<operation>', 'operation id')
     .description('stop an operation and undo its changes')
     .example('op abort roll-zone03-web --reason "wrong version"')
+    .option('--terminate', 'end an operation that has no Temporal worker left, and undo nothing')
     .option('--yes', 'do not ask for confirmation')
     .addOption(reasonOption())
-    .action(
-      commandAction(async (output, id: string, { reason, yes }: { reason: string; yes?: boolean }) => {
-        await confirm(output, { question: `Abort "${id}" and undo its changes?`, yes });
-        await send(output, id, 'abort', reason);
-      }),
-    );
+    .action(commandAction(abort));
+}
+
+interface AbortOptions {
+  readonly reason: string;
+  readonly terminate?: boolean;
+  readonly yes?: boolean;
+}
+
+async function abort(output: Output, id: string, { reason, terminate, yes }: AbortOptions): Promise<void> {
+  if (!terminate) {
+    await confirm(output, { question: `Abort "${id}" and undo its changes?`, yes });
+    return send(output, id, 'abort', reason);
+  }
+  await confirm(output, { question: `Terminate "${id}" without undoing its changes?`, yes });
+  const { terminateStrandedOperation } = await import('../../runs/controls.ts');
+  const answer = await withTemporal(({ client }) => terminateStrandedOperation(client, id, reason));
+  output.result({ format: 'control/1', operation: id, control: 'abort', answer }, answer);
 }
 
 async function send(

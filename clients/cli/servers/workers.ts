@@ -3,7 +3,7 @@ import { formatTable } from '../../../planning/text/table.ts';
 import { commandAction, type Output } from '../../terminal/output.ts';
 import type { CliCommand } from '../shared/command.ts';
 import { ClientError, EXIT, type ExitCode } from '../../../connections/errors.ts';
-import { withTemporal } from '../../../connections/session.ts';
+import { withTemporal, type TemporalSession } from '../../../connections/session.ts';
 
 export function addWorkersCommands(program: CliCommand): void {
   const workers = program.command('workers').description('list and promote Temporal worker versions');
@@ -18,7 +18,7 @@ export function addWorkersCommands(program: CliCommand): void {
     .description(
       'start new operations on this Temporal worker version; also use it to roll back to an earlier one',
     )
-    .example('workers promote 3f9a1c2b7d4e')
+    .example('workers promote 0.8.0-3f9a1c2b7d4e')
     .action(commandAction(promote));
 }
 
@@ -49,7 +49,8 @@ async function versions(output: Output): Promise<ExitCode> {
 async function promote(output: Output, version: string): Promise<ExitCode> {
   const { workerVersions } = await import('../../../connections/deployments.ts');
   const { promoteWorkerVersion } = await import('../../../connections/version-changes.ts');
-  return withTemporal(async ({ client }) => {
+  return withTemporal(async (session) => {
+    const { client } = session;
     const known = await workerVersions(client);
     const found = known.versions;
     if (!found.some((one) => one.version === version)) {
@@ -60,6 +61,7 @@ async function promote(output: Output, version: string): Promise<ExitCode> {
             : 'a running Temporal worker; start one with "zonewright worker"',
       });
     }
+    await assertReleaseMayChange(session, version);
     if (!(await promoteWorkerVersion(client, version, known))) {
       throw new ClientError(
         'refused',
@@ -75,4 +77,17 @@ async function promote(output: Output, version: string): Promise<ExitCode> {
     );
     return EXIT.done;
   });
+}
+
+/** @throws {ClientError} if the version is of another release than the current version, and the upgrade rule refuses it */
+async function assertReleaseMayChange({ context, client }: TemporalSession, version: string): Promise<void> {
+  const { currentWorkerVersion, releaseOfWorkerVersion } =
+    await import('../../../connections/deployments.ts');
+  const { isSameRelease } = await import('../../../domain/release.ts');
+  const { upgradeRefusal } = await import('../../../planning/runs/upgrade-rule.ts');
+  const from = releaseOfWorkerVersion((await currentWorkerVersion(client)) ?? version);
+  const to = releaseOfWorkerVersion(version);
+  if (isSameRelease(from, to)) return;
+  const refusal = await upgradeRefusal({ from, to, client, context });
+  if (refusal !== undefined) throw new ClientError('refused', refusal);
 }

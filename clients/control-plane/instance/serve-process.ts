@@ -93,12 +93,21 @@ export function prepareServe(settings: ServerSettings, address: string): Process
 
 export type MachineHealth = Pick<MachineReport, 'problems' | 'warnings' | 'overdueBackups' | 'restarts'>;
 
+async function fetchHealth(): Promise<HealthReport> {
+  const response = await fetch(`http://${HEALTH_ADDRESS}/healthz`, { signal: AbortSignal.timeout(15_000) });
+  return (await response.json()) as HealthReport;
+}
+
 /** Backups are not among the problems: they are overdue after every outage, and no other release would cure their problems. */
 export async function healthOf({ status }: SupervisedProcess): Promise<MachineHealth> {
-  if (status.state !== 'ready')
-    return { problems: [`serve ${status.lastExit ?? 'is starting'}`], restarts: status.restarts };
-  const response = await fetch(`http://${HEALTH_ADDRESS}/healthz`, { signal: AbortSignal.timeout(15_000) });
-  const { temporal, credentials, processes: all, overdueBackups } = (await response.json()) as HealthReport;
+  if (status.state !== 'ready') {
+    const report = status.state === 'starting' ? await fetchHealth().catch(() => undefined) : undefined;
+    return {
+      problems: [report?.upgrade ?? `serve ${status.lastExit ?? 'is starting'}`],
+      restarts: status.restarts,
+    };
+  }
+  const { temporal, credentials, processes: all, overdueBackups } = await fetchHealth();
   // A revoked token must not fail an update or a recovery. They wait only for the bot's first attempt.
   const slack = all.find(
     ({ name, state, lastExit }) => name === 'slack' && (state === 'ready' || lastExit !== undefined),
