@@ -36,7 +36,7 @@ export interface BackupAccess {
   readonly readOnly?: true;
   /** Encrypt snapshots with the first key of this file. It is read at each use, so a new key needs no restart. */
   readonly snapshotKeyFile?: string | undefined;
-  /** Compress snapshots. A zone does not, because a director from an older image must be able to restore them. */
+  /** Compress snapshots. A zone does not, because its directors restore only uncompressed snapshots. */
   readonly compresses?: true;
   /** What is needed to run an API server on a backup. Without it, backups get no canary Secret. */
   readonly apiServer?: {

@@ -20,7 +20,7 @@ export interface NodeState {
   readonly unready?: string;
   /** True if the node is cordoned, so that no new pods are scheduled on it. */
   readonly cordoned: boolean;
-  /** The operation that cordoned the node, unless EC2 is reclaiming it. Borders before 0.7.0 do not report it. */
+  /** The operation that cordoned the node, unless EC2 is reclaiming it. */
   readonly cordonedBy?: string;
   /** The number of pods on the node, excluding terminated pods. */
   readonly pods: number;

@@ -19,7 +19,7 @@ export const DISK_DIRECTORIES = ['data', 'scratch'] as const;
  * generated on the machine, and nothing that instance metadata provides, such as ids and addresses.
  */
 const common = z.strictObject({
-  /** 2 if the machine has a setting that agents of 0.3.0 would ignore, and 3 for 0.4.0. They refuse the format instead. */
+  /** The lowest format that has all of the machine's settings. An agent refuses a format that it does not know. */
   format: z.literal([1, 2, 3]).optional(),
   zone: z.string().min(1),
   environment: z.string().min(1),
@@ -58,7 +58,7 @@ const common = z.strictObject({
       token: z.string().min(1),
       /** If true, both etcd clusters store their data on a separate volume, attached after the instance starts. */
       ownVolume: z.boolean().optional(),
-      /** The quota of both etcd clusters. Absent unless the zone file sets it, because agents before 0.3.0 refuse the key. */
+      /** The quota of both etcd clusters. Absent unless the zone file sets it. */
       quotaGib: z.number().int().min(1).optional(),
       /** For a restore: the checksum of the snapshot that the first member will find in its zone store prefix. */
       restore: z
@@ -172,7 +172,7 @@ export type PayloadEncryptedForMachine = z.infer<typeof encryptedForMachineSchem
 
 /**
  * The signer's response to a machine: its certificates by profile, and the CA certificates. It has no unencrypted keys.
- * Agents of 0.1.0 and 0.2.0 refuse unknown keys here, `format` included, so a new key may go only to machines that ask for it.
+ * Agents refuse unknown keys here, so a new key may go only to machines that ask for it.
  */
 export const machineCertificatesSchema = z.strictObject({
   certificates: z.record(z.string(), z.string()),
@@ -189,14 +189,14 @@ export const machineCertificatesSchema = z.strictObject({
   } satisfies Record<AuthorityId, z.ZodType>),
   /**
    * For sshd, in OpenSSH format: the host certificate, and the public key of the CA that signs user certificates.
-   * Absent for machines of 0.1.0, which ask for no SSH certificate.
+   * Absent if the machine has asked for no SSH certificate.
    */
   ssh: z.strictObject({ certificate: z.string(), people: z.string() }).optional(),
   /** For directors: the private key that signs service account tokens. */
   serviceAccountKey: encryptedForMachineSchema.optional(),
   /** For directors, while that key is rotated: the public keys that verify tokens, as concatenated PEM. */
   serviceAccountPublicKeys: z.string().optional(),
-  /** The last order that a rotation gave the machine. A zone with agents before 0.3.0 cannot rotate. */
+  /** The last order that a rotation gave the machine. */
   rotation: rotationOrderSchema.optional(),
   /** For directors, if that order rotates them: the keys that encrypt Secrets. */
   secretsKeys: encryptedForMachineSchema.optional(),
@@ -236,7 +236,7 @@ export const joinPhaseReportSchema = z.object({
   detail: z.string().optional(),
   /** When each phase of this boot began. */
   history: z.array(z.object({ phase: z.enum(JOIN_PHASES), at: z.iso.datetime() })),
-  /** The release and agents that the machine runs. Machines of 0.1.0 and 0.2.0 do not report this field. */
+  /** The release and agents that the machine runs. */
   software: machineSoftwareSchema.optional(),
 });
 export type JoinPhaseReport = z.infer<typeof joinPhaseReportSchema>;

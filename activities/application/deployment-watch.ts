@@ -16,9 +16,8 @@ import {
 import { lacksCapacity, type CountedVersion } from './traffic.ts';
 
 export interface DeploymentWatch extends ReleaseWatch {
-  /** Workflows send it since 0.6.0. */
-  readonly deployment?: CountedVersion;
-  /** The released images. Workflows send them since 0.7.0. */
+  readonly deployment: CountedVersion;
+  /** The released images, if the release has a new template. */
   readonly images?: readonly string[];
 }
 
@@ -27,7 +26,7 @@ export async function watchDeployment(
   watch: DeploymentWatch,
 ): Promise<WatchResult> {
   const { deployment, count } = watch;
-  if (deployment === undefined || count === 0) return watchRelease(access, watch);
+  if (count === 0) return watchRelease(access, watch);
   const cluster = new ApplicationCluster(access, '');
   // Before the soak, the Deployment can still have its old template.
   const images = watch.seconds === undefined ? undefined : watch.images;

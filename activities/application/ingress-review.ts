@@ -3,7 +3,6 @@ import type { BundledObject } from '../../domain/applications/bundle.ts';
 import type { UnservedIngress } from '../../domain/applications/unserved.ts';
 import {
   ingressCertificates,
-  needsNewRouter,
   wildcardOf,
   type IngressEntry,
   type IngressTable,
@@ -88,12 +87,6 @@ export class IngressReview {
       const policies = entry.routes.flatMap((one) =>
         one.host === host ? (table.backends.get(one.backend ?? '')?.policy ?? []) : [],
       );
-      const [older] = policies.some(needsNewRouter) ? (await this.#readState()).olderRouters : [];
-      if (older !== undefined)
-        obstacles.push({
-          host,
-          reason: `border ${older} has an older image, which answers 404 instead of applying a rewrite, CORS or affinity`,
-        });
       const refusesHttp = policies.some((one) => one.redirectsToHttps && !one.fallsBackToHttp);
       if (refusesHttp && !(await this.#getsCertificate(host, entry.namespace, all)))
         obstacles.push({

@@ -48,7 +48,7 @@ interface SizedRelease {
 }
 
 interface Start extends SizedRelease {
-  /** In a retry, the splits whose requests the routers must count again. Workflows send them since 0.7.0. */
+  /** In a retry, the splits whose requests the routers must count again. */
   readonly recounts?: readonly Shift[] | undefined;
 }
 
@@ -64,7 +64,7 @@ interface TrafficRollback {
   readonly sequence: number;
   readonly versions: readonly Versioned[];
   readonly stopsTrials?: boolean;
-  /** The operation's setting. Workflows send it since 0.7.0. */
+  /** The operation's setting. */
   readonly onFailure?: string | undefined;
 }
 

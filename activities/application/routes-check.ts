@@ -30,7 +30,6 @@ export interface RoutesCheck {
   /** Before the last check, an Ingress can still wait for the trial of its Service. */
   readonly isLast: boolean;
   readonly changesPolicies: boolean;
-  /** Workflows send it since 0.7.0. */
   readonly outages?: readonly AnnouncedOutage[] | undefined;
   /** Whether a route that did not work before gets a synthetic request, since the route guard does not judge it. */
   readonly triesNewRoutes?: boolean;
@@ -133,7 +132,7 @@ async function revisionThatMatchesCluster(
   );
   const expected =
     access.ingress && buildIngressTable({ settings: access.ingress, objects, definitions, current: table });
-  // A backend's id stands for its policy, of which a border of 0.6.0 writes only the fields that it knows.
+  // A backend's id stands for its policy.
   const partOf = ({ ingresses, backends }: IngressTable): unknown =>
     names.map((name) =>
       ingresses

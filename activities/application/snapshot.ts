@@ -8,7 +8,7 @@ export interface Snapshot {
   readonly before?: LiveObject | undefined;
   /** Set if the object decides which version runs or gets requests. Such an object is restored before the user is asked about a failure. */
   readonly movesTraffic?: boolean;
-  /** Like `movesTraffic`, for an object that may have to wait for the answer. A border of 0.6.0 ignores it, and so always waits. */
+  /** Like `movesTraffic`, for an object that may have to wait for the answer. */
   readonly affectsPods?: boolean;
   /** Set for a Deployment whose count an autoscaler controls. */
   readonly keepsReplicas?: boolean;

@@ -99,7 +99,7 @@ export class Snapshots {
     return `${APPLICATION_LABEL}=${this.#cluster.application},${OPERATION_LABEL} in (${this.#operation},${this.#claimsLabel})`;
   }
 
-  /** Hides the snapshots of claims from a border of 0.6.0, whose undo would stop at a claim that cannot shrink. */
+  /** The snapshots of volume claims have a label of their own. */
   get #claimsLabel(): string {
     return `${this.#operation}-claims`;
   }

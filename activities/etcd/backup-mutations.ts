@@ -19,7 +19,7 @@ import type { BackupAccess } from '../zone-access.ts';
 export interface ProveBackupInput extends SnapshotInput {
   /** Id of the operation that proves the backup. */
   readonly operation: string;
-  /** Present if the backup has a recovery set, whose key has been delivered. Borders before 0.3.0 ignore it. */
+  /** Present if the backup has a recovery set, whose key has been delivered. */
   readonly apiServer?: BackupApiServerSettings;
 }
 

@@ -26,7 +26,7 @@ export interface SnapshotInput {
   /** The backup's folder, created by the `etcd-backup` handler. */
   readonly folder: string;
   readonly backup: string;
-  /** The cluster that etcd must hold. Borders before 0.5.0 ignore it. */
+  /** The cluster that etcd must hold. */
   readonly cluster?: ExpectedCluster;
   /** Take the snapshot of another cluster too. It is then at best partly proven. */
   readonly acceptsOtherCluster?: true | undefined;

@@ -33,8 +33,6 @@ export interface IngressState {
   readonly instancesOf: (service: string) => string[];
   /** By border, the revision of the table that its router has loaded. A dead border is left out. */
   readonly loaded: ReadonlyMap<string, number>;
-  /** The borders whose routers are of 0.6.0. */
-  readonly olderRouters: readonly string[];
 }
 
 export async function readIngressState(client: Etcd3): Promise<IngressState> {
@@ -57,7 +55,6 @@ export async function readIngressState(client: Etcd3): Promise<IngressState> {
       return route ? [...routeWeights(route).keys()].flatMap((number) => route.hosts[number] ?? []) : [];
     },
     loaded: new Map([...routers].map(([border, { ingressRevision = 0 }]) => [border, ingressRevision])),
-    olderRouters: [...routers].flatMap(([border, one]) => (one.hasIngressController ? [] : border)),
   };
 }
 

@@ -73,7 +73,7 @@ export async function requireQuorumWithout(
     const leases = await readNodeLeases(access, signal);
     const [nodes, pods] = await Promise.all([listNodeFacts(access, signal), readEtcdPods(access, signal)]);
     const silent = nodes.find(
-      (one) => one.isControlPlane && one.name !== name && (leases?.get(one.name) ?? before + 1n) <= before,
+      (one) => one.isControlPlane && one.name !== name && (leases.get(one.name) ?? before + 1n) <= before,
     );
     const why =
       whyControlPlaneNeeds(name, nodes, pods) ??

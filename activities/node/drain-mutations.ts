@@ -29,7 +29,7 @@ import { waitForReplacements, type RestartOptions } from './restarted-pods.ts';
 export type DrainAccess = ServicesAccess | { readonly kubernetes: KubernetesAccess };
 
 export interface DrainInput extends SurgePodOptions, RestartOptions, LastPodOptions {
-  /** The EC2 instance of a zone's node. Borders before 0.7.0 identify the node by it. */
+  /** The EC2 instance of a zone's node. */
   readonly instanceId?: string | undefined;
   /** UID of the Node object when the operation first read it. */
   readonly uid: string;

@@ -24,8 +24,6 @@ import {
 export interface WorkloadCheck extends WorkloadBaseline, ScaleDownOptions {
   /** How long the workloads must be healthy without a break. Default: one reading is enough. */
   readonly steadyMs?: number | undefined;
-  /** The period if the nodes' Leases may not be listed. */
-  readonly withoutLeasesMs?: number | undefined;
 }
 
 /** Together they keep a baseline below Temporal's payload limit. */
@@ -44,18 +42,9 @@ export const workloadQueries = (access: KubernetesAccess) => ({
   /** Waits until every workload is as healthy as it was, or has been deleted. Says so if a node may have died unnoticed. */
   'workloads.healthy': asActivity('check the workloads', async (check: WorkloadCheck) => {
     await requireHealthyWorkloads(access, check);
-    return (await wasPeriodTooShort(access, check)) ? 'unconfirmed' : undefined;
+    return check.steadyMs === 0 ? 'unconfirmed' : undefined;
   }),
 });
-
-/** Workflows before 0.7.0 ask for no period, and expect no result. */
-async function wasPeriodTooShort(
-  access: KubernetesAccess,
-  { steadyMs, withoutLeasesMs }: WorkloadCheck,
-): Promise<boolean> {
-  if (steadyMs === undefined || withoutLeasesMs !== undefined) return false;
-  return steadyMs === 0 || (await readNodeLeases(access, Context.current().cancellationSignal)) === undefined;
-}
 
 export function baselineOf(all: readonly Workload[]): WorkloadBaseline {
   const unhealthy = all.filter(isUnhealthy);
@@ -107,15 +96,13 @@ export async function requireHealthyWorkloads(
   sendHeartbeat({ since, leaseVersion, readAt: temporalNow() });
   if (before.since === undefined)
     rememberStart(`${workflowExecution?.runId} ${activityId} ${since}`, workloads);
-  const periodMs = leases ? steadyMs : (check.withoutLeasesMs ?? steadyMs);
-  const leftMs = since + periodMs - temporalNow();
-  const because = leases ? '' : ", because the zone's directors do not let a border see whether nodes report";
+  const leftMs = since + steadyMs - temporalNow();
   if (leftMs > 0)
     throw readAgainIn(
       Math.min(leftMs, Math.max(POLL_MS, Math.min(steadyMs, 10 * MINUTE) / 30)),
-      `the workloads are healthy, and must stay so for ${formatDuration(periodMs)}${because}`,
+      `the workloads are healthy, and must stay so for ${formatDuration(steadyMs)}`,
     );
-  const isSilent = (node: string): boolean => (leases?.get(node) ?? Infinity) <= BigInt(leaseVersion);
+  const isSilent = (node: string): boolean => (leases.get(node) ?? Infinity) <= BigInt(leaseVersion);
   const [silent] = workloads.flatMap(({ nodes }) => nodes.filter(isSilent));
   if (silent === undefined) return workloads;
   throw readAgainIn(

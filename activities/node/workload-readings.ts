@@ -8,8 +8,6 @@ import type {
   V1ReplicaSet,
   V1StatefulSet,
 } from '@kubernetes/client-node';
-import pMap from 'p-map';
-import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import { isPodServing } from '../../domain/zone/kubernetes/pods.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { httpStatusOfKubernetesError } from '../cloud/kubernetes/errors.ts';
@@ -77,7 +75,7 @@ export async function readWorkloads(access: KubernetesAccess, signal: AbortSigna
         custom: owner,
       };
     });
-  const builtIn = (await listBuiltIn(access, signal, owners.filter(isBuiltIn))).map((one) =>
+  const builtIn = (await listBuiltIn(access, signal)).map((one) =>
     withoutDeletedNodes(one, byWorkload.get(one.name) ?? []),
   );
   return [...builtIn, ...custom].map((one) => ({ ...one, ...counted(one.name) }));
@@ -110,25 +108,11 @@ async function listCountedPods(access: KubernetesAccess, signal: AbortSignal): P
   });
 }
 
-/** @param known the owners of pods. The roles that directors of 0.3.0 install let a border get a workload, but not list them. */
-async function listBuiltIn(
-  access: KubernetesAccess,
-  signal: AbortSignal,
-  known: readonly WorkloadRef[],
-): Promise<Declared[]> {
-  try {
-    const lists = Object.entries(BUILT_IN_LISTS).map(([kind, path]) =>
-      listRawAs(access, `/apis/apps/v1/${path}`, signal, (one: BuiltIn) => declared(kind, one)),
-    );
-    return (await Promise.all(lists)).flat();
-  } catch (error) {
-    if (httpStatusOfKubernetesError(error) !== 403) throw error;
-    const read = async (owner: WorkloadRef): Promise<Declared[]> => {
-      const found = await readOwner(access, signal, owner);
-      return typeof found === 'object' ? declared(owner.kind, found) : [];
-    };
-    return (await pMap(known, read, BOUNDED_CONCURRENCY)).flat();
-  }
+async function listBuiltIn(access: KubernetesAccess, signal: AbortSignal): Promise<Declared[]> {
+  const lists = Object.entries(BUILT_IN_LISTS).map(([kind, path]) =>
+    listRawAs(access, `/apis/apps/v1/${path}`, signal, (one: BuiltIn) => declared(kind, one)),
+  );
+  return (await Promise.all(lists)).flat();
 }
 
 function declared(kind: string, object: BuiltIn): Declared[] {
@@ -162,20 +146,18 @@ export async function readOwner(
 
 /**
  * The resource version of each node's Lease, which its kubelet renews every ten seconds. A node stays `Ready` for most of a
- * minute after its last renewal. Returns `undefined` if the roles of a border are too old to list them.
+ * minute after its last renewal.
  */
 export async function readNodeLeases(
   access: KubernetesAccess,
   signal: AbortSignal,
-): Promise<Map<string, bigint> | undefined> {
+): Promise<Map<string, bigint>> {
   const path = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
   const versions = await listRawAs(access, path, signal, ({ metadata }: V1Lease) => [
     [metadata?.name ?? '', BigInt(metadata?.resourceVersion ?? 0)] as const,
-  ]).catch((error: unknown) =>
-    httpStatusOfKubernetesError(error) === 403 ? undefined : Promise.reject(error),
-  );
-  return versions && new Map(versions);
+  ]);
+  return new Map(versions);
 }
 
-export const newestVersion = (leases: ReadonlyMap<string, bigint> | undefined): bigint =>
-  [...(leases?.values() ?? [])].reduce((newest, one) => (one > newest ? one : newest), 0n);
+export const newestVersion = (leases: ReadonlyMap<string, bigint>): bigint =>
+  [...leases.values()].reduce((newest, one) => (one > newest ? one : newest), 0n);

@@ -157,7 +157,7 @@ async function serviceAccountKey(
   };
 }
 
-/** The CAs sent to every machine. Never add one: machine agents of 0.1.0 and 0.2.0 reject a CA they do not know. */
+/** The CAs sent to every machine. The agents of the previous release reject a CA that they do not know. */
 const ALWAYS_SENT: readonly AuthorityId[] = ['kubernetes', 'etcd', 'front-proxy', 'discovery'];
 
 /** Returns the CAs that a machine needs along with a certificate. */

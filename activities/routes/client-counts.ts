@@ -20,7 +20,7 @@ import { readEtcdKeysWithPrefix, withDiscoveryEtcd } from '../cloud/etcd/discove
 /** The key expires, so an operation that ends in any way leaves nothing behind. */
 const TTL_SECONDS = 30;
 
-/** How long a router may take to begin counting. One of an older image never does. */
+/** How long a router may take to begin counting. */
 export const ROUTER_REPLY_MS = 3_000;
 
 type Reported = NonNullable<RouterReport['routeCounts']>[string];

@@ -14,7 +14,7 @@ export interface FailedCheck extends UnreachedInstance {
 }
 
 /**
- * Lists each of these instances once for every router that has not reached it. Routers before 0.5.0 report no checks.
+ * Lists each of these instances once for every router that has not reached it.
  *
  * While one router reaches all the instances, a network fault of another router is ignored, because it would block every
  * roll and rollback. A network fault is assumed for a border that reaches none of the service's instances, old or new, and

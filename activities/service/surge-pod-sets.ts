@@ -101,7 +101,7 @@ export async function findSurgePodCandidates(
     const [set, ...others] = sets.filter(
       ({ metadata, spec }) => metadata?.labels?.[SERVICE_LABEL] === service && spec?.replicas !== 0,
     );
-    // In an unfinished roll, routers before 0.4.0 would mistake every surge pod for the new version.
+    // A service in an unfinished roll gets no surge pod.
     if (!set?.spec || others.length > 0 || set.spec.template.spec?.nodeName) return [];
     const need = surgePodNeed(view, set.spec.replicas ?? 0, budgets, isUrgent);
     return need === undefined ? [] : [{ pod, service, set, need }];

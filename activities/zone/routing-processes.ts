@@ -61,7 +61,6 @@ async function problemsOfBorders(client: Etcd3): Promise<string[]> {
     const report = reports.get(id);
     if (report === undefined)
       return [`${name}: the router's agent (zonewright-border-agent) is not reporting`];
-    // A border before 0.7.0 does not set `hasIngressController`, and its controller writes no key.
     const isSilent =
       report.hasIngressController && !controllers.includes(`${INGRESS_CONTROLLERS_PREFIX}${id}`);
     return [

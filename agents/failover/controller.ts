@@ -73,7 +73,7 @@ class Failover {
     );
     for (const service of waiting) await this.#openStandbyNodes(service, nodes);
     for (const node of nodes) {
-      // A border before 0.5.0 that removes a service's last assigned node leaves only the takeover node.
+      // The takeover node stays open while the service has no assigned node.
       const spare = takenOverBy(node).filter(
         (service) => !waiting.has(service) && nodes.some(({ labels }) => isAssignedNode(labels, service)),
       );

@@ -1,5 +1,5 @@
 /** Counts the requests of the routes that releases are watching. */
-import { EtcdPermissionDeniedError, type Etcd3 } from 'etcd3';
+import type { Etcd3 } from 'etcd3';
 import { COUNTED_ROUTES_PREFIX } from '../../domain/discovery/keys.ts';
 import { parseEtcdEntries } from '../../domain/discovery/projection.ts';
 import {
@@ -8,7 +8,7 @@ import {
   type RouteCount,
   type RouterReport,
 } from '../../domain/discovery/values.ts';
-import { readEtcdPrefixSnapshot, type EtcdPrefixSnapshot } from '../discovery/snapshot.ts';
+import { readEtcdPrefixSnapshot } from '../discovery/snapshot.ts';
 import { Tally, type Reading } from './request-counts.ts';
 
 /** The end of the last minute, in which an outage that has only just begun still shows. */
@@ -16,21 +16,9 @@ const LATELY_MS = 10_000;
 
 type Counts = NonNullable<RouterReport['routeCounts']>;
 
-/** The router lacks the permission if a border before 0.6.0 has created its etcd user. */
-function undefinedIfDenied(error: unknown): undefined {
-  if (!(error instanceof EtcdPermissionDeniedError)) throw error;
-  return undefined;
-}
-
-const readKeys = (client: Etcd3): Promise<EtcdPrefixSnapshot | undefined> =>
-  readEtcdPrefixSnapshot(client, [COUNTED_ROUTES_PREFIX]).catch(undefinedIfDenied);
-
-export const mayReadCountedRoutes = async (client: Etcd3): Promise<boolean> =>
-  (await readKeys(client)) !== undefined;
-
 export async function readCountedRoutes(client: Etcd3): Promise<ReadonlyMap<string, CountedRoutes>> {
-  const found = await readKeys(client);
-  const entries = found?.byPrefix.get(COUNTED_ROUTES_PREFIX) ?? [];
+  const found = await readEtcdPrefixSnapshot(client, [COUNTED_ROUTES_PREFIX]);
+  const entries = found.byPrefix.get(COUNTED_ROUTES_PREFIX) ?? [];
   return parseEtcdEntries(entries, COUNTED_ROUTES_PREFIX, countedRoutesSchema, []);
 }
 

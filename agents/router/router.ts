@@ -31,7 +31,7 @@ import { readRouterHttpsSettings, type HttpsOptions } from './https.ts';
 import type { RouterMetrics } from './metrics.ts';
 import { readRouterInput, withoutConflictingHostPorts, type RouterInput } from './input.ts';
 import { RequestCounter } from './request-counts.ts';
-import { mayReadCountedRoutes, readCountedRoutes, RouteCounter } from './route-counts.ts';
+import { readCountedRoutes, RouteCounter } from './route-counts.ts';
 import { IngressFiles, type IngressOptions } from './ingress-files.ts';
 
 export interface RouterOptions extends Omit<EtcdSessionOptions, 'name'> {
@@ -94,8 +94,7 @@ export async function runRouter(options: RouterOptions): Promise<void> {
       [...prefixesOf(options), ...(options.ingress ? [INGRESS_CHANGED_KEY] : [])],
       trigger.fire,
     );
-    if (trackers.routes && (await mayReadCountedRoutes(session.client)))
-      await watchPrefixes(session, [COUNTED_ROUTES_PREFIX], trigger.fire);
+    if (trackers.routes) await watchPrefixes(session, [COUNTED_ROUTES_PREFIX], trigger.fire);
     await watchKey(session, options.key, (report) => {
       if (!report.includes('"reconnect":true')) return;
       router.mustReconnect = true;

@@ -9,11 +9,11 @@ import { planScaleDown, type ScaleDown, type ScaleDownInput, type UnneededNode }
 import type { WantedNodes } from './new-nodes.ts';
 import { planScaleUp, type ScaleUp, type ScaleUpInput } from './scale-up.ts';
 
-export type DemandQuery = ScaleUpInput & ScaleDownInput & Pick<ScalingMemory, 'attempts'>;
+export type DemandQuery = ScaleUpInput & ScaleDownInput;
 
-export interface Demand extends ScaleUp, ScaleDown, Partial<Pick<ScalingMemory, 'attempts'>> {
-  /** By pool, the number of its machines that are live nodes. Absent from a border of 0.5.0. */
-  readonly liveNodes?: Readonly<Record<string, number>>;
+export interface Demand extends ScaleUp, ScaleDown {
+  /** By pool, the number of its machines that are live nodes. */
+  readonly liveNodes: Readonly<Record<string, number>>;
   /** Changes with the other fields, and when a node comes or goes. */
   readonly fingerprint: string;
 }
@@ -26,7 +26,7 @@ export function assessDemand(query: DemandQuery, cluster: ClusterSnapshot): Dema
   );
   const liveNodes = Object.fromEntries(query.pools.map((one) => [one.pool, live.get(one)?.length ?? 0]));
   const scaleUp = planScaleUp(query, cluster);
-  const demand = { ...scaleUp, ...planScaleDown(query, cluster, scaleUp.fullPools), liveNodes, attempts: [] };
+  const demand = { ...scaleUp, ...planScaleDown(query, cluster, scaleUp.fullPools), liveNodes };
   const nodes = cluster.nodes.map(({ instanceId }) => instanceId).toSorted();
   return { ...demand, fingerprint: sha256Hex(canonicalJson({ demand, nodes, all: all.length })) };
 }
@@ -44,18 +44,6 @@ export const scalingMemorySchema = z.object({
   refusals: z
     .record(z.string(), z.object({ kinds: z.array(z.string()).readonly(), at: z.number() }))
     .default({}),
-  /** The joins for pending pods, which a border of 0.5.0 needs instead of `refusals`. */
-  attempts: z
-    .array(
-      z.object({
-        workloads: z.array(z.string()).readonly(),
-        machines: z.array(z.string()).readonly(),
-        at: z.number(),
-        isNew: z.boolean().optional(),
-      }),
-    )
-    .readonly()
-    .default([]),
   /** By pool, how long its last successful join took. */
   joinMs: z.record(z.string(), z.number()).default({}),
   /** The pools whose join is still running, although the watch no longer waits for it. */
@@ -109,7 +97,6 @@ export const demandQuery = (
   now: number,
 ): DemandQuery => ({
   pools,
-  attempts: memory.attempts.filter(({ at }) => now < at + HOLD_MS),
   refusals: Object.fromEntries(
     Object.entries(memory.refusals).flatMap(([place, { kinds, at }]) =>
       now < at + HOLD_MS ? [[place, kinds]] : [],
@@ -123,7 +110,7 @@ export const demandQuery = (
 /** A pool that pods wait for has no unneeded node. */
 export function withDemand(
   memory: ScalingMemory,
-  { unneeded, wanted, attempts = [], refusals = {} }: Demand,
+  { unneeded, wanted, refusals }: Demand,
   now: number,
 ): ScalingMemory {
   const before = now - memory.reportedAt > LONGEST_GAP_MS ? {} : memory.unneededSince;
@@ -138,7 +125,6 @@ export function withDemand(
     .filter(([, { kinds }]) => kinds.length > 0);
   return {
     ...memory,
-    attempts,
     refusals: Object.fromEntries(stillRefused),
     reportedAt: now,
     unneededSince: Object.fromEntries(since),
@@ -167,7 +153,7 @@ export function decideScaling(
         ? 'is empty, and pods need its room in the pool for another node'
         : `has been underused for ${formatDuration(pool.scaleDownAfterMs)}`;
       const reason = `${node.machine} of ${poolText(pool)} ${why}`;
-      return { ...node, cause: 'underused', reason, refuses: demand.refusals?.[node.place ?? ''] };
+      return { ...node, cause: 'underused', reason, refuses: demand.refusals[node.place] };
     }
     times.push(dueAt);
   }
@@ -199,7 +185,7 @@ export const poolText = ({ pool, name }: Pick<ScalingPool, 'pool' | 'name'>): st
   `pool ${name ?? pool}`;
 
 const missingNodes = ({ pool, machines, min }: ScalingPool, { liveNodes }: Demand): number =>
-  min - (liveNodes?.[pool] ?? machines.length);
+  min - (liveNodes[pool] ?? machines.length);
 
 /** Names the pools that cannot reach their minimum, because dead nodes count toward the maximum. */
 export const deadNodeNotes = (pools: readonly ScalingPool[], demand: Demand): string[] =>
@@ -213,21 +199,14 @@ export const deadNodeNotes = (pools: readonly ScalingPool[], demand: Demand): st
 /** The node can no longer show what the scheduler refuses in its place, so the watch remembers that. */
 export const withRemoved = (
   memory: ScalingMemory,
-  { place = '', refuses: kinds }: RemovalDecision,
+  { place, refuses: kinds }: RemovalDecision,
   at: number,
 ): ScalingMemory =>
   kinds ? { ...memory, refusals: { ...memory.refusals, [place]: { kinds, at } } } : memory;
 
-export function withJoined(
-  memory: ScalingMemory,
-  { pool, workloads }: JoinDecision,
-  machines: readonly string[],
-  at: number,
-  tookMs = 0,
-): ScalingMemory {
+export function withJoined(memory: ScalingMemory, { pool }: JoinDecision, tookMs: number): ScalingMemory {
   const { [pool]: _, ...failedJoins } = memory.failedJoins;
-  const attempts = [...memory.attempts, { workloads, machines, at, isNew: true }];
-  return { ...memory, failedJoins, attempts, joinMs: { ...memory.joinMs, [pool]: tookMs } };
+  return { ...memory, failedJoins, joinMs: { ...memory.joinMs, [pool]: tookMs } };
 }
 
 /**

@@ -17,8 +17,7 @@ export interface UnneededNode {
   readonly pool: number;
   readonly machine: string;
   readonly instanceId: string;
-  /** Absent from a border of 0.5.0. */
-  readonly place?: string;
+  readonly place: string;
   /** True if the node is empty, and pods wait for a node that its pool could otherwise add elsewhere. */
   readonly blocksGrowth?: boolean;
 }

@@ -34,10 +34,9 @@ export interface UnplacedPods {
 export interface ScaleUp {
   readonly wanted: readonly WantedNodes[];
   readonly unplaced: readonly UnplacedPods[];
-  /** Absent from a border of 0.5.0, as is `fullPools`. */
-  readonly refusals?: Refusals;
+  readonly refusals: Refusals;
   /** The pools whose maximum keeps a pod from getting a node. */
-  readonly fullPools?: readonly number[];
+  readonly fullPools: readonly number[];
 }
 
 export interface ScaleUpInput {

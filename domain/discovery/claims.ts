@@ -109,6 +109,5 @@ export const routeMatchesDefinition = (
   definition?.scheme === view?.scheme &&
   definition?.hostPort === view?.hostPort &&
   definition?.signIn === view?.signIn &&
-  // A border before 0.7.0 leaves `noReuse` out of the routing table.
-  isEqualJson({ ...definition?.proxy, noReuse: true }, { ...view?.proxy, noReuse: true }) &&
+  isEqualJson(definition?.proxy ?? {}, view?.proxy ?? {}) &&
   (definition?.publicNames ?? []).toSorted().join() === (view?.names ?? []).toSorted().join();

@@ -103,13 +103,9 @@ const backendSchema = z.object({
 });
 export type IngressBackend = z.output<typeof backendSchema>;
 
-/** False if routers of 0.6.0 can serve it. */
-export const needsNewRouter = ({ rewrite, cors, affinity }: IngressPolicy): boolean =>
-  [rewrite, cors, affinity].some(Boolean);
-
 /**
- * Routers of 0.6.0 ignore the fields that they do not know. A backend that needs a newer router is therefore stored without
- * `policy`. They cannot read it, and answer its routes with 404.
+ * A backend with a rewrite, CORS or affinity is stored with these under `features`, and the rest of its policy under `basicPolicy`.
+ * During a migration, the borders of two releases read and write the same keys.
  */
 const storedBackendSchema = z.union([
   backendSchema,
@@ -124,7 +120,7 @@ const storedBackendSchema = z.union([
 
 function storedBackendOf(backend: IngressBackend): object {
   const { rewrite, cors, affinity, ...basicPolicy } = backend.policy;
-  return needsNewRouter(backend.policy)
+  return [rewrite, cors, affinity].some(Boolean)
     ? { ...backend, policy: undefined, basicPolicy, features: { rewrite, cors, affinity } }
     : backend;
 }

@@ -51,7 +51,7 @@ export const proxySettingsSchema = z.object({
   responseSeconds: z.number().int().min(1).optional(),
   idleSeconds: z.number().int().min(1).optional(),
   headerKib: z.number().int().min(1).optional(),
-  /** Set if every request gets its own connection. Routers before 0.7.0 ignore this, and reuse no connection. */
+  /** Set if every request gets its own connection. */
   noReuse: z.literal(true).optional(),
 });
 export type ProxySettings = z.output<typeof proxySettingsSchema>;
@@ -174,16 +174,13 @@ export const routerReportSchema = z.object({
   draining: z.record(z.string(), z.array(z.number())).optional(),
   /** The requests of running rolls, by the `countAs` of their traffic splits. */
   counts: z.record(z.string(), rollCountsSchema).optional(),
-  /** When the agent that holds `counts` started, in Unix milliseconds. Routers before 0.7.0 omit this. */
+  /** When the agent that holds `counts` started, in Unix milliseconds. */
   startedAt: z.number().optional(),
-  /** The requests of the routes that releases are watching, by the name of their key. Routers before 0.7.0 omit this. */
+  /** The requests of the routes that releases are watching, by the name of their key. */
   routeCounts: z.record(z.string(), routeCountsSchema).optional(),
-  /**
-   * By service and number, the registered instances of published services that have not passed the router's health
-   * check. Routers before 0.5.0 omit this.
-   */
+  /** By service and number, the registered instances of published services that have not passed the router's health check. */
   unreached: z.record(z.string(), z.record(z.string(), unreachedInstanceSchema)).optional(),
-  /** What is wrong with the machine's HAProxy, router agent or ingress controller. Routers before 0.7.0 omit this. */
+  /** What is wrong with the machine's HAProxy, router agent or ingress controller. */
   failing: z.array(z.string()).optional(),
   /** Set if the border runs an ingress controller that reports that it is alive. */
   hasIngressController: z.literal(true).optional(),

@@ -63,7 +63,7 @@ export const UNREGISTERED_ACTIVITY = 'NotFoundError';
 
 /**
  * Rewords Temporal's error for an unregistered activity if it came from a border; otherwise returns `undefined`. That
- * error lists all activities of the worker, and in every release only a border has `etcd.snapshot`.
+ * error lists all activities of the worker, and only a border has `etcd.snapshot`.
  */
 function missingOnBorder(message: string): string | undefined {
   const [, activity] = /^Activity function (\S+) is not registered on this Worker/.exec(message) ?? [];
@@ -74,7 +74,7 @@ function missingOnBorder(message: string): string | undefined {
 /** Rewords the SDK's error for an encrypted task that reached a worker without a codec. */
 const encryptedForKeylessWorker = (message: string): string | undefined =>
   /^Failed to parse .*Unknown encoding: binary\/encrypted/.test(message)
-    ? 'the task is encrypted, and its Temporal worker cannot decrypt it: the worker or the zone proxy is older than 0.3.0, or the border connects to Temporal without the zone proxy'
+    ? 'the task is encrypted, and its Temporal worker cannot decrypt it: the border connects to Temporal without the zone proxy'
     : undefined;
 
 /** The previous attempt's error, if the deadline ended a running attempt. The SDK sets no `cause` on a timeout. */

@@ -93,7 +93,7 @@ export class BackendResolver {
       const digest = sha256Hex(canonicalJson({ ...named, policy: { ...policy, ...more } }));
       return [namespace, named.service, named.port, digest.slice(0, 10)].join('_');
     };
-    // Borders of 0.6.0 do not know `fallsBackToHttp`, and must arrive at the same id. It counts only to tell two backends apart.
+    // Borders of two releases must arrive at the same id, in which `fallsBackToHttp` counts only to tell two backends apart.
     const usual = idOf({ fallsBackToHttp: undefined });
     const { fallsBackToHttp } = this.backends.get(usual)?.policy ?? policy;
     const id = fallsBackToHttp === policy.fallsBackToHttp ? usual : idOf({ fallsBackToHttp: true });

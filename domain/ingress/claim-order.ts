@@ -32,7 +32,7 @@ export function claimWaves(ingresses: readonly Ingress[]): ReadonlyMap<Ingress, 
   return waves;
 }
 
-/** The problems of Ingresses that ask for another namespace's host. Borders of 0.6.0 report them only as text. */
+/** The problems of Ingresses that ask for another namespace's host. */
 export const contestedHosts = ({ problems }: IngressPreview): string[] =>
   problems.flatMap((one) => /^.* is not served: it belongs to namespace "[^"]*"/.exec(one)?.[0] ?? []);
 

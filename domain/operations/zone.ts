@@ -167,7 +167,7 @@ export const zoneOperations = {
   },
   MigrateZone: {
     summary:
-      'Migrate a zone that an earlier zonewright version created: certificate authorities, schedules, new borders',
+      'Give a zone borders of this release, and update its certificate authorities, schedules and security groups',
     conflicts: 'zone',
     again: 'refused',
     startedBy: ['person'],

@@ -7,7 +7,7 @@ spec:
   podSelector: {}
   policyTypes: [Ingress, Egress]
   egress:
-    # No port is named, because worker nodes before release 0.4.0 need port 1053 instead of 53.
+    # No port is named, because another policy controller would need port 1053 instead of 53.
     - to:
         - namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: kube-system } }
           podSelector: { matchLabels: { k8s-app: kube-dns } }

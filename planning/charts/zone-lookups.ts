@@ -17,7 +17,6 @@ import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { printable } from '../../domain/text/printable.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { zoneMigrationCommandLine } from '../../domain/zone/state/supported-machines.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { runQueryWorkflow } from '../zones/inspect.ts';
 
@@ -79,9 +78,9 @@ export class ZoneLookups {
     if (answer !== undefined) return answer;
     throw new ClientError(
       'failed',
-      `Cannot render the chart: ${input.zone} or a Temporal worker is not responding, or runs an older version of zonewright`,
+      `Cannot render the chart: ${input.zone} or a Temporal worker is not responding`,
       {
-        expectation: `a control plane and borders of 0.7.0 or later; "${zoneMigrationCommandLine(input.zone)}" replaces old borders`,
+        expectation: 'a running control plane and border',
       },
     );
   }

@@ -10,7 +10,7 @@ export async function queryEtcdUsage(client: Client, zone: string): Promise<Etcd
   if (usages !== undefined) return usages;
   throw new ClientError(
     'failed',
-    `Cannot read the size of the etcd of zone "${zone}": etcd or the border is not responding, or the border runs an older version`,
+    `Cannot read the size of the etcd of zone "${zone}": etcd or the border is not responding`,
     { expectation: `a healthy zone; see "zonewright zone health ${zone}"` },
   );
 }

@@ -207,7 +207,7 @@ async function assertNoVolumeIsLost(sources: RequestDependencies, zone: string):
   }
   throw new ClientError(
     'refused',
-    `Cannot list the volumes of "${zone}": its Temporal worker is not responding or runs an older version`,
+    `Cannot list the volumes of "${zone}": its Temporal worker is not responding`,
     {
       expectation: "a response from the zone's Temporal worker, or --lose-volumes",
     },

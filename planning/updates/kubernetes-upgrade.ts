@@ -76,7 +76,7 @@ async function queryZone(
     const input = { zone, version, directors };
     return (
       (await runQueryWorkflow<RemovedApiUses>(await temporal(), 'ListRemovedApiUses', input, 2 * MINUTE)) ??
-      unchecked("the zone's Temporal worker is not responding, or runs an older version")
+      unchecked("the zone's Temporal worker is not responding")
     );
   } catch (error) {
     return unchecked(reasonOf(error));

@@ -89,10 +89,7 @@ export function queryZoneHealth(client: Client, manifest: ZoneManifest): Promise
 export async function queryClusterState(client: Client, zone: string): Promise<ClusterState> {
   const found = await runQueryWorkflow<ClusterState>(client, 'LookAtZone', { zone });
   if (found !== undefined) return found;
-  throw new ClientError(
-    'failed',
-    "The zone's Temporal worker on its border is not responding, or runs an older version",
-  );
+  throw new ClientError('failed', "The zone's Temporal worker on its border is not responding");
 }
 
 /** How long a task can wait in a task queue before the queue is considered to have no Temporal worker. */
@@ -169,7 +166,7 @@ export async function deleteQueryWorkflow(client: Client, workflowId: string): P
   await client.workflowService.deleteWorkflowExecution({ namespace, workflowExecution: { workflowId } });
 }
 
-/** True if the query got no response: the worker is absent, blocked, or too old to have the activity. */
+/** True if the query got no response: the worker is absent or blocked, or lacks the activity. */
 function isNoResponse(error: unknown): boolean {
   if (!(error instanceof WorkflowFailedError)) return false;
   const { cause } = error;

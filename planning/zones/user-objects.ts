@@ -5,7 +5,7 @@ import { runQueryWorkflow } from './inspect.ts';
 
 /**
  * Lists the Kubernetes objects that users created in a zone, which an upgrade would leave behind. Returns `undefined`
- * if the zone does not respond, or its border is too old to tell.
+ * if the zone does not respond.
  */
 export const queryUserObjects = (client: Client, zone: string): Promise<UserObjects | undefined> =>
   runQueryWorkflow<UserObjects>(client, 'ListUserObjects', { zone }, 2 * MINUTE).catch((error: unknown) => {

@@ -277,7 +277,7 @@ test('an update delivers changed Secrets to an active zone, deletes obsolete obj
   await assert.rejects(purge(), /Cannot empty/);
 });
 
-test("an update's plan says which generated values stay, and that none does with an older border", async () => {
+test("an update's plan says which generated values stay", async () => {
   writeFileSync(
     join(folder, 'chart/templates/all.yaml'),
     `apiVersion: v1

@@ -76,7 +76,7 @@ class Watch {
         await this.add(pool, decision.availabilityZones.toSorted((a, b) => sizeIn(a) - sizeIn(b))[0]),
       );
     assert.ok(pool.machines.length <= pool.max);
-    this.memory = withJoined(this.memory, decision, machines, this.now);
+    this.memory = withJoined(this.memory, decision, 0);
     await this.#observe();
     const unused = this.snapshot.nodes.filter(
       (one) => machines.includes(one.machine) && one.pods.length === 0,

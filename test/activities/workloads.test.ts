@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fetch } from 'undici';
-import { apiServerConnectionPool, connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
+import { connectKubernetes } from '../../activities/cloud/kubernetes/client.ts';
 import { createKubernetesObjectClient } from '../../activities/cloud/kubernetes/objects-api.ts';
 import { OUTDATED_TAINT, taintMutations } from '../../activities/node/taint-mutations.ts';
 import { workloadQueries } from '../../activities/node/workload-queries.ts';
@@ -134,53 +133,14 @@ test('a scale-down does not wait for a workload whose pods have too low a priori
   await api.core.deleteNamespacedPod({ namespace, name: 'filler-0' });
 });
 
-test('finds workloads through their pods if it may not list them', async () => {
-  const post = (resource, object) =>
-    fetch(`${access.server}/apis/rbac.authorization.k8s.io/v1/${resource}`, {
-      method: 'POST',
-      dispatcher: apiServerConnectionPool(access),
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ metadata: { name: 'old' }, ...object }),
-    });
-  await post('clusterroles', {
-    rules: [
-      { apiGroups: [''], resources: ['pods', 'nodes'], verbs: ['list'] },
-      { apiGroups: ['apps'], resources: ['deployments'], verbs: ['get'] },
-    ],
-  });
-  await post('clusterrolebindings', {
-    roleRef: { kind: 'ClusterRole', name: 'old' },
-    subjects: [{ kind: 'User', name: 'unprivileged' }],
-  });
-  await create('Deployment', 'my-shop', 1);
-  const baseline = await until('the role to apply', 10, () => look(plane.asUnprivileged));
-  await api.apps.patchNamespacedDeployment({ namespace, name: 'my-shop', body: { spec: { replicas: 2 } } });
-  await assert.rejects(check(baseline, plane.asUnprivileged), /Deployment default\/my-shop/);
-});
-
-test('waits longer, and says why, if it may not see whether the nodes report', async () => {
-  const input = { ...(await look(plane.asUnprivileged)), steadyMs: 1, withoutLeasesMs: 60_000 };
-  let heartbeatDetails;
-  const attempt = () =>
-    inActivity(() => workloadQueries(plane.asUnprivileged)['workloads.healthy'](input), {
-      heartbeatDetails,
-      onHeartbeat: (details) => (heartbeatDetails = details),
-    });
-  await assert.rejects(attempt());
-  await sleep(20);
-  await assert.rejects(attempt(), /must stay so for 60 s, because .* whether nodes report/);
-});
-
 test('says if its period was too short to notice a dead node', async () => {
-  const baseline = await look(plane.asUnprivileged);
-  const passed = (input) =>
-    inActivity(() => workloadQueries(plane.asUnprivileged)['workloads.healthy']({ ...baseline, ...input }), {
-      heartbeatDetails: { since: Date.now() - 61_000, readAt: Date.now() },
+  const baseline = await look();
+  const passed = (steadyMs) =>
+    inActivity(() => workloadQueries(access)['workloads.healthy']({ ...baseline, steadyMs }), {
+      heartbeatDetails: { since: Date.now() - 61_000, readAt: Date.now(), leaseVersion: '0' },
     });
-  assert.equal(await passed({ steadyMs: 12_000 }), 'unconfirmed');
-  assert.equal(await passed({ steadyMs: 12_000, withoutLeasesMs: 60_000 }), undefined);
-  assert.equal(await check({ ...(await look()), steadyMs: 0 }), 'unconfirmed');
-  assert.equal(await check(await look()), undefined);
+  assert.equal(await passed(12_000), undefined);
+  assert.equal(await passed(0), 'unconfirmed');
 });
 
 test("counts the pods of an operator's workload, until its object is deleted", async () => {

@@ -203,7 +203,7 @@ suite('a router', { timeout: deadlineMs(180) }, () => {
   });
 });
 
-test('a roll waits for neither an older router nor one that is cut off, if another reaches the new instances', () => {
+test('a roll does not wait for a router that is cut off, if another reaches the new instances', () => {
   const down = { failure: 'Layer4 timeout' };
   const waitsFor = (reports: Record<string, RouterReport['unreached']>): string[] => {
     const routers = new Map(Object.entries(reports).map(([id, unreached]) => [id, { unreached }]));
@@ -218,7 +218,6 @@ test('a roll waits for neither an older router nor one that is cut off, if anoth
     };
     return failedChecks(routing as unknown as ServiceRouting, [2]).map(({ router }) => router);
   };
-  assert.deepEqual(waitsFor({ older: undefined }), []);
   assert.deepEqual(waitsFor({ a: {}, node: { web: { 2: down } } }), []);
   assert.deepEqual(waitsFor({ a: {}, node: { web: { 2: {} } } }), ['node']);
   assert.deepEqual(waitsFor({ a: {}, node: { web: { 2: { ...down, isRefused: true } } } }), ['node']);

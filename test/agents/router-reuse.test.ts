@@ -10,7 +10,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import { outdatedRouters, readServiceRouting } from '../../activities/service/routing.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
-import { routeMatchesDefinition } from '../../domain/discovery/claims.ts';
 import { renderIngressLookups, type IngressLookups } from '../../domain/discovery/haproxy-ingress.ts';
 import { renderHaproxy } from '../../domain/discovery/haproxy.ts';
 import { parseIngressTable } from '../../domain/discovery/ingress-table.ts';
@@ -21,7 +20,7 @@ import {
   instanceRegistrationKey,
   routingDefinitionKey,
 } from '../../domain/discovery/keys.ts';
-import { definitionSchema, type ServiceRoutes } from '../../domain/discovery/values.ts';
+import type { ServiceRoutes } from '../../domain/discovery/values.ts';
 import { readAnnotations } from '../../domain/ingress/annotations.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { serviceDefinitionOf, servicePodSettingsOf } from '../../domain/services/kubernetes/shape.ts';
@@ -199,13 +198,6 @@ suite("a router's connections to pods", { timeout: deadlineMs(180) }, () => {
   test('with reuse_connections: false, no request does', async (t) => {
     const relay = await publish(t, 'off', await startNode(5), { reuse_connections: false });
     assert.deepEqual(await kindsThatShare(clientOf(t, 'off'), relay), new Set());
-  });
-
-  test('an operation does not wait for an older border to pass that setting on', () => {
-    const definition = definitionSchema.parse(definitionOf('old', { reuse_connections: false }));
-    assert.ok(
-      routeMatchesDefinition(definition, { scheme: 'http', names: definition.publicNames, hosts: {} }),
-    );
   });
 
   /** Starts another HAProxy, with one Ingress that leads to the instance of a service. Returns its port. */

@@ -18,7 +18,7 @@ import { node, pod, pods, pool, simulateDemand, ZONE_LABEL } from './autoscaling
 
 const assess = (pools, cluster, query = {}) =>
   assessDemand(
-    { pools, attempts: [], paused: [], preferred: [], spared: [], ...query },
+    { pools, paused: [], preferred: [], spared: [], ...query },
     { nodes: [], otherNodes: [], pending: [], daemonSets: [], ...cluster },
   );
 const wantedOf = ({ wanted }) =>
@@ -219,7 +219,7 @@ test('a join gets more time after each failure, and keeps what it has needed', (
     memory = withFailure(memory, { pool: 0 }, 'too slow', 0);
     return wait;
   });
-  memory = withJoined(memory, { pool: 0, workloads: [] }, [], 0, 12 * MINUTE);
+  memory = withJoined(memory, { pool: 0 }, 12 * MINUTE);
   assert.deepEqual([...waits, minutes()], [5, 10, 20, 30, 24]);
 });
 

@@ -78,7 +78,7 @@ function configOf(role: MachineRole, quota?: number) {
   );
 }
 
-test('machine.json has the quota only on a director of a zone that sets it, because older agents refuse the key', () => {
+test('machine.json has the quota only on a director of a zone that sets it', () => {
   assert.equal(configOf('director', 4).cluster.etcd.quotaGib, 4);
   for (const config of [configOf('director'), configOf('worker', 4), configOf('border', 4)])
     assert.doesNotMatch(nodeUserData(config), /quota/i);

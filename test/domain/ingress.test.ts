@@ -187,7 +187,7 @@ test("no text of an annotation or path appears in HAProxy's configuration, and r
     }
 });
 
-test('a backend with a rewrite, CORS or affinity lacks the field that a router of 0.6.0 requires', () => {
+test('a backend with a rewrite, CORS or affinity is stored without "policy", as borders of the previous release store it', () => {
   const hasPolicy = (settings) =>
     'policy' in JSON.parse(ingressTableEtcdEntries(tableWith(settings, '/app(/|$)(.*)'))[0][1]);
   assert.deepEqual(
@@ -198,7 +198,7 @@ test('a backend with a rewrite, CORS or affinity lacks the field that a router o
   );
 });
 
-test('a backend that redirects to HTTPS has the id that a border of 0.6.0 expects', () => {
+test('a backend that redirects to HTTPS has the id that a border of the previous release gives it', () => {
   const usual = ingress('blue', ['a.test'], { tls: [{}], ...nginx({ 'ssl-redirect': 'true' }) });
   const forced = ingress('blue', ['b.test'], { year: 2027, ...nginx({ 'force-ssl-redirect': 'true' }) });
   forced.metadata.name = 'forced';

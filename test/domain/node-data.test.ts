@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { whyNodeItselfStays, whyPodKeepsNode } from '../../activities/autoscaling/removal-checks.ts';
-import { dataHeldByNode, dataStoredOnNode } from '../../activities/cloud/kubernetes/persistent-volumes.ts';
-import { dataLostWithNode, dataOfNode } from '../../domain/zone/state/node-data.ts';
+import { dataHeldByNode } from '../../activities/cloud/kubernetes/persistent-volumes.ts';
+import { dataLostWithNode } from '../../domain/zone/state/node-data.ts';
 
 const podOf = (kind, path, { readOnly = false, annotations } = {}) => ({
   metadata: { namespace: 'default', name: 'app', annotations, ownerReferences: [{ kind, controller: true }] },
@@ -26,14 +26,9 @@ for (const [what, kind, path, holds] of [
   ['Longhorn', 'DaemonSet', '/var/lib/longhorn/', true],
   ['MinIO', 'DaemonSet', '/mnt/minio', true],
 ])
-  test(`${what} ${holds ? 'keeps' : 'does not keep'} a watch from deleting its node, also with an older border`, () => {
+  test(`${what} ${holds ? 'keeps' : 'does not keep'} a watch from deleting its node`, () => {
     const pods = [podOf(kind, path)];
     assert.equal(dataHeldByNode('a', pods, []).length > 0, holds);
-    const fromOlderBorder = {
-      stored: dataStoredOnNode('a', pods, []),
-      stay: ['DaemonSet', 'Node'].includes(kind) ? ['default/app'] : [],
-    };
-    assert.deepEqual(dataOfNode(fromOlderBorder), dataHeldByNode('a', pods, []));
     if (holds || kind === 'DaemonSet') assert.equal(whyPodKeepsNode(pods[0]) !== undefined, holds);
   });
 

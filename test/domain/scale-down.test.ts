@@ -112,7 +112,12 @@ test('only an empty node goes at once to make room in a full pool', () => {
   const reasonAt = (now, running, fullPools) => {
     const pools = [pool(0, { machines: ['worker-0'], scaleDownAfterMs: 1_000 })];
     const cluster = { nodes: [node(0, running), node(1)], otherNodes: [], pending: [], daemonSets: [] };
-    const demand = { ...planScaleDown({ pools, preferred: [], spared: [] }, cluster, fullPools), wanted: [] };
+    const demand = {
+      ...planScaleDown({ pools, preferred: [], spared: [] }, cluster, fullPools),
+      wanted: [],
+      refusals: {},
+      liveNodes: {},
+    };
     return decideScaling(pools, demand, withDemand(scalingMemorySchema.parse({}), demand, 0), now).reason;
   };
   assert.match(reasonAt(0, [], [0]), /pods need its room/);
@@ -135,12 +140,4 @@ test('dead nodes are reported only if they keep a pool from its minimum', () => 
   const notes = (max, live) =>
     deadNodeNotes([pool(0, { min: 1, max, machines: ['worker-0'] })], { liveNodes: { 0: live } }).length;
   assert.deepEqual([notes(1, 0), notes(1, 1), notes(2, 0)], [1, 0, 0]);
-});
-
-test('a border of 0.5.0 is told of a join for three hours', () => {
-  const memory = scalingMemorySchema.parse({ attempts: [{ workloads: ['web'], machines: [], at: 0 }] });
-  assert.deepEqual(
-    [3 * HOUR - 1, 3 * HOUR].map((now) => demandQuery([], memory, now).attempts.length),
-    [1, 0],
-  );
 });

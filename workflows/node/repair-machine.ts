@@ -19,7 +19,7 @@ import {
   UNREGISTERED_STATE,
 } from '../../domain/zone/state/down-machines.ts';
 import { canListNodes } from '../../domain/zone/state/health.ts';
-import { dataLostWithNode, dataOfNode } from '../../domain/zone/state/node-data.ts';
+import { dataLostWithNode } from '../../domain/zone/state/node-data.ts';
 import { resourceRefsByStep } from '../../domain/zone/state/zone-manifest.ts';
 import { discoveryMemberStepId, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { dataVolumeStep } from '../../domain/zone/steps/slot-steps.ts';
@@ -75,7 +75,7 @@ async function refuseDataLoss(
   { parts, seen }: StateOfMachineToRemove,
 ): Promise<void> {
   const hasDataVolume = parts.some(({ step }) => step === dataVolumeStep(machine));
-  const lost = seen ? dataLostWithNode(dataOfNode(seen), hasDataVolume) : [];
+  const lost = dataLostWithNode(seen?.data ?? [], hasDataVolume);
   if (lost.length === 0) return;
   const { gone } = await operation.read['instances.off'](
     { instanceIds: [instanceId] },

@@ -3,14 +3,13 @@ import type { Operation } from '../runtime/operation.ts';
 
 /** Long enough for every kubelet to report, and for a pod that crashes right after its start. */
 const STEADY_MS = 12_000;
-/** Long enough for Kubernetes to mark a silent node as not ready, which takes up to 55 seconds. */
-const WITHOUT_LEASES_MS = 60_000;
+/** The timeout of the second wait, after the user's timeout was too short for the period. */
+const CONFIRMATION_MS = 120_000;
 
 /** The input of `workloads.healthy` in a zone. A short timeout leaves no time for the period. */
 export const steadily = (baseline: WorkloadBaseline, timeoutMs: number) => ({
   ...baseline,
   steadyMs: timeoutMs >= 2 * STEADY_MS ? STEADY_MS : 0,
-  ...(timeoutMs >= 2 * WITHOUT_LEASES_MS && { withoutLeasesMs: WITHOUT_LEASES_MS }),
 });
 
 /**
@@ -29,6 +28,6 @@ export function waitForSteadyWorkloads(
       cancelsAtOnce: true,
     });
   return operation.skippable('these workloads', async () => {
-    if ((await wait(waiting.giveUpMs)) === 'unconfirmed') await wait(2 * WITHOUT_LEASES_MS);
+    if ((await wait(waiting.giveUpMs)) === 'unconfirmed') await wait(CONFIRMATION_MS);
   });
 }

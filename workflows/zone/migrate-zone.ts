@@ -1,5 +1,5 @@
 /**
- * MigrateZone: updates a zone that an earlier release created. Finished steps are kept, and running the operation again
+ * MigrateZone: gives a zone borders of this release. Finished steps are kept, and running the operation again
  * completes the rest.
  *
  * 1. Create the missing certificate authorities. Undone if that fails.

@@ -49,7 +49,6 @@ import { MINUTE } from '../../domain/durations.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { StartInput } from '../../domain/operations.ts';
 import { zoneWatchInitiatorName } from '../../domain/operations/definition.ts';
-import type { NodeJoinResult } from '../../domain/operations/node.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { escapeMarkdown } from '../../domain/text/markdown.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
@@ -200,8 +199,7 @@ async function runDecision(state: State, zone: ZonePools, decision: ScalingDecis
     else state.memory = withFailure(state.memory, decision, activityFailureReason(outcome.error), Date.now());
   } else if (decision.cause === 'underused') state.memory = withRemoved(state.memory, decision, Date.now());
   else {
-    const { machines = [] } = outcome.result as NodeJoinResult;
-    state.memory = withJoined(state.memory, decision, machines, Date.now(), Date.now() - startedAt);
+    state.memory = withJoined(state.memory, decision, Date.now() - startedAt);
     await sleep(SCHEDULING_MS, { summary: 'waiting for the scheduler to use the new nodes' });
   }
 }

@@ -26,7 +26,7 @@ import {
 import { decideRepairs, type RepairDecision } from '../../domain/zone/automation/repairs.ts';
 import { findSuspectsWithFacts } from '../../domain/zone/automation/lasting-facts.ts';
 import { isOutage } from '../../domain/zone/state/down-machines.ts';
-import { dataOfNode, type NodeData } from '../../domain/zone/state/node-data.ts';
+import type { NodeData } from '../../domain/zone/state/node-data.ts';
 import type { DownMachine, MachineStates } from '../../domain/zone/state/witnesses.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { isHistoryLong } from '../runtime/continue-as-new.ts';
@@ -198,7 +198,7 @@ class Watch {
       this.#state.zone,
     ).catch(activityFailureReason);
     if (typeof node === 'string') return;
-    this.#data.set(instanceId, dataOfNode(node));
+    this.#data.set(instanceId, node.data ?? []);
     this.#dataAt = Date.now();
   }
 

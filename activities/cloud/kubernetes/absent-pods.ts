@@ -8,7 +8,6 @@ import type {
 } from '@kubernetes/client-node';
 import { acceptsPod } from '../../../domain/zone/kubernetes/pod-fit.ts';
 import type { NodeData } from '../../../domain/zone/state/node-data.ts';
-import { httpStatusOfKubernetesError } from './errors.ts';
 import { dataHeldByNode, shortenNodeData } from './persistent-volumes.ts';
 import { labelsOf } from './placements.ts';
 import { nodeSelectorsOf } from './pod-needs.ts';
@@ -33,8 +32,8 @@ export async function dataOfAbsentPods(
         core.listPodForAllNamespaces({ ...page, fieldSelector: 'spec.nodeName=,status.phase=Pending' }),
       dataOfPod,
     ),
-    listAs((page) => apps.listDeploymentForAllNamespaces(page), dataOfMissingPods).catch(noneIfForbidden),
-    listAs((page) => apps.listStatefulSetForAllNamespaces(page), dataOfMissingPods).catch(noneIfForbidden),
+    listAs((page) => apps.listDeploymentForAllNamespaces(page), dataOfMissingPods),
+    listAs((page) => apps.listStatefulSetForAllNamespaces(page), dataOfMissingPods),
   ]);
   const idle = await listIdlePodsWithData(cluster);
   const nodes = idle.length > 0 ? (await core.listNode()).items : [];
@@ -55,7 +54,7 @@ export async function listIdlePodsWithData({ apps, batch }: KubernetesApis): Pro
       ({ metadata, spec }) => ifHasData(podFromTemplate(metadata, spec?.jobTemplate.spec?.template)),
     ),
   ];
-  return (await Promise.all(lists.map((list) => list.catch(noneIfForbidden)))).flat();
+  return (await Promise.all(lists)).flat();
 }
 
 /**
@@ -96,10 +95,4 @@ function podFromTemplate(
   const { name = '', namespace = '' } = workload ?? {};
   const { annotations = {} } = template.metadata ?? {};
   return [{ metadata: { name, namespace, annotations }, spec: template.spec }];
-}
-
-/** The roles that directors of 0.3.0 install do not let a border list workloads, nor those before 0.7.0 CronJobs. */
-function noneIfForbidden(error: unknown): never[] {
-  if (httpStatusOfKubernetesError(error) !== 403) throw error;
-  return [];
 }

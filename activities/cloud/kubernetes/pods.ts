@@ -218,7 +218,7 @@ export async function statusWithLastOutput(
     const ended = one.state?.terminated ?? one.lastState?.terminated;
     if (ended === undefined || ended.message !== undefined || ended.exitCode === 0) return one;
     const request = { name, namespace, container: one.name, previous, tailLines: LOG_TAIL.lines };
-    // The node may be gone, or the border's roles may be too old. The exit code must be reported all the same.
+    // The node may be gone. The exit code must be reported all the same.
     const log = await Promise.race([
       core.readNamespacedPodLog(request).catch(() => undefined),
       sleep(LOG_TIMEOUT_MS, undefined, { ref: false }),

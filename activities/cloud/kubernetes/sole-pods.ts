@@ -80,7 +80,7 @@ export const deploymentsToRestart = (
     name !== undefined && here.length >= (readyPods.get(name) ?? Infinity) ? [name] : [],
   );
 
-/** Returns `undefined` if the Deployment is gone, or the border's roles are too old to read it. */
+/** Returns `undefined` if the Deployment is gone, or the user who plans a `node roll` may not read it. */
 export const readDeployment = ({ apps }: KubernetesApis, path: string): Promise<V1Deployment | undefined> =>
   apps.readNamespacedDeployment(splitName(path)).catch((error: unknown) => {
     if (![403, 404].includes(httpStatusOfKubernetesError(error) ?? 0)) throw error;

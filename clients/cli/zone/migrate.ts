@@ -1,4 +1,4 @@
-/** `zonewright migrate`: updates a zone that an earlier release created. */
+/** `zonewright migrate`: gives a zone borders of this release. */
 import type { CliCommand } from '../shared/command.ts';
 import { setStartOperationAction } from '../shared/operation-command.ts';
 

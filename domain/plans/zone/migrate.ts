@@ -1,4 +1,4 @@
-/** Plans the migration of a zone that an earlier release created. Directors and worker nodes are not replaced. */
+/** Plans the migration of a zone to this release. Directors and worker nodes are not replaced. */
 import { ZonewrightError } from '../../errors.ts';
 import { isEqualJson } from '../../hash.ts';
 import { securityGroupRulesStep } from '../../zone/steps/rules.ts';

@@ -4,7 +4,7 @@ import { formatServiceInstanceRange } from './instances.ts';
 import type { Generation, RecordedService } from './record.ts';
 import { hasNoDeployment } from '../spec/without-deployment.ts';
 
-/** The traces of a change that has not ended, as a border sees them. Borders of 0.4.0 and earlier report none. */
+/** The traces of a change that has not ended, as a border sees them. */
 export interface ChangeTraces {
   readonly hasTrafficSplit?: true;
   readonly hasPausedAutoscaler?: true;

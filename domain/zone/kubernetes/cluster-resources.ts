@@ -21,7 +21,7 @@ export interface ClusterResources {
   readonly volumes: number;
   /** Names of the volumes that are not annotated as recreatable, for display. Absent if there are none. */
   readonly kept?: string;
-  /** Names of the volumes on the nodes' own disks. Absent if there are none, or the border is older than 0.4.0. */
+  /** Names of the volumes on the nodes' own disks. Absent if there are none. */
   readonly local?: string;
   /** Number of Services that have a cloud load balancer. */
   readonly loadBalancers: number;

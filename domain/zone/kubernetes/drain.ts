@@ -30,15 +30,15 @@ export interface NodeDrainSummary {
   readonly lost: readonly string[];
   /** The evicted pods that lose data in emptyDir volumes. */
   readonly emptied: readonly string[];
-  /** Local PersistentVolumes and writable host paths. Absent if there are none, or the border is older than 0.4.0. */
+  /** Local PersistentVolumes and writable host paths. Absent if there are none. */
   readonly stored?: readonly string[];
-  /** What keeps a watch from deleting the node. Absent if nothing is stored, or if the border is older than 0.7.0. */
+  /** What keeps a watch from deleting the node. Absent if nothing is stored. */
   readonly data?: readonly NodeData[];
   /** Services that have instances among the evicted pods. */
   readonly services: readonly string[];
-  /** Service instances that get a surge pod before their eviction. Absent without services, or if the border is older than 0.4.0. */
+  /** Service instances that get a surge pod before their eviction. Absent without services. */
   readonly standIns?: readonly { readonly pod: string; readonly service: string }[];
-  /** The Deployments that are restarted, so that their only pods are replaced first. Absent if there are none, or the border is older than 0.6.0. */
+  /** The Deployments that are restarted, so that their only pods are replaced first. Absent if there are none. */
   readonly restarts?: readonly string[];
   /** Pods that stay until the machine is terminated: DaemonSet pods and static pods. */
   readonly stay: readonly string[];

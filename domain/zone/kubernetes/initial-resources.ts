@@ -75,10 +75,7 @@ export const renderedResourcesSchema = z.strictObject({
   digest: z.string().regex(/^[0-9a-f]{64}$/, 'a SHA-256'),
   /** Number of objects of each kind. */
   kinds: z.record(z.string(), z.int().min(1)),
-  /**
-   * Number of apply stages that the border reads from the zone store. Absent if the objects are passed in the activity
-   * input instead, which borders of release 0.2.0 require.
-   */
+  /** Number of apply stages that the border reads from the zone store. Absent in some stored zone manifests. */
   stages: z.int().min(0).optional(),
 });
 export type RenderedResources = z.output<typeof renderedResourcesSchema>;

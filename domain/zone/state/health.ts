@@ -28,7 +28,7 @@ export interface ClusterHealth {
   readonly layers: readonly ClusterComponentHealth[];
   /** Ids of unresponsive instances, by the source that reports them. */
   readonly silent: Readonly<Partial<Record<FailureDetector, readonly string[]>>>;
-  /** The size and alarms of each etcd cluster that responded. Borders before 0.3.0 do not report them. */
+  /** The size and alarms of each etcd cluster that responded. */
   readonly etcd?: readonly EtcdUsage[];
 }
 

@@ -27,23 +27,6 @@ export const nodeDataAt = (what: string, path = ''): NodeData => ({
   ...(isWithinFolders(path, ['/srv/data']) && { isOnDataVolume: true }),
 });
 
-/** The data of a node that a border has described. Borders before 0.7.0 only list texts in `stored`. */
-export function dataOfNode({
-  data,
-  stored = [],
-  stay,
-}: {
-  readonly data?: readonly NodeData[];
-  readonly stored?: readonly string[];
-  readonly stay: readonly string[];
-}): readonly NodeData[] {
-  if (data) return data;
-  return stored.flatMap((what) => {
-    const [, path, pod = ''] = /^host path (.+) of (\S+)$/.exec(what) ?? [];
-    return path === undefined || isDataPath(path, stay.includes(pod)) ? [nodeDataAt(what, path)] : [];
-  });
-}
-
 /** Describes the data that a replacement of the node deletes. */
 export const dataLostWithNode = (data: readonly NodeData[], hasDataVolume: boolean): string[] =>
   data.filter(({ isOnDataVolume }) => !(hasDataVolume && isOnDataVolume)).map(({ what }) => what);

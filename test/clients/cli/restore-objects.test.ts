@@ -238,25 +238,6 @@ test('a namespace is restored, and the safety backup brings back what was overwr
   assert.deepEqual(await valuesIn(source), ['free', PASSWORD]);
 });
 
-test('the plan warns if an older border would overwrite a StatefulSet', async (t) => {
-  const labels = { app: 'db' };
-  const template = { metadata: { labels }, spec: { containers: [{ name: 'db', image: 'db' }] } };
-  const body = {
-    metadata: { name: 'db' },
-    spec: { replicas: 1, selector: { matchLabels: labels }, template },
-  };
-  await source.apps.createNamespacedStatefulSet({ namespace, body });
-  await succeeds('etcd backup zone03');
-  await source.apps.patchNamespacedStatefulSet({ namespace, name: 'db', body: { spec: { replicas: 3 } } });
-  const PLAN = 'etcd restore zone03 latest --namespace shop --plan';
-
-  assert.doesNotMatch(await succeeds(PLAN), /runs zonewright/);
-  await source.report('0.6.0');
-  t.after(() => source.report(ZONEWRIGHT_VERSION));
-  const warning = /border-0 runs zonewright 0\.6\.0, .*claims.*zonewright migrate zone03/;
-  for (const command of [PLAN, `${PLAN} --json`]) assert.match(await succeeds(command), warning);
-});
-
 test('the backup of a destroyed zone is restored into another, and no copy of it stays', async () => {
   await source.store({ state: 'destroyed', made: [] });
   await put(`${borrowedBackupsPrefix('zone04')}other/copy.db`, 'in use by another workflow');
@@ -285,11 +266,7 @@ test('bad requests are refused before an operation starts', async () => {
   await refused('--namespace Shop --yes', 2, /--namespace.*"Shop"/s);
   await refused('--namespace shpo --yes', 3, /"shpo": the backup has only default, .*, shop/);
   await target.report('0.2.0');
-  await refused(
-    '--namespace shop --yes',
-    3,
-    /border-0 runs zonewright 0\.2\.0, .*"zonewright migrate zone04"/,
-  );
+  await refused('--namespace shop --yes', 3, /has border-0 \(0\.2\.0\).*"zonewright migrate zone04"/);
   await target.report(ZONEWRIGHT_VERSION);
   const { spec } = target.manifest;
   await target.store({ spec: { ...spec, kubernetes: { ...spec.kubernetes, version: '1.35.0' } } });

@@ -19,9 +19,12 @@ function frameOf(...heartbeats) {
   return renderProgressFrame({ progress: { steps: [] }, unpolled: [], traffic }, frame);
 }
 
-test("an older border's heartbeat, an invalid reading and an outdated reading show no table", () => {
-  const older = { since: 0, seen: {}, probedAt: 0, failing: {} };
-  assert.deepEqual(frameOf(undefined, null, older, { traffic: [{}] }, details('web', { ageMs: 60_000 })), []);
+test('a heartbeat without a reading, an invalid reading and an outdated reading show no table', () => {
+  const withoutReading = { since: 0, seen: {}, probedAt: 0, failing: {} };
+  assert.deepEqual(
+    frameOf(undefined, null, withoutReading, { traffic: [{}] }, details('web', { ageMs: 60_000 })),
+    [],
+  );
 });
 
 test('a service that two activities report is shown once, with the newer reading', () => {

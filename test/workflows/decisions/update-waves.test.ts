@@ -123,13 +123,10 @@ for (const bounds of [undefined, { min: 1, max: 9 }])
       ...withWorkers(2),
       workers: [{ instanceType: 't3.medium', count: 2, ...bounds }],
     });
-    // Kubernetes marks a silent node as not ready within 55 seconds.
-    const withoutLeases = ({ withoutLeasesMs = 0 }) =>
-      withoutLeasesMs > 55_000
-        ? fails('NotYet', 'Deployment shop/cart has 1 of 2 pods ready')
-        : 'unconfirmed';
-    const answers = { 'workloads.healthy': withoutLeases };
-    const { message, order } = await update(2, 1, { world, bounds, answers, healthTimeoutMs: 30_000 });
+    const onlyOverAPeriod = ({ steadyMs }) =>
+      steadyMs > 0 ? fails('NotYet', 'Deployment shop/cart has 1 of 2 pods ready') : 'unconfirmed';
+    const answers = { 'workloads.healthy': onlyOverAPeriod };
+    const { message, order } = await update(2, 1, { world, bounds, answers, healthTimeoutMs: 20_000 });
     assert.match(order, /^\+-\?+$/);
     assert.match(message, /Deployment shop\/cart/);
   });
