@@ -1,6 +1,6 @@
 /** Finds ports for programs that are started later, and so cannot ask the kernel for any free port themselves. */
 import { randomInt } from 'node:crypto';
-import { createServer, type ListenOptions, type Server } from 'node:net';
+import { isPortFree, tryListen } from './tcp.ts';
 
 /**
  * The kernel could give a port of its ephemeral range to an outgoing connection before the program listens on it. These
@@ -15,7 +15,7 @@ const RESERVED_MS = 10 * 60_000;
 export async function findFreeLocalPort(): Promise<number> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const port = randomInt(FIRST_PORT, END_PORT);
-    if ((await reserve(port)) && (await isFree(port))) return port;
+    if ((await reserve(port)) && (await isPortFree({ host: '127.0.0.1', port }))) return port;
   }
   throw new Error(`Cannot find a free local port from ${FIRST_PORT} to ${END_PORT - 1}`);
 }
@@ -23,7 +23,7 @@ export async function findFreeLocalPort(): Promise<number> {
 /** Holds a name in Linux's abstract socket namespace, which the kernel releases when this process ends. */
 async function reserve(port: number): Promise<boolean> {
   if (process.platform !== 'linux') return true;
-  const reservation = await listen({ path: `\0zonewright-port-${port}` });
+  const reservation = await tryListen({ path: `\0zonewright-port-${port}` });
   if (reservation === undefined) return false;
   reservation.unref();
   setTimeout(() => reservation.close(), RESERVED_MS).unref();
@@ -33,25 +33,8 @@ async function reserve(port: number): Promise<boolean> {
 /** Returns a /16 of loopback addresses that no other zonewright process gets while this process runs. Linux only. */
 export async function reserveLoopbackRange(): Promise<string> {
   for (let octet = 19; octet < 50; octet++) {
-    const reservation = await listen({ path: `\0zonewright-range-${octet}` });
+    const reservation = await tryListen({ path: `\0zonewright-range-${octet}` });
     if (reservation?.unref()) return `127.${octet}.0.0/16`;
   }
   throw new Error('Cannot reserve a loopback range: all from 127.19.0.0/16 to 127.49.0.0/16 are in use');
 }
-
-async function isFree(port: number): Promise<boolean> {
-  const server = await listen({ port, host: '127.0.0.1' });
-  if (server === undefined) return false;
-  await new Promise((resolve) => server.close(resolve));
-  return true;
-}
-
-/** Returns `undefined` if the address is in use. */
-const listen = (address: ListenOptions): Promise<Server | undefined> =>
-  new Promise((resolve, reject) => {
-    const server = createServer((socket) => socket.destroy());
-    server.once('error', (error: NodeJS.ErrnoException) =>
-      error.code === 'EADDRINUSE' ? resolve(undefined) : reject(error),
-    );
-    server.listen(address, () => resolve(server));
-  });

@@ -1,6 +1,5 @@
 /** Gives each sandbox on a host its own index, from which its addresses and ports are derived. */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { SandboxError } from './errors.ts';
 import { listNetworkNamespaces } from './network/destroy.ts';
@@ -8,6 +7,7 @@ import type { SandboxAddresses } from './network/model.ts';
 import { hostLinkName } from './network/names.ts';
 import { readSandboxState } from './state.ts';
 import { withLock } from '../toolchain/lock.ts';
+import { isPortFree } from '../connections/tcp.ts';
 
 const INDEXES = 16;
 /** Light sandboxes have no network and reserve nothing. They take free ports from the block after all others. */
@@ -117,7 +117,8 @@ export async function choosePorts<Name extends string>(
   const last = base === undefined ? first + PORTS_PER_SANDBOX : base + names.length;
   const free: number[] = [];
   for (let port = first; port < last && free.length < names.length; port++) {
-    if (await isFreePort(port)) free.push(port);
+    // The sandbox's own address does not exist yet, so this tests all addresses.
+    if (await isPortFree({ host: '0.0.0.0', port }).catch(() => false)) free.push(port);
     else if (base !== undefined) throw new SandboxError('port-in-use', portInUse(port, base, names.length));
   }
   if (free.length < names.length) {
@@ -131,12 +132,3 @@ export async function choosePorts<Name extends string>(
 
 const portInUse = (port: number, base: number, count: number): string =>
   `Cannot listen on port ${port}: it is in use, expected ports ${base} to ${base + count - 1} to be free`;
-
-/** Whether the port can be bound. Tests 0.0.0.0, because the sandbox's own address does not exist yet. */
-function isFreePort(port: number): Promise<boolean> {
-  const { promise, resolve } = Promise.withResolvers<boolean>();
-  const server = createServer()
-    .once('error', () => resolve(false))
-    .listen({ port, host: '0.0.0.0', exclusive: true }, () => server.close(() => resolve(true)));
-  return promise;
-}

@@ -1,6 +1,7 @@
 /** Readiness probes for the sandbox's services. */
-import { connect } from 'node:net';
 import { fetch } from 'undici';
+import { acceptsConnections } from '../connections/tcp.ts';
+import { splitHostPort } from '../domain/network/host-port.ts';
 
 /** Whether a GET of the URL returns a 2xx status. */
 export async function isHttpReady(url: string): Promise<boolean> {
@@ -14,17 +15,4 @@ export async function isHttpReady(url: string): Promise<boolean> {
 }
 
 /** Whether `host:port` accepts TCP connections. */
-export function isTcpReady(address: string): Promise<boolean> {
-  const [host = '', port = ''] = address.split(':');
-  const { promise, resolve } = Promise.withResolvers<boolean>();
-  const socket = connect({ host, port: Number(port), timeout: 2_000 });
-  const settle = (open: boolean) => {
-    socket.destroy();
-    resolve(open);
-  };
-  socket
-    .once('connect', () => settle(true))
-    .once('error', () => settle(false))
-    .once('timeout', () => settle(false));
-  return promise;
-}
+export const isTcpReady = (address: string): Promise<boolean> => acceptsConnections(splitHostPort(address));

@@ -1,9 +1,7 @@
-import { once } from 'node:events';
-import { connect } from 'node:net';
-import { connect as connectTls } from 'node:tls';
 import type { IngressState } from './state.ts';
 import type { IngressRoute } from '../../domain/discovery/ingress-table.ts';
 import { splitHostPort } from '../../domain/network/host-port.ts';
+import { testConnection } from '../../connections/tcp.ts';
 
 const TIMEOUT_MS = 2_000;
 const MAX_PROBED = 5;
@@ -19,22 +17,12 @@ export async function whyBackendIsDown(
   if (endpoints.length === 0)
     return backend.problem ?? `Service "${backend.service}" has no ready pod for port ${backend.port}`;
   try {
-    await Promise.any(endpoints.map((address) => connectTo(address, backend.policy.tls === true)));
+    const test = { timeoutMs: TIMEOUT_MS, usesTls: backend.policy.tls === true };
+    await Promise.any(endpoints.map((address) => testConnection(splitHostPort(address), test)));
     return undefined;
   } catch (error) {
-    const { name, code } = (error as AggregateError).errors[0] as NodeJS.ErrnoException;
-    const why =
-      name === 'AbortError' ? 'no answer, as under a NetworkPolicy that does not admit the borders' : code;
+    const { code } = (error as AggregateError).errors[0] as NodeJS.ErrnoException;
+    const why = code ?? 'no answer, as under a NetworkPolicy that does not admit the borders';
     return `the border cannot connect to ${endpoints[0]} of Service "${backend.service}": ${why}`;
-  }
-}
-
-async function connectTo(address: string, usesTls: boolean): Promise<void> {
-  const target = splitHostPort(address);
-  const socket = usesTls ? connectTls({ ...target, rejectUnauthorized: false }) : connect(target);
-  try {
-    await once(socket, usesTls ? 'secureConnect' : 'connect', { signal: AbortSignal.timeout(TIMEOUT_MS) });
-  } finally {
-    socket.destroy();
   }
 }

@@ -1,11 +1,10 @@
 /** A pod without a readiness probe is ready before its program listens. */
 import { Context } from '@temporalio/activity';
-import { once } from 'node:events';
-import { connect } from 'node:net';
 import type { AnnouncedOutage } from '../../domain/services/health/route-guard.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
 import type { ServicesAccess } from '../service/access.ts';
 import { connectKubernetesClients } from '../service/stateful-sets.ts';
+import { portState } from '../../connections/tcp.ts';
 
 /** After this long, a pod that does not listen is taken for broken. */
 const MAX_START_MS = 180_000;
@@ -24,22 +23,10 @@ export async function arePodsStarting(
     const hosts = items.flatMap(({ metadata, status }) =>
       status?.phase === 'Running' && !metadata?.deletionTimestamp ? (status.podIP ?? []) : [],
     );
-    const refusals = await Promise.all(
-      hosts.map((host) => Promise.all(ports.map((port) => isRefused(host, port)))),
+    const states = await Promise.all(
+      hosts.map((host) => Promise.all(ports.map((port) => portState({ host, port }, TIMEOUT_MS)))),
     );
-    if (ports.length > 0 && refusals.some((ofPod) => ofPod.every(Boolean))) return true;
+    if (ports.length > 0 && states.some((ofPod) => ofPod.every((state) => state === 'refused'))) return true;
   }
   return false;
-}
-
-async function isRefused(host: string, port: number): Promise<boolean> {
-  const socket = connect({ host, port });
-  try {
-    await once(socket, 'connect', { signal: AbortSignal.timeout(TIMEOUT_MS) });
-    return false;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'ECONNREFUSED';
-  } finally {
-    socket.destroy();
-  }
 }

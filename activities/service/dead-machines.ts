@@ -1,9 +1,8 @@
 /** Keeps a dead machine from holding up a roll or its rollback, and so the lock that the machine's replacement needs. */
-import { once } from 'node:events';
-import { connect } from 'node:net';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { hasStoppedReporting } from '../cloud/kubernetes/nodes.ts';
 import { activityAgeMs } from '../runtime/clock.ts';
+import { portState } from '../../connections/tcp.ts';
 import { listInstancePods, type PodSelection } from './instance-pods.ts';
 import type { KubernetesClients } from './stateful-sets.ts';
 
@@ -49,21 +48,9 @@ const probes = new Map<string, { readonly at: number; readonly isDead: Promise<b
 export function isBorderDead(address: string): Promise<boolean> {
   const last = probes.get(address);
   if (last && performance.now() - last.at < REMEMBER_MS) return last.isDead;
-  const isDead = Promise.all([80, 443].map((port) => responds(address, port))).then(
-    (all) => !all.includes(true),
+  const isDead = Promise.all([80, 443].map((port) => portState({ host: address, port }, PROBE_MS))).then(
+    (states) => states.every((state) => state === 'unreachable'),
   );
   probes.set(address, { at: performance.now(), isDead });
   return isDead;
-}
-
-async function responds(host: string, port: number): Promise<boolean> {
-  const socket = connect({ host, port });
-  try {
-    await once(socket, 'connect', { signal: AbortSignal.timeout(PROBE_MS) });
-    return true;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'ECONNREFUSED';
-  } finally {
-    socket.destroy();
-  }
 }

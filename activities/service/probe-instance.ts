@@ -1,7 +1,7 @@
-import { connect } from 'node:net';
 import { Agent, fetch } from 'undici';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
+import { testConnection } from '../../connections/tcp.ts';
 
 /** HTTPS agent for health checks. Like a kubelet probe, it does not verify the instance's certificate. */
 const insecureAgent = new Agent({ connect: { rejectUnauthorized: false } });
@@ -20,7 +20,7 @@ export async function probeServiceInstance(
   if (type === 'none') return undefined;
   const timeoutMs = timeoutSeconds * 1_000;
   try {
-    if (type === 'tcp') await connects(address, port, timeoutMs);
+    if (type === 'tcp') await testConnection({ host: address, port }, { timeoutMs });
     else {
       const limit = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
       const url = `${secure ? 'https' : 'http'}://${address}:${port}${path}`;
@@ -35,14 +35,3 @@ export async function probeServiceInstance(
     return reasonOf(error);
   }
 }
-
-const connects = (host: string, port: number, timeout: number): Promise<void> =>
-  new Promise((resolve, reject) => {
-    const socket = connect({ host, port, timeout });
-    socket.once('connect', () => {
-      socket.destroy();
-      resolve();
-    });
-    socket.once('timeout', () => socket.destroy(new Error(`no response within ${timeout / 1_000} s`)));
-    socket.once('error', reject);
-  });

@@ -1,10 +1,9 @@
 /** Adapts a cluster's EncryptionConfiguration to a temporary API server. No error quotes the file, which holds keys. */
-import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
-import { connect } from 'node:net';
 import { parseDocument } from 'yaml';
 import { z } from 'zod';
 import { ZonewrightError } from '../../domain/errors.ts';
+import { testConnection } from '../../connections/tcp.ts';
 
 const keysOf = (...lengths: number[]) => {
   const secret = z
@@ -108,13 +107,11 @@ async function whyUnusable({
 }: NonNullable<Provider['kms']>): Promise<string | undefined> {
   if (apiVersion !== 'v2') return 'only KMS v2 is supported';
   // Kubernetes writes an abstract socket as `unix:///@name`.
-  const socket = connect({ path: endpoint.slice('unix://'.length).replace(/^\/@/, '\0') });
+  const path = endpoint.slice('unix://'.length).replace(/^\/@/, '\0');
   try {
-    await once(socket, 'connect');
+    await testConnection({ path });
     return undefined;
   } catch (error) {
-    return `its plugin does not answer at ${endpoint} (${(error as NodeJS.ErrnoException).code})`;
-  } finally {
-    socket.destroy();
+    return `its plugin does not answer at ${endpoint} (${(error as NodeJS.ErrnoException).code ?? 'timeout'})`;
   }
 }

@@ -1,7 +1,7 @@
 import { readFileSync, renameSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { haproxyConfigDigest } from '../../domain/discovery/haproxy.ts';
 import { writeAtomically } from '../../connections/atomic-write.ts';
+import { isPortFree } from '../../connections/tcp.ts';
 import type { HaproxyProcess, HaproxyState } from './haproxy-process.ts';
 import { updateHaproxyServers, haproxyServersMatchConfig } from './servers.ts';
 
@@ -108,22 +108,14 @@ export class RouterConfiguration {
       [...(this.read() ?? '').matchAll(/^ {2}bind \S*:(\d+)$/gm)].map(([, port]) => Number(port)),
     );
     const newPorts = ports.filter((port) => !own.has(port));
-    const free = await Promise.all(newPorts.map((port) => isFree(bind, port)));
+    // Privileged ports, which this process cannot test, count as free.
+    const free = await Promise.all(
+      newPorts.map((port) => isPortFree({ host: bind || undefined, port }).catch(() => true)),
+    );
     return newPorts.filter((_, at) => !free[at]);
   }
 
   #write(config: string, file = this.#file): void {
     writeAtomically(file, config, { mode: 0o640 });
   }
-}
-
-/** Whether a TCP port is free. Privileged ports, which this process cannot test, count as free. */
-function isFree(bind: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code !== 'EADDRINUSE'));
-    server.listen({ port, exclusive: true, ...(bind === '' ? {} : { host: bind }) }, () =>
-      server.close(() => resolve(true)),
-    );
-  });
 }

@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
-import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError } from '../../connections/errors.ts';
+import { acceptsConnections } from '../../connections/tcp.ts';
 import { waitForExit } from './foreground.ts';
 import { apiTunnelPort, addZoneToKubeconfig, writeKubeconfig } from './kubeconfig.ts';
 import type { SshAccess } from './ssh.ts';
@@ -22,7 +22,8 @@ export async function openTunnel(
   localPort = apiTunnelPort(access.manifest),
 ) {
   const { machine, sshArgs, folder, manifest, entry } = access;
-  if (await isOpen(localPort))
+  const local = { host: '127.0.0.1', port: localPort };
+  if (await acceptsConnections(local))
     throw new ClientError('refused', `Cannot open a tunnel at port ${localPort}: the port is in use`, {
       expectation: 'a free port; choose one with "--port"',
     });
@@ -33,7 +34,7 @@ export async function openTunnel(
   });
   const state = { isOver: false };
   const ended = waitForExit(child).finally(() => (state.isOver = true));
-  while (!state.isOver && !(await isOpen(localPort))) await Promise.race([ended, sleep(POLL_MS)]);
+  while (!state.isOver && !(await acceptsConnections(local))) await Promise.race([ended, sleep(POLL_MS)]);
   if (state.isOver) throw new ClientError('failed', `Cannot open a tunnel to "${machine.machine}"`);
   const file = join(folder, 'kubeconfig');
   writeKubeconfig(
@@ -42,11 +43,4 @@ export async function openTunnel(
   );
   const env = { ...process.env, KUBECONFIG: file };
   return { address: `127.0.0.1:${localPort}`, env, ended, close: () => child.kill() };
-}
-
-function isOpen(port: number): Promise<boolean> {
-  const { promise, resolve } = Promise.withResolvers<boolean>();
-  const socket = connect({ host: '127.0.0.1', port });
-  socket.once('connect', () => resolve(true)).once('error', () => resolve(false));
-  return promise.finally(() => socket.destroy());
 }

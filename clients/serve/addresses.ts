@@ -1,6 +1,6 @@
 /** Parses, binds and probes the `host:port` addresses of the servers. */
 import { once } from 'node:events';
-import { connect, createServer, type Server } from 'node:net';
+import { createServer, type Server } from 'node:net';
 import { ClientError } from '../../connections/errors.ts';
 import { parseHostPort, type HostAndPort } from '../../domain/network/host-port.ts';
 import { connect as connectHttp2 } from 'node:http2';
@@ -46,16 +46,6 @@ export async function assertAddressesFree(addresses: readonly ListenAddress[]): 
   } finally {
     await Promise.all(servers.map((server) => once(server.close(), 'close')));
   }
-}
-
-export function acceptsConnections({ host, port }: HostAndPort): Promise<boolean> {
-  const socket = connect({ host, port });
-  return once(socket, 'connect', { signal: AbortSignal.timeout(2_000) })
-    .then(
-      () => true,
-      () => false,
-    )
-    .finally(() => socket.destroy());
 }
 
 /** The kernel accepts connections even for a frozen process, but only the process sends its HTTP/2 settings. */

@@ -2,10 +2,11 @@
 import { join } from 'node:path';
 import { modulePath } from '../../bin/installation.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { acceptsConnections, parseAddress, type ListenAddress, answersHttp2 } from './addresses.ts';
+import { parseAddress, type ListenAddress, answersHttp2 } from './addresses.ts';
 import { dataFolder } from './data-folder.ts';
 import type { ProcessDefinition } from './supervised-process.ts';
 import { isBackupOnlyContext } from '../../domain/context.ts';
+import { acceptsConnections } from '../../connections/tcp.ts';
 
 export interface ServeSettings {
   readonly context: ZonewrightContext;

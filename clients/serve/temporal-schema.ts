@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ClientError } from '../../connections/errors.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
-import { acceptsConnections } from './addresses.ts';
+import { acceptsConnections } from '../../connections/tcp.ts';
 import { SupervisedProcess } from './supervised-process.ts';
 
 /** The columns of all tables, as `table.column`. */

@@ -9,6 +9,7 @@ import { get } from 'node:https';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { acceptsConnections } from '../../connections/tcp.ts';
 import type { BalancerListener, TargetState } from './model.ts';
 
 const CHECK_MS = 4_000;
@@ -94,12 +95,10 @@ async function isHealthy(
   host: string,
   { targetPort: port, healthPath: path }: BalancerListener,
 ): Promise<boolean> {
+  if (path === undefined) return acceptsConnections({ host, port }, CHECK_MS);
   const signal = AbortSignal.timeout(CHECK_MS);
-  const probe =
-    path === undefined
-      ? connect({ host, port, signal })
-      : get({ host, port, path, signal, agent: false, rejectUnauthorized: false });
-  const [response] = (await once(probe, path === undefined ? 'connect' : 'response')) as [IncomingMessage?];
-  probe.destroy();
-  return (response?.statusCode ?? 200) < 400;
+  const request = get({ host, port, path, signal, agent: false, rejectUnauthorized: false });
+  const [{ statusCode = 0 }] = (await once(request, 'response')) as [IncomingMessage];
+  request.destroy();
+  return statusCode < 400;
 }

@@ -11,6 +11,7 @@ import type { RestoreJournal } from '../../domain/kubeadm/cluster-restore.ts';
 import { hostInUrl } from '../../domain/kubeadm/static-pods.ts';
 import { selectorMatches } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import { isPodServing } from '../../domain/zone/kubernetes/pods.ts';
+import { acceptsConnections } from '../../connections/tcp.ts';
 import { adoptNode, needsAdoption } from './adopt-node.ts';
 import {
   assertApiServerReady,
@@ -22,7 +23,7 @@ import {
   type Await,
 } from './api.ts';
 import { clearRestoredAlarms } from './members.ts';
-import { acceptsConnections, runProgram } from './programs.ts';
+import { runProgram } from './programs.ts';
 
 const namespace = 'kube-system';
 /** Its value is the restore's id, or the name of one node's probe. */
@@ -67,9 +68,8 @@ export const waitForClusterDns = ({ core }: Pick<Api, 'core'>, wait: Await): Pro
     const service = await core.readNamespacedService({ namespace, name: 'kube-dns' }).catch(unless(404));
     const { clusterIP = '', ports = [] } = service?.spec ?? {};
     const port = ports.find(({ name }) => name === 'dns-tcp')?.port;
-    const address = `${hostInUrl(clusterIP)}:${port}`;
-    if (port === undefined || (await acceptsConnections(`tcp://${address}`))) return [];
-    throw new Error(`the Service kube-dns does not answer at ${address}`);
+    if (port === undefined || (await acceptsConnections({ host: clusterIP, port }))) return [];
+    throw new Error(`the Service kube-dns does not answer at ${hostInUrl(clusterIP)}:${port}`);
   }).catch((error: unknown) => (error instanceof CheckFailed ? [error.message] : Promise.reject(error)));
 
 async function warningsOfSilentNodes({ core }: Api, silent: readonly string[]): Promise<string[]> {

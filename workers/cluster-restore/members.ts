@@ -6,7 +6,7 @@ import { ClientError } from '../../connections/errors.ts';
 import type { BackedUpCluster } from '../../domain/kubeadm/backed-up-cluster.ts';
 import type { RestoreJournal } from '../../domain/kubeadm/cluster-restore.ts';
 import { flagOf, memberOfPod, type EtcdMember } from '../../domain/kubeadm/static-pods.ts';
-import { acceptsConnections } from './programs.ts';
+import { acceptsConnections, addressOfEndpoint } from '../../connections/tcp.ts';
 import { readClusterUid, readNodeNames } from './read-backup.ts';
 import { readStaticPods } from './surviving-node.ts';
 
@@ -25,7 +25,7 @@ function connectToMember(clientUrl: string): Etcd3 {
 
 /** What one member knows. It needs no quorum. Returns `undefined` if the member does not answer. */
 async function askMember({ clientUrl }: Pick<EtcdMember, 'clientUrl'>): Promise<MemberView | undefined> {
-  if (!(await acceptsConnections(clientUrl))) return undefined;
+  if (!(await acceptsConnections(addressOfEndpoint(clientUrl)))) return undefined;
   const etcd = connectToMember(clientUrl);
   try {
     const { members } = await etcd.cluster.memberList({});
@@ -95,7 +95,7 @@ export async function findPresentCluster(
 export async function assertSilent(members: readonly EtcdMember[], expectation: string): Promise<void> {
   for (const { name, peerUrl, clientUrl } of members)
     for (const url of [peerUrl, clientUrl, peerUrl.replace(/:\d+$/, ':6443')])
-      if (await acceptsConnections(url))
+      if (await acceptsConnections(addressOfEndpoint(url)))
         throw new ClientError('refused', `Cannot restore without ${name}: it still answers at ${url}`, {
           expectation,
         });
@@ -125,7 +125,7 @@ export async function assertNoNewMember({ member, record }: RestoreJournal): Pro
   const joined = members.find(
     (one) => !record.members.some(({ name }) => name === one.name) || record.absent.includes(one.name),
   );
-  if (joined !== undefined && (await acceptsConnections(joined.peerUrl)))
+  if (joined !== undefined && (await acceptsConnections(addressOfEndpoint(joined.peerUrl))))
     throw new ClientError(
       'refused',
       `Cannot undo the restore: ${joined.name} has joined the control plane since`,
@@ -144,7 +144,8 @@ export async function removeAbsentMembers({ member, record }: RestoreJournal): P
     for (const { ID, peerURLs, clientURLs } of (await etcd.cluster.memberList({})).members) {
       const url = absent.find(({ peerUrl }) => peerURLs.includes(peerUrl))?.peerUrl;
       // The node may have joined again. A member that has never started has no client URL.
-      if (url === undefined || (clientURLs.length > 0 && (await acceptsConnections(url)))) continue;
+      if (url === undefined || (clientURLs.length > 0 && (await acceptsConnections(addressOfEndpoint(url)))))
+        continue;
       await etcd.cluster.memberRemove({ ID }).catch((error: Error) => {
         // Another node can have been faster.
         if (!error.message.includes('not found')) throw error;
@@ -157,7 +158,7 @@ export async function removeAbsentMembers({ member, record }: RestoreJournal): P
 
 /** @throws until the restored etcd has a quorum */
 export async function clearRestoredAlarms({ member }: RestoreJournal): Promise<void> {
-  if (!(await acceptsConnections(member.clientUrl)))
+  if (!(await acceptsConnections(addressOfEndpoint(member.clientUrl))))
     throw new Error(`nothing listens at ${member.clientUrl}; see "journalctl --unit kubelet"`);
   const etcd = connectToMember(member.clientUrl);
   await clearAlarms(etcd).finally(() => etcd.close());

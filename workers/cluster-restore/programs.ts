@@ -1,10 +1,8 @@
 /** Runs the node's own programs, and finds and stops those of its static pods. */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { connect } from 'node:net';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Program } from '../../activities/etcd/scratch.ts';
-import { hostOfEndpoint } from '../../connections/backups/etcd-check.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { flagOf, type Component } from '../../domain/kubeadm/static-pods.ts';
 
@@ -14,18 +12,6 @@ export async function runProgram(path: string, ...args: string[]): Promise<strin
   if ((await program.ended) === 0) return program.output;
   const checks = program.output.match(/\[ERROR .*/g) ?? [program.lastErrorLine()];
   throw new ClientError('failed', `"${[basename(path), ...args].join(' ')}" failed: ${checks.join('; ')}`);
-}
-
-export function acceptsConnections(url: string): Promise<boolean> {
-  const socket = connect({
-    host: hostOfEndpoint(url),
-    port: Number(new URL(url).port || 443),
-    timeout: 2_000,
-  });
-  return new Promise<boolean>((resolve) => {
-    socket.once('connect', () => resolve(true));
-    socket.once('error', () => resolve(false)).once('timeout', () => resolve(false));
-  }).finally(() => socket.destroy());
 }
 
 /** Static pods use the node's network. A cluster that runs inside a pod has programs of the same names, in another one. */

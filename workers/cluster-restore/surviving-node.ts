@@ -11,8 +11,9 @@ import {
   type StaticPod,
   type StaticPods,
 } from '../../domain/kubeadm/static-pods.ts';
+import { acceptsConnections, addressOfEndpoint } from '../../connections/tcp.ts';
 import { moveDurably } from './files.ts';
-import { acceptsConnections, runProgram, stopComponent } from './programs.ts';
+import { runProgram, stopComponent } from './programs.ts';
 import type { ControlPlane } from './steps.ts';
 
 export const KUBERNETES = '/etc/kubernetes';
@@ -57,7 +58,7 @@ export async function stopKubeletAndApiServer(): Promise<void> {
 export async function stopEtcd({ peerUrl }: EtcdMember): Promise<void> {
   const { etcd } = readStaticPods();
   if (etcd) await stopComponent('etcd', flagOf(etcd, 'data-dir'));
-  if (await acceptsConnections(peerUrl))
+  if (await acceptsConnections(addressOfEndpoint(peerUrl)))
     throw new ClientError('failed', `Cannot stop etcd: another program still listens at ${peerUrl}`);
 }
 

@@ -1,5 +1,4 @@
 import { readFileSync } from 'node:fs';
-import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   InterceptingCall,
@@ -13,7 +12,8 @@ import { Etcd3, type IAlarmRequest, type ITxnRequest } from 'etcd3';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
 import type { EtcdCluster } from '../../../domain/etcd/clusters.ts';
 import { assertMayMutate } from '../mutation-guard.ts';
-import { etcdIdentityCheck, hostOfEndpoint } from '../../../connections/backups/etcd-check.ts';
+import { etcdIdentityCheck } from '../../../connections/backups/etcd-check.ts';
+import { acceptsConnections, addressOfEndpoint } from '../../../connections/tcp.ts';
 
 /** Connection settings for one of a zone's etcd clusters. The Temporal worker uses its machine's certificate. */
 export interface EtcdAccess {
@@ -106,7 +106,8 @@ export async function getMemberStatus(
   access: EtcdAccess,
   endpoint: string,
 ): Promise<MemberStatus | undefined> {
-  if (!(await acceptsConnections(endpoint))) return undefined;
+  // A gRPC call would keep redialing a dead endpoint.
+  if (!(await acceptsConnections(addressOfEndpoint(endpoint), DIAL_MS))) return undefined;
   const client = connectEtcd(access, [endpoint], STATUS_MS);
   try {
     const { header, leader, isLearner, errors } = await client.maintenance.status();
@@ -191,21 +192,6 @@ export const toRetryableEtcdError =
   (what: string, { endpoints }: EtcdAccess, delayMs = 1_000) =>
   ({ message }: Error): NotYet =>
     new NotYet(`waiting for ${what} at ${endpoints.join(', ')}: ${message}`, delayMs);
-
-/** True if the endpoint accepts a TCP connection in time. A gRPC call would keep redialing a dead endpoint. */
-function acceptsConnections(endpoint: string): Promise<boolean> {
-  const { port } = new URL(endpoint);
-  return new Promise((resolve) => {
-    const socket = connect({ host: hostOfEndpoint(endpoint), port: Number(port || 443), timeout: DIAL_MS });
-    const finish = (isAccepted: boolean) => () => {
-      socket.destroy();
-      resolve(isAccepted);
-    };
-    socket.once('connect', finish(true));
-    socket.once('timeout', finish(false));
-    socket.once('error', finish(false));
-  });
-}
 
 const READ_ONLY_METHODS = new Set([
   'KV.range',

@@ -2,9 +2,9 @@
  * Route 53 TCP health checks. Their results determine which weighted records the name servers return.
  * https://docs.aws.amazon.com/Route53/latest/APIReference/API_CreateHealthCheck.html
  */
-import { connect } from 'node:net';
 import { AwsError, type AwsResponse } from '../proxy/call.ts';
 import { xmlChild, xmlText, type XmlObject } from '../proxy/xml.ts';
+import { acceptsConnections } from '../../../connections/tcp.ts';
 import { normalizeDnsName } from './records.ts';
 import { route53Response } from './render.ts';
 import type { Route53Request } from './request.ts';
@@ -95,20 +95,12 @@ export async function probeHealthCheck(store: Route53Store, check: HealthCheck):
   const records = store.served().flatMap((zone) => zone.records);
   const [address] = records.find(({ name, type }) => name === check.domain && type === 'A')?.values ?? [];
   const isUp =
-    address !== undefined && store.isLocalAddress(address) && (await acceptsConnection(address, check.port));
+    address !== undefined &&
+    store.isLocalAddress(address) &&
+    (await acceptsConnections({ host: address, port: check.port }, CONNECT_MS));
   check.against = isUp === check.isHealthy ? 0 : check.against + 1;
   if (check.against < check.threshold) return false;
   check.isHealthy = isUp;
   check.against = 0;
   return true;
 }
-
-const acceptsConnection = (host: string, port: number): Promise<boolean> =>
-  new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: CONNECT_MS });
-    const end = (isUp: boolean) => () => {
-      socket.destroy();
-      resolve(isUp);
-    };
-    socket.once('connect', end(true)).once('timeout', end(false)).once('error', end(false));
-  });
