@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { TRANSFER_IDLE_MS } from '../domain/transfers.ts';
 import type { Readable } from 'node:stream';
+import { retry } from './retry.ts';
 
 /** The pauses between attempts that make no progress. Together they outlast a change of Wi-Fi networks. */
 const PAUSES_MS: readonly number[] = [250, 1_000, 2_000, 4_000, 8_000, 15_000, 30_000];
@@ -36,26 +37,10 @@ function isTransferFault(error: unknown): boolean {
   );
 }
 
-/** Waits before the next attempt, or throws the error if there is to be none. */
-async function pauseAfter(
-  error: unknown,
-  failures: number,
-  { signal, pausesMs = PAUSES_MS }: TransferOptions,
-): Promise<void> {
-  const pauseMs = pausesMs[failures];
-  if (pauseMs === undefined || !isTransferFault(error)) throw error;
-  await sleep(pauseMs, undefined, { signal });
-}
-
-export async function retryTransfer<T>(attempt: () => Promise<T>, options: TransferOptions = {}): Promise<T> {
-  for (let failures = 0; ; failures++) {
-    try {
-      return await attempt();
-    } catch (error) {
-      await pauseAfter(error, failures, options);
-    }
-  }
-}
+export const retryTransfer = <T>(
+  attempt: () => Promise<T>,
+  { signal, pausesMs = PAUSES_MS }: TransferOptions = {},
+): Promise<T> => retry(attempt, { pauseMs: pausesMs, isRetryable: isTransferFault, signal });
 
 /** Only the time in which the reader waits for the server counts as idle. */
 async function* failingWhenIdle(body: Readable, idleMs: number): AsyncGenerator<Uint8Array> {
@@ -88,7 +73,7 @@ export async function* resumingDownload(
   download: StartedDownload,
   options: TransferOptions = {},
 ): AsyncGenerator<Uint8Array> {
-  const { onBytes, idleMs = TRANSFER_IDLE_MS } = options;
+  const { signal, onBytes, idleMs = TRANSFER_IDLE_MS, pausesMs = PAUSES_MS } = options;
   for (let done = 0, failures = 0, isFirst = true; ; isFirst = false) {
     try {
       const { body, start } = isFirst ? { ...download, start: 0 } : await download.resume(done);
@@ -104,7 +89,9 @@ export async function* resumingDownload(
       return;
     } catch (error) {
       if (done > 0 && done === download.bytes) return;
-      await pauseAfter(error, failures++, options);
+      const pauseMs = pausesMs[failures++];
+      if (pauseMs === undefined || !isTransferFault(error)) throw error;
+      await sleep(pauseMs, undefined, { signal });
     }
   }
 }

@@ -2,10 +2,10 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
 import { json } from 'node:stream/consumers';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { AWS_ROLES_WEBHOOK } from '../../domain/machines/aws-roles.ts';
 import type { MachineFiles } from '../host/files.ts';
 import { KubernetesApi, ApiServerError } from '../host/kubernetes.ts';
+import { retry } from '../../connections/retry.ts';
 import { awsRolePatch, type Annotated, type Pod, envSourcesOf, type EnvSource } from './patch.ts';
 
 const KEY_PAIR = '/etc/kubernetes/pki/apiserver';
@@ -84,12 +84,13 @@ async function keysOf(
   if (!name) return [];
   const resource = configMapRef ? 'configmaps' : 'secrets';
   const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/${resource}/${encodeURIComponent(name)}`;
-  for (const until = Date.now() + SOURCE_WAIT_MS; ; await sleep(200)) {
-    try {
-      return Object.keys(((await api.get(path, signal)) as { readonly data?: object }).data ?? {});
-    } catch (error) {
-      if (!(error instanceof ApiServerError) || error.status !== 404) throw error;
-      if (optional || Date.now() >= until) return [];
-    }
+  const isMissing = (error: unknown): boolean => error instanceof ApiServerError && error.status === 404;
+  const policy = { giveUpMs: optional ? 0 : SOURCE_WAIT_MS, pauseMs: 200, isRetryable: isMissing };
+  try {
+    const { data = {} } = (await retry(() => api.get(path, signal), policy)) as { readonly data?: object };
+    return Object.keys(data);
+  } catch (error) {
+    if (isMissing(error)) return [];
+    throw error;
   }
 }

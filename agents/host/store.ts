@@ -8,13 +8,13 @@ import { createHash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { createS3Client } from '../../connections/backups/s3-client.ts';
 import { zoneStoreKeysOfMachine, type MachineConfig } from '../../domain/machine-config.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { refuseNewerObjectFormat } from '../../domain/store/formats.ts';
 import { machineCredentials } from './credentials.ts';
 import { TRANSFER_IDLE_MS } from '../../domain/transfers.ts';
+import { retry } from '../../connections/retry.ts';
 
 export interface DownloadedObject {
   /** SHA-256 of the object's contents, in hexadecimal. */
@@ -83,16 +83,12 @@ export async function openMachineStore({
 }
 
 /** Calls STS with retries: the SDK's one-second timeout for instance credentials can be too short during boot. */
-async function getCallerIdentity(sts: STSClient): Promise<GetCallerIdentityCommandOutput> {
-  for (let retriesLeft = 20; ; retriesLeft -= 1) {
-    try {
-      return await sts.send(new GetCallerIdentityCommand({}));
-    } catch (error) {
-      if (retriesLeft === 0 || (error as Error).name !== 'CredentialsProviderError') throw error;
-      await sleep(500);
-    }
-  }
-}
+const getCallerIdentity = (sts: STSClient): Promise<GetCallerIdentityCommandOutput> =>
+  retry(() => sts.send(new GetCallerIdentityCommand({})), {
+    attempts: 21,
+    pauseMs: 500,
+    isRetryable: (error) => (error as Error).name === 'CredentialsProviderError',
+  });
 
 async function writeHashed(source: Readable, path: string): Promise<string> {
   const hash = createHash('sha256');

@@ -19,9 +19,9 @@ import { dataFolder } from '../serve/data-folder.ts';
 import { openProgressScreen } from '../terminal/screen.ts';
 import type { ControlPlaneAccount, Installer } from './installer.ts';
 import { copyServerCode, serverPackages } from './server-files.ts';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { MINUTE } from '../../domain/durations.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
+import { retry } from '../../connections/retry.ts';
 
 const folder = join(import.meta.dirname, 'image');
 
@@ -48,16 +48,12 @@ export async function prepareServerImage(
 const VERIFICATION = { pauseMs: 30_000, giveUpMs: 30 * MINUTE };
 
 /** AWS verifies an account's first launches in a region, which usually takes minutes. */
-async function onceVerified({ progress }: Installer, attempt: () => Promise<string>): Promise<string> {
-  for (const deadline = performance.now() + VERIFICATION.giveUpMs; ; await sleep(VERIFICATION.pauseMs)) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (!reasonOf(error).includes('PendingVerification') || performance.now() > deadline) throw error;
-      progress('waiting: AWS is verifying the account before it launches an instance');
-    }
-  }
-}
+const onceVerified = ({ progress }: Installer, attempt: () => Promise<string>): Promise<string> =>
+  retry(attempt, {
+    ...VERIFICATION,
+    isRetryable: (error) => reasonOf(error).includes('PendingVerification'),
+    onRetry: () => progress('waiting: AWS is verifying the account before it launches an instance'),
+  });
 
 async function bake(
   installer: Installer,

@@ -1,5 +1,4 @@
 /** Deletes what a self-test has created, and nothing else. It can be repeated, from any computer. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { loadEc2Sdk, withAws } from '../../connections/aws.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { deleteObject, listObjects } from '../../connections/zone-store.ts';
@@ -15,6 +14,7 @@ import { readZoneManifest } from '../../planning/zones/zone-manifests.ts';
 import { OperationHandle } from '../library/operation-handle.ts';
 import { requestIdOf } from '../library/start-request.ts';
 import { currentUserIdentity } from '../runs/actor.ts';
+import { retry } from '../../connections/retry.ts';
 import { planAndRun, type OperationRunner, type SelfTestSession } from './operations.ts';
 import { deleteRecord, type SelfTestRecord } from './record.ts';
 
@@ -24,19 +24,19 @@ const RETRY_MS = 10_000;
 /** @throws {Error} if anything may be left; the record then stays */
 export async function wipeSelfTest(session: SelfTestSession, record: SelfTestRecord): Promise<void> {
   const runner = { ...session, signal: AbortSignal.timeout(HOUR) };
-  for (let attempt = 1; ; attempt++) {
-    try {
-      await endOperations(runner, record);
-      await destroyZone(runner, record);
-      await deleteImage(runner, record);
-      await assertBakeLeftNothing(runner, record);
-      return await deleteRecord(session.context, record);
-    } catch (error) {
-      if (attempt === ATTEMPTS || runner.signal.aborted) throw error;
-      session.progress(`  trying again: ${reasonOf(error)}`);
-      await sleep(RETRY_MS);
-    }
-  }
+  const wipe = async (): Promise<void> => {
+    await endOperations(runner, record);
+    await destroyZone(runner, record);
+    await deleteImage(runner, record);
+    await assertBakeLeftNothing(runner, record);
+    await deleteRecord(session.context, record);
+  };
+  await retry(wipe, {
+    attempts: ATTEMPTS,
+    pauseMs: RETRY_MS,
+    isRetryable: () => !runner.signal.aborted,
+    onRetry: (error) => session.progress(`  trying again: ${reasonOf(error)}`),
+  });
 }
 
 /** Aborts the self-test's open operations, and waits for their rollbacks and for an earlier wipe's DestroyZone. */

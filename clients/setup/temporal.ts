@@ -1,5 +1,4 @@
 /** Registers and checks the Temporal namespace and the search attributes that zonewright needs. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
 import { isGrpcServiceError, NamespaceNotFoundError, type Client } from '@temporalio/client';
 import { msToTs } from '@temporalio/common/time';
@@ -8,6 +7,7 @@ import { ClientError } from '../../connections/errors.ts';
 import { DAY } from '../../domain/durations.ts';
 import type { InputIssue } from '../../domain/errors.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
+import { retry } from '../../connections/retry.ts';
 
 const { IndexedValueType } = proto.temporal.api.enums.v1;
 const KEYWORD = IndexedValueType.INDEXED_VALUE_TYPE_KEYWORD;
@@ -184,16 +184,11 @@ function setupError(namespace: string, error: unknown): unknown {
 }
 
 async function retryWhile(codes: readonly status[], call: () => Promise<unknown>): Promise<void> {
-  const deadline = performance.now() + PROPAGATION_TIMEOUT_MS;
-  for (;;) {
-    try {
-      await call();
-      return;
-    } catch (error) {
-      if (!hasCode(error, codes) || performance.now() > deadline) throw error;
-    }
-    await sleep(POLL_MS);
-  }
+  await retry(call, {
+    giveUpMs: PROPAGATION_TIMEOUT_MS,
+    pauseMs: POLL_MS,
+    isRetryable: (error) => hasCode(error, codes),
+  });
 }
 
 /** The gRPC error itself, or the one that the SDK's error wraps. */

@@ -1,6 +1,5 @@
 /** Creates the token issuer for `awsRoles`. It takes an administrator, so that no Temporal worker can make IAM trust an issuer. */
 import { generateKeyPairSync } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import {
   CreateBucketCommand,
   PutBucketPolicyCommand,
@@ -19,6 +18,7 @@ import {
   tokenIssuerBucket,
   tokenIssuerUrl,
 } from '../../domain/aws/token-issuer.ts';
+import { retry } from '../../connections/retry.ts';
 
 interface Place {
   /** The zone store. */
@@ -64,17 +64,12 @@ function placeholderKey(): object {
 /** How long S3 may still deny a public policy after the bucket's block was lifted. */
 const PROPAGATION_MS = 60_000;
 
-async function retryWhileDenied(send: () => Promise<unknown>): Promise<unknown> {
-  const deadline = Date.now() + PROPAGATION_MS;
-  for (;;) {
-    try {
-      return await send();
-    } catch (error) {
-      if ((error as Error).name !== 'AccessDenied' || Date.now() >= deadline) throw error;
-      await sleep(2_000);
-    }
-  }
-}
+const retryWhileDenied = (send: () => Promise<unknown>): Promise<unknown> =>
+  retry(send, {
+    giveUpMs: PROPAGATION_MS,
+    pauseMs: 2_000,
+    isRetryable: (error) => (error as Error).name === 'AccessDenied',
+  });
 
 async function allowPublicReads(
   { s3 }: Pick<AwsClients, 's3'>,

@@ -4,7 +4,6 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdAccess } from '../../activities/cloud/etcd/client.ts';
 import type { CertificateAccess } from '../../activities/cloud/kubernetes/client.ts';
 import { createSelfSignedCa, newSerial } from '../../activities/pki/authority.ts';
@@ -12,6 +11,7 @@ import { signCsr } from '../../activities/pki/sign-request.ts';
 import { createSigningRequest, generateKey } from '../../agents/host/key-pairs.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import { obtainToolByName, type ToolName } from '../../toolchain/index.ts';
+import { retry } from '../../connections/retry.ts';
 
 export type TlsFiles = Pick<CertificateAccess, 'caFile' | 'certFile' | 'keyFile'>;
 /** Writes `<name>.crt` and `<name>.key`. The common name defaults to `name`. */
@@ -87,15 +87,11 @@ export class LocalServers {
 
   /** Retries a request until it succeeds. @throws {Error} if a server exits, or after a long time */
   async whenReady<T>(request: () => Promise<T>): Promise<T> {
-    for (const deadline = performance.now() + START_TIMEOUT_MS; ; await sleep(100)) {
-      try {
-        return await request();
-      } catch (cause) {
-        const dead = this.#children.find(({ child }) => !isRunning(child));
-        if (dead !== undefined) throw new Error(`Cannot start ${dead.tool}: it exited`, { cause });
-        if (performance.now() > deadline) throw cause;
-      }
-    }
+    const onRetry = (cause: unknown): void => {
+      const dead = this.#children.find(({ child }) => !isRunning(child));
+      if (dead !== undefined) throw new Error(`Cannot start ${dead.tool}: it exited`, { cause });
+    };
+    return retry(request, { giveUpMs: START_TIMEOUT_MS, pauseMs: 100, onRetry });
   }
 
   async startEtcd(name: string): Promise<EtcdAccess> {

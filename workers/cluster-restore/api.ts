@@ -1,7 +1,6 @@
 /** Reaches this node's own API server as kubeadm's administrator, and waits for it. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { KubeConfig } from '@kubernetes/client-node';
 import {
   closeApiServerConnectionPool,
@@ -12,6 +11,7 @@ import {
 import { withScratchFolder } from '../../activities/etcd/scratch.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { serverOfPod } from '../../domain/kubeadm/static-pods.ts';
+import { retry } from '../../connections/retry.ts';
 import { KUBERNETES, readStaticPods } from './surviving-node.ts';
 
 export type Api = ReturnType<typeof connectKubernetes> & { readonly access: KubernetesAccess };
@@ -59,16 +59,17 @@ function causeOf(error: unknown): string {
 export function waitsUntil(deadline: number, signal: AbortSignal, report: (line: string) => void): Await {
   return async (what, attempt) => {
     report(`waiting for ${what}`);
-    for (let reportAt = Date.now() + REPORT_AFTER_MS; ; await sleep(500, undefined, { signal })) {
-      try {
-        return await attempt();
-      } catch (error) {
-        signal.throwIfAborted();
-        if (Date.now() > deadline) throw new CheckFailed(`gave up waiting for ${what}: ${causeOf(error)}`);
-        if (Date.now() < reportAt) continue;
-        report(`still waiting for ${what}: ${causeOf(error)}`);
-        reportAt += REPORT_AFTER_MS;
-      }
+    let reportAt = Date.now() + REPORT_AFTER_MS;
+    const onRetry = (error: unknown): void => {
+      if (Date.now() < reportAt) return;
+      report(`still waiting for ${what}: ${causeOf(error)}`);
+      reportAt += REPORT_AFTER_MS;
+    };
+    try {
+      return await retry(attempt, { giveUpMs: deadline - Date.now(), pauseMs: 500, signal, onRetry });
+    } catch (error) {
+      signal.throwIfAborted();
+      throw new CheckFailed(`gave up waiting for ${what}: ${causeOf(error)}`);
     }
   };
 }

@@ -1,6 +1,5 @@
 /** Stores the journal on this node, and the record that several control-plane nodes share in the bucket. */
 import { existsSync, readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { withAws } from '../../connections/aws.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
@@ -14,6 +13,7 @@ import {
   type RestoreRecord,
 } from '../../domain/kubeadm/restore-record.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
+import { retry } from '../../connections/retry.ts';
 import { DataDirectory } from './etcd-data.ts';
 import { writeDurably } from './files.ts';
 import { OWN_FOLDER } from './surviving-node.ts';
@@ -102,20 +102,20 @@ export class Progress {
   }
 
   async #updateShared(change: (record: RestoreRecord) => RestoreRecord): Promise<RestoreRecord> {
-    for (let hasWarned = false; ; hasWarned = true) {
-      try {
-        const { cluster } = this.journal.record;
-        return await updateSharedRecord(await this.#context(), cluster, (stored) =>
-          change(this.#own(stored)),
-        );
-      } catch (error) {
-        // A network error is the cause of a `ClientError` too.
-        if ((error instanceof ClientError && !error.cause) || error instanceof InvalidInput) throw error;
-        if (!hasWarned)
+    const { cluster } = this.journal.record;
+    const update = async (): Promise<RestoreRecord> =>
+      updateSharedRecord(await this.#context(), cluster, (stored) => change(this.#own(stored)));
+    return retry(update, {
+      pauseMs: 2_000,
+      signal: this.signal,
+      // A network error is the cause of a `ClientError` too.
+      isRetryable: (error) =>
+        !((error instanceof ClientError && !error.cause) || error instanceof InvalidInput),
+      onRetry: (error, failures) => {
+        if (failures === 1)
           this.#report(`waiting for the bucket, through which the nodes agree: ${reasonOf(error)}`);
-        await sleep(2_000, undefined, { signal: this.signal });
-      }
-    }
+      },
+    });
   }
 
   #own(stored: RestoreRecord | undefined): RestoreRecord {

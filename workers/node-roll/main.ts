@@ -1,7 +1,6 @@
 /** The side of `node roll` that talks to the cluster. It runs in the process of the command. */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { connectKubernetes, type KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
 import {
   fromKubernetesError,
@@ -29,6 +28,7 @@ import {
   type RollSettings,
 } from '../../domain/node-roll/plan.ts';
 import { hasProgress, shortName, type RollRecord } from '../../domain/node-roll/record.ts';
+import { retry } from '../../connections/retry.ts';
 import { abortRoll } from './abort.ts';
 
 /** The drain selects Services by their type, which older API servers cannot do. */
@@ -166,18 +166,17 @@ async function deleteUnusedRecord(store: RecordStore): Promise<void> {
 
 /** If the record stayed, the next roll would find nothing left to do. */
 async function deleteFinishedRecord(store: RecordStore): Promise<void> {
-  for (let attemptsLeft = 20; ; attemptsLeft--) {
-    try {
-      return (await store.find()) && (await store.delete());
-    } catch (cause) {
-      if (attemptsLeft === 0)
-        throw new ClientError(
-          'failed',
-          'All nodes are rolled, but the ConfigMap with the progress cannot be deleted',
-          { cause, expectation: 'the same command again, which only ends the roll' },
-        );
-    }
-    await sleep(3_000);
+  try {
+    await retry(async () => (await store.find()) && store.delete(), { attempts: 21, pauseMs: 3_000 });
+  } catch (cause) {
+    throw new ClientError(
+      'failed',
+      'All nodes are rolled, but the ConfigMap with the progress cannot be deleted',
+      {
+        cause,
+        expectation: 'the same command again, which only ends the roll',
+      },
+    );
   }
 }
 

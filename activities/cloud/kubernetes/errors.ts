@@ -1,6 +1,7 @@
 import type { ApiException } from '@kubernetes/client-node';
 import { NotYet, ZonewrightError } from '../../../domain/errors.ts';
 import { reasonOf, parseKubernetesStatus } from '../../../domain/failures/failure.ts';
+import { retry } from '../../../connections/retry.ts';
 
 /** True for an error of the Kubernetes client. Checks its shape, because `instanceof` would load the whole library. */
 const isApiException = (error: unknown): error is ApiException<unknown> =>
@@ -25,15 +26,12 @@ export async function undefinedIf404<T>(call: Promise<T>): Promise<T | undefined
 }
 
 /** Repeats a read and its conditional write at once, because a controller may write the object's status all the time. */
-export async function retryOnConflict<T>(readAndWrite: () => Promise<T>): Promise<T> {
-  for (let attemptsLeft = 10; ; attemptsLeft--) {
-    try {
-      return await readAndWrite();
-    } catch (error) {
-      if (httpStatusOfKubernetesError(error) !== 409 || attemptsLeft === 0) throw error;
-    }
-  }
-}
+export const retryOnConflict = <T>(readAndWrite: () => Promise<T>): Promise<T> =>
+  retry(readAndWrite, {
+    attempts: 11,
+    pauseMs: 0,
+    isRetryable: (error) => httpStatusOfKubernetesError(error) === 409,
+  });
 
 /** Converts an API server error to a `ZonewrightError`. Returns `undefined` for any other error. */
 export function fromKubernetesError(action: string, error: unknown): ZonewrightError | undefined {

@@ -1,6 +1,6 @@
 /** Client for the AWS emulator (moto). Forwards clients' calls and sends the AWS API proxy's own requests. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Agent, request } from 'undici';
+import { retry } from '../../../connections/retry.ts';
 import { AwsError, type AwsCall, type AwsResponse } from './call.ts';
 import { errorCodeOf } from './errors.ts';
 import { parseXml, type XmlObject } from './xml.ts';
@@ -121,16 +121,13 @@ export class Emulator {
 const RETRY_TIMEOUT_MS = 60_000;
 
 /** Retries a request of the proxy on connection errors. Losing one could leave an instance stuck shutting down. */
-async function retryWhileUnreachable(send: () => Promise<AwsResponse>): Promise<AwsResponse> {
-  for (const end = Date.now() + RETRY_TIMEOUT_MS; ; await sleep(200)) {
-    try {
-      return await send();
-    } catch (error) {
-      const { code = '' } = error as NodeJS.ErrnoException;
-      if (!['ECONNREFUSED', 'ECONNRESET', 'EPIPE'].includes(code) || Date.now() > end) throw error;
-    }
-  }
-}
+const retryWhileUnreachable = (send: () => Promise<AwsResponse>): Promise<AwsResponse> =>
+  retry(send, {
+    giveUpMs: RETRY_TIMEOUT_MS,
+    pauseMs: 200,
+    isRetryable: (error) =>
+      ['ECONNREFUSED', 'ECONNRESET', 'EPIPE'].includes((error as NodeJS.ErrnoException).code ?? ''),
+  });
 
 function parseResponse(
   status: number,
