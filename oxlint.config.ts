@@ -45,7 +45,7 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
     imports: [
       PLUMBING,
       'connections/{backups,state}/*',
-      'connections/{ec2-readers,free-port,pagination,tls-server-name,x509}.ts',
+      'connections/{ec2-readers,free-port,multipart-upload,pagination,tls-server-name,x509}.ts',
       'machine',
       'domain',
     ],

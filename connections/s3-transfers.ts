@@ -1,22 +1,15 @@
 /** Uploads and downloads large objects, over a network that can cut or stall a connection. */
-import { createHash, hash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { readFile, stat } from 'node:fs/promises';
+import { readFile, stat, open } from 'node:fs/promises';
 import { addAbortSignal, Readable } from 'node:stream';
 import {
-  AbortMultipartUploadCommand,
-  CompleteMultipartUploadCommand,
-  CreateMultipartUploadCommand,
   GetObjectCommand,
   PutObjectCommand,
-  UploadPartCommand,
-  type CompletedPart,
   type GetObjectCommandInput,
   type GetObjectCommandOutput,
-  type PutObjectCommandInput,
   type S3Client,
 } from '@aws-sdk/client-s3';
 import { resumingDownload, retryTransfer, type TransferOptions } from './transfers.ts';
+import { uploadInParts, type NewObject } from './multipart-upload.ts';
 
 type S3 = Pick<S3Client, 'send'>;
 
@@ -51,75 +44,34 @@ export async function downloadObject(
 }
 
 const PART_BYTES = 8 * 1024 * 1024;
-const PARALLEL_PARTS = 3;
 /** A part can take any time on a slow link. The client's `socketTimeout` ends a request that has stalled. */
 const NO_DEADLINE = { requestTimeout: 0 };
 
-export interface FileUpload extends Pick<
-  PutObjectCommandInput,
-  'Bucket' | 'Key' | 'ContentType' | 'Metadata' | 'IfNoneMatch'
-> {
+export interface FileUpload extends NewObject {
   readonly file: string;
   /** In hexadecimal. A file with another checksum is not stored. */
   readonly sha256?: string;
 }
 
 export async function uploadFile(s3: S3, upload: FileUpload, options: TransferOptions = {}): Promise<void> {
-  const { file, sha256, IfNoneMatch, ...object } = upload;
+  const { file, sha256, ...object } = upload;
   const retry = <T>(send: () => Promise<T>): Promise<T> => retryTransfer(send, options);
-  if ((await stat(file)).size <= PART_BYTES) {
+  const { size } = await stat(file);
+  if (size <= PART_BYTES) {
     const ChecksumSHA256 = sha256 && Buffer.from(sha256, 'hex').toString('base64');
-    const input = { ...object, IfNoneMatch, ChecksumSHA256, Body: await readFile(file) };
+    const input = { ...object, ChecksumSHA256, Body: await readFile(file) };
     return void (await retry(() => s3.send(new PutObjectCommand(input), NO_DEADLINE)));
   }
-  const { UploadId } = await retry(() =>
-    s3.send(new CreateMultipartUploadCommand({ ...object, ChecksumAlgorithm: 'SHA256' })),
-  );
-  const target = { Bucket: object.Bucket, Key: object.Key, UploadId };
-  try {
-    const Parts = await sendParts(upload, options, async (Body, PartNumber) => {
-      const part = { PartNumber, ChecksumSHA256: hash('sha256', Body, 'base64') };
-      const { ETag } = await retry(() =>
-        s3.send(new UploadPartCommand({ ...target, ...part, Body }), NO_DEADLINE),
-      );
-      return { ...part, ETag };
-    });
-    await retry(() =>
-      s3.send(new CompleteMultipartUploadCommand({ ...target, IfNoneMatch, MultipartUpload: { Parts } })),
-    );
-  } catch (error) {
-    // If this fails too, the bucket's lifecycle rule deletes the parts.
-    await s3.send(new AbortMultipartUploadCommand(target)).catch(() => undefined);
-    throw error;
-  }
-}
-
-async function sendParts(
-  { file, sha256 }: FileUpload,
-  { onBytes }: TransferOptions,
-  send: (body: Buffer, number: number) => Promise<CompletedPart>,
-): Promise<CompletedPart[]> {
-  const { size } = await stat(file);
-  const whole = createHash('sha256');
-  const chunks = (async function* (): AsyncGenerator<[index: number, body: Buffer]> {
-    const stream = createReadStream(file, { highWaterMark: PART_BYTES });
-    let index = 0;
-    for await (const body of stream as AsyncIterable<Buffer>) {
-      whole.update(body);
-      yield [index++, body];
-    }
-  })();
-  const parts: CompletedPart[] = [];
-  let done = 0;
-  const sendSome = async (): Promise<void> => {
-    for await (const [index, body] of chunks) {
-      parts[index] = await send(body, index + 1);
-      onBytes?.((done += body.length), size);
-    }
-  };
-  await Promise.all(Array.from({ length: PARALLEL_PARTS }, sendSome));
-  const found = whole.digest('hex');
-  if ((sha256 ?? found) !== found)
-    throw new Error(`Cannot upload "${file}": its SHA-256 is ${found}, expected ${sha256}`);
-  return parts;
+  await using handle = await open(file);
+  await uploadInParts(s3, object, handle.createReadStream({ highWaterMark: 1 << 20 }), {
+    partBytes: PART_BYTES,
+    partRequest: NO_DEADLINE,
+    retry,
+    retryPart: retry,
+    onStored: (bytes) => options.onBytes?.(bytes, size),
+    verify: ({ sha256: found }) => {
+      if ((sha256 ?? found) !== found)
+        throw new Error(`Cannot upload "${file}": its SHA-256 is ${found}, expected ${sha256}`);
+    },
+  });
 }

@@ -1,16 +1,10 @@
 /** Copies a backup's snapshot from the replica into the zone store. */
-import { createHash, hash } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import type { Readable } from 'node:stream';
-import {
-  AbortMultipartUploadCommand,
-  CompleteMultipartUploadCommand,
-  CreateMultipartUploadCommand,
-  UploadPartCommand,
-  type CompletedPart,
-} from '@aws-sdk/client-s3';
 import { isProven } from '../../domain/etcd/catalogue.ts';
 import { replicaKeys } from '../../domain/backups/replica.ts';
 import { listBackups } from '../../planning/etcd/backups.ts';
+import { uploadInParts } from '../../connections/multipart-upload.ts';
 import { openVersion, requireReplica } from './replica.ts';
 import { assertChecksum, refusal, type Import } from './import-job.ts';
 
@@ -34,23 +28,6 @@ export async function intactSnapshotVersion({ aws, bucket, record }: Import): Pr
 
 const chunksOf = (body: unknown): AsyncIterable<Buffer> => body as Readable;
 
-/** The same part size as in a backup's own upload, so that the record's `partsSha256` still describes the object. */
-const PART_BYTES = 5 * 2 ** 20;
-
-async function* inParts(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  let pending: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of chunks) {
-    pending.push(chunk);
-    for (bytes += chunk.length; bytes >= PART_BYTES; bytes -= PART_BYTES) {
-      const all = Buffer.concat(pending);
-      yield all.subarray(0, PART_BYTES);
-      pending = [all.subarray(PART_BYTES)];
-    }
-  }
-  if (bytes > 0) yield Buffer.concat(pending);
-}
-
 /** Streams the snapshot into the zone store, and completes the upload only if its checksum is right. */
 export async function copySnapshot({
   context,
@@ -60,31 +37,13 @@ export async function copySnapshot({
   record,
   folder,
 }: Import): Promise<string> {
-  const { s3 } = aws;
-  const object = { Bucket: bucket, Key: record.snapshot.key };
-  const { UploadId } = await s3.send(
-    new CreateMultipartUploadCommand({ ...object, ChecksumAlgorithm: 'SHA256' }),
-  );
-  const upload = { ...object, UploadId };
-  try {
-    const source = { key: replicaKeys(folder).snapshot, versionId: record.snapshotVersionId };
-    const whole = createHash('sha256');
-    const Parts: CompletedPart[] = [];
-    for await (const Body of inParts(
-      chunksOf(await openVersion(replica, requireReplica(context).bucket, source)),
-    )) {
-      whole.update(Body);
-      const part = { PartNumber: Parts.length + 1, ChecksumSHA256: hash('sha256', Body, 'base64') };
-      const { ETag } = await s3.send(new UploadPartCommand({ ...upload, ...part, Body }));
-      Parts.push({ ...part, ETag });
-    }
-    assertChecksum(record.claim.backup, 'snapshot', whole.digest('hex'), record.snapshot.sha256);
-    const { VersionId = 'null' } = await s3.send(
-      new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } }),
-    );
-    return VersionId;
-  } catch (error) {
-    await s3.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined);
-    throw error;
-  }
+  const source = { key: replicaKeys(folder).snapshot, versionId: record.snapshotVersionId };
+  // A generator, so that the replica is read only after the upload has begun.
+  const chunks = async function* (): AsyncGenerator<Buffer> {
+    yield* chunksOf(await openVersion(replica, requireReplica(context).bucket, source));
+  };
+  const { versionId } = await uploadInParts(aws.s3, { Bucket: bucket, Key: record.snapshot.key }, chunks(), {
+    verify: ({ sha256 }) => assertChecksum(record.claim.backup, 'snapshot', sha256, record.snapshot.sha256),
+  });
+  return versionId;
 }

@@ -176,7 +176,7 @@ test("every AWS call of the activities is allowed by some host's policy", () => 
   const root = join(import.meta.dirname, '../..');
   const imports =
     /import (?:type )?\{([^}]*)\} from '@aws-sdk\/client-(ec2|elastic-load-balancing|iam|kms|route-53|s3)(?:-v2)?'/g;
-  const called = globSync(['activities/**/*.ts', 'connections/{ec2-readers,state/*}.ts'], {
+  const called = globSync(['activities/**/*.ts', 'connections/{ec2-readers,multipart-upload,state/*}.ts'], {
     cwd: root,
   }).flatMap((file) =>
     [...readFileSync(join(root, file), 'utf8').matchAll(imports)].flatMap(([, names = '', service = '']) =>
