@@ -11,7 +11,7 @@ interface Layer {
 
 const S3_CLIENT = 'connections/backups/s3-client.ts';
 /** Plumbing that every layer with I/O may use. */
-const PLUMBING = 'connections/{atomic-write,retry,tcp}.ts';
+const PLUMBING = 'connections/{atomic-write,dispatchers,retry,tcp}.ts';
 
 /** The product's folders from top to bottom. A layer imports only layers below it. */
 export const LAYERS: Readonly<Record<string, Layer>> = {
@@ -51,7 +51,7 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
     ],
   },
   agents: { imports: [PLUMBING, S3_CLIENT, 'domain'], types: ['machine'] },
-  toolchain: { imports: [PLUMBING, 'connections/{tls-server-name,transfers}.ts', 'domain'] },
+  toolchain: { imports: [PLUMBING, 'connections/transfers.ts', 'domain'] },
   connections: { imports: ['domain'] },
   machine: { imports: ['domain'], packages: ['node:fs', 'zod', 'yaml'] },
   domain: { imports: [], packages: ['zod', 'yaml', 'ipaddr.js', 'shlex', '@aws-crypto/sha256-js'] },

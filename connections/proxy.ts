@@ -8,23 +8,17 @@ import { Agent as BaseAgent, type AgentConnectOpts } from 'agent-base';
 import type { Dispatcher } from 'undici';
 import { hasProxy, proxyFor } from '../domain/network/proxy.ts';
 import { ClientError } from './errors.ts';
-import { proxyTlsOptions } from './tls-server-name.ts';
+import { dispatcherByOrigin } from './dispatchers.ts';
 
 /** Loads undici on first use, because most commands run without a proxy and loading it would slow their start. */
 const undici = () => createRequire(import.meta.url)('undici') as typeof import('undici');
 
 let dispatcher: Dispatcher | undefined;
 
-/** A dispatcher for undici and WebSockets. It picks the proxy per origin, so redirects are handled correctly. */
+/** A dispatcher for undici and WebSockets. */
 export function proxyDispatcher(): Dispatcher | undefined {
   if (!hasProxy(process.env)) return undefined;
-  const { Agent, Pool, ProxyAgent } = undici();
-  return (dispatcher ??= new Agent({
-    factory(origin, options) {
-      const uri = proxyFor(origin, process.env);
-      return uri === undefined ? new Pool(origin, options) : new ProxyAgent({ uri, ...proxyTlsOptions(uri) });
-    },
-  }));
+  return (dispatcher ??= dispatcherByOrigin(undici(), process.env));
 }
 
 /** A proxy-aware `fetch` for servers outside a zone. */

@@ -4,13 +4,12 @@ import { chmodSync, createWriteStream, mkdirSync, renameSync, rmSync } from 'nod
 import { basename, dirname, join } from 'node:path';
 import { Readable, Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { proxyFor } from '../domain/network/proxy.ts';
 import type { Platform } from './platform.ts';
 import { type BuildContext, ChecksumError, type ToolPackage } from './tool.ts';
 import { text as readText } from 'node:stream/consumers';
 import { TRANSFER_IDLE_MS, progressBar } from '../domain/transfers.ts';
 import { resumingDownload, retryTransfer } from '../connections/transfers.ts';
-import { proxyTlsOptions } from '../connections/tls-server-name.ts';
+import { dispatcherByOrigin } from '../connections/dispatchers.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 /** Short, because a computer without the internet goes on to the tool's next source. */
@@ -110,18 +109,13 @@ async function downloadFile(url: string, sha256: string, to: string, context: Bu
   if (actual !== sha256) throw new ChecksumError(`the SHA-256 of ${url} is ${actual}, expected ${sha256}`);
 }
 
-function dispatcherOf({ Agent, Pool, ProxyAgent }: typeof import('undici')): import('undici').Dispatcher {
+function dispatcherOf(undici: typeof import('undici')): import('undici').Dispatcher {
   const { HTTPS_PROXY, http_proxy, HTTP_PROXY } = process.env;
-  // Unlike other clients, downloads of tools have always used `http_proxy` for HTTPS as well if there is no `https_proxy`.
+  // Unlike other clients, downloads of tools use `http_proxy` for HTTPS as well if there is no `https_proxy`.
   const env = { ...process.env, HTTPS_PROXY: HTTPS_PROXY || http_proxy || HTTP_PROXY };
-  const timeouts = { connectTimeout: CONNECT_TIMEOUT_MS, headersTimeout: TRANSFER_IDLE_MS };
-  return new Agent({
-    factory(origin) {
-      const uri = proxyFor(origin, env);
-      return uri === undefined
-        ? new Pool(origin, timeouts)
-        : new ProxyAgent({ uri, ...timeouts, ...proxyTlsOptions(uri) });
-    },
+  return dispatcherByOrigin(undici, env, {
+    connectTimeout: CONNECT_TIMEOUT_MS,
+    headersTimeout: TRANSFER_IDLE_MS,
   });
 }
 

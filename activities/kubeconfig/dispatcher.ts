@@ -1,18 +1,18 @@
 /** Sends requests to the API server of a kubeconfig, with credentials that are renewed when they expire. */
 import { isIP } from 'node:net';
-import { Agent, Dispatcher, ProxyAgent } from 'undici';
+import * as undici from 'undici';
 import { HEADERS_TIMEOUT_MS } from '../cloud/kubernetes/client.ts';
 import { caOf, obtainCredentials, type Credentials } from './credentials.ts';
 import type { Kubeconfig } from './files.ts';
 import { proxyFor } from '../../domain/network/proxy.ts';
-import { proxyTlsOptions } from '../../connections/tls-server-name.ts';
+import { dispatcherThrough } from '../../connections/dispatchers.ts';
 
-export class KubeconfigDispatcher extends Dispatcher {
+export class KubeconfigDispatcher extends undici.Dispatcher {
   readonly #kubeconfig: Kubeconfig;
   readonly #usesProxyVariables: boolean;
   #credentials: Promise<Credentials> | undefined;
   #staleAt = 0;
-  #pool: { readonly cert: string | undefined; readonly agent: Dispatcher } | undefined;
+  #pool: { readonly cert: string | undefined; readonly agent: undici.Dispatcher } | undefined;
 
   /** @param usesProxyVariables whether `HTTPS_PROXY` and `NO_PROXY` apply, as they do for kubectl */
   constructor(kubeconfig: Kubeconfig, usesProxyVariables: boolean) {
@@ -38,7 +38,10 @@ export class KubeconfigDispatcher extends Dispatcher {
     this.#staleAt = 0;
   }
 
-  override dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
+  override dispatch(
+    options: undici.Dispatcher.DispatchOptions,
+    handler: undici.Dispatcher.DispatchHandler,
+  ): boolean {
     const { server, user } = this.#kubeconfig;
     this.credentials()
       .then((credentials) => {
@@ -56,7 +59,7 @@ export class KubeconfigDispatcher extends Dispatcher {
     return true;
   }
 
-  #agentFor({ cert, key }: Credentials): Dispatcher {
+  #agentFor({ cert, key }: Credentials): undici.Dispatcher {
     if (this.#pool !== undefined && this.#pool.cert === cert) return this.#pool.agent;
     void this.#pool?.agent.close();
     const { cluster, server } = this.#kubeconfig;
@@ -67,12 +70,9 @@ export class KubeconfigDispatcher extends Dispatcher {
       ...(servername && !isIP(servername) && { servername }),
       ...(cluster['insecure-skip-tls-verify'] && { rejectUnauthorized: false }),
     };
-    const uri =
+    const proxy =
       cluster['proxy-url'] || (this.#usesProxyVariables ? proxyFor(server, process.env) : undefined);
-    const options = { connect: tls, headersTimeout: HEADERS_TIMEOUT_MS };
-    const agent = uri
-      ? new ProxyAgent({ ...options, uri, requestTls: tls, ...proxyTlsOptions(uri) })
-      : new Agent(options);
+    const agent = dispatcherThrough(undici, proxy, { tls, headersTimeout: HEADERS_TIMEOUT_MS });
     this.#pool = { cert, agent };
     return this.#pool.agent;
   }

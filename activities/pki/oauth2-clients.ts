@@ -2,7 +2,7 @@
  * Manages the OAuth 2.0 clients of services. The pki worker registers a client when the first machine needs its
  * secrets, and deletes it once no service uses it. Both follow the zone's services record, not a specific operation.
  */
-import { Agent, fetch, ProxyAgent, type RequestInit } from 'undici';
+import * as undici from 'undici';
 import { z } from 'zod';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { proxyFor } from '../../domain/network/proxy.ts';
@@ -32,7 +32,7 @@ import {
 import { encryptWithKmsDataKey, decryptWithKmsDataKey } from '../cloud/store/sealing.ts';
 import { readZoneServices } from '../cloud/store/services.ts';
 import { readStoredSecret } from './stored-secrets.ts';
-import { proxyTlsOptions } from '../../connections/tls-server-name.ts';
+import { dispatcherThrough } from '../../connections/dispatchers.ts';
 
 type Store = Pick<WorkerAwsClients, 's3' | 'kms'>;
 
@@ -248,7 +248,7 @@ export async function deregisterOAuth2Client(uri: string, token: string, authori
 async function callProvider(
   what: string,
   url: string,
-  request: RequestInit,
+  request: undici.RequestInit,
   expected: readonly number[],
   authority: string | undefined,
 ): Promise<string> {
@@ -258,15 +258,11 @@ async function callProvider(
   if ((backoffUntil.get(origin) ?? 0) > Date.now())
     throw failed('CloudUnavailable', 'it did not respond to a recent request');
   const tls = authority === undefined ? {} : { ca: authority };
-  const uri = proxyFor(url, process.env);
-  const dispatcher =
-    uri === undefined
-      ? new Agent({ connect: tls })
-      : new ProxyAgent({ uri, requestTls: tls, ...proxyTlsOptions(uri) });
+  const dispatcher = dispatcherThrough(undici, proxyFor(url, process.env), { tls });
   try {
     const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
     // Do not follow redirects, which could leak the token.
-    const answer = await fetch(url, { ...request, dispatcher, redirect: 'error', signal });
+    const answer = await undici.fetch(url, { ...request, dispatcher, redirect: 'error', signal });
     const text = await answer.text();
     if (expected.includes(answer.status)) return text;
     const isRetryable = answer.status >= 500 || answer.status === 429;
