@@ -7,6 +7,7 @@ import { Composer, isAlias, isMap, isScalar, isSeq, Lexer, Parser, type CST, typ
 import { InvalidInput } from '../../domain/errors.ts';
 import { toNumberOrBigint, parseExactJson } from '../../domain/input/exact-json.ts';
 import { isRecord } from '../../domain/applications/references.ts';
+import { encodingOf } from '../../domain/input/yaml.ts';
 
 export interface KubernetesManifestDocument {
   readonly value: unknown;
@@ -21,10 +22,8 @@ const MAX_ALIASED_VALUES = 2_000_000;
 const MAX_DEPTH = 500;
 
 /** Decodes a manifest file as UTF-8, or as UTF-16 if it has that byte order mark (as from Windows PowerShell). */
-export function decodeKubernetesManifest(bytes: Uint8Array): string {
-  const mark = Buffer.from(bytes.subarray(0, 2)).toString('hex');
-  return new TextDecoder({ fffe: 'utf-16le', feff: 'utf-16be' }[mark] ?? 'utf-8').decode(bytes);
-}
+export const decodeKubernetesManifest = (bytes: Uint8Array): string =>
+  new TextDecoder(encodingOf(bytes)).decode(bytes);
 
 /**
  * Parses a YAML or JSON stream, skipping empty documents.
