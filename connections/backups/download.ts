@@ -99,6 +99,8 @@ export async function fetchSnapshot(
     const decrypted = decryptIfEncrypted(reader.take(), keys);
     const plain = record.compression ? decompressed(decrypted, record.compression.bytes) : decrypted;
     await pipeline(plain, createWriteStream(file, { mode: 0o600 }), { signal });
+    // The checksum must also cover any data that the decompressor has left unread.
+    for await (const _ of reader.take());
     return { sha256: hash.digest('hex'), bytes };
   } catch (error) {
     if (!(error instanceof DecryptionFailed || error instanceof DecompressionFailed)) throw error;
