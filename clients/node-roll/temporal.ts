@@ -1,7 +1,6 @@
 /** The Temporal of a roll: that of the current context's control plane if it is up, or else a temporary one. */
 import { Client, Connection } from '@temporalio/client';
 import { currentContextName, loadContext, type ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError } from '../../connections/errors.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import type { RollTemporal } from '../../connections/node-roll.ts';
 import { mayTemporalBeUp } from '../../connections/temporal-probe.ts';
@@ -10,8 +9,7 @@ import { NO_DOMAIN } from '../../domain/context.ts';
 import { SEARCH_ATTRIBUTES } from '../../domain/operations/search-attributes.ts';
 import { createProgressEstimator, obtainAllTools } from '../../toolchain/index.ts';
 import { setUpTemporalNamespace } from '../setup/temporal.ts';
-import { embeddedTemporalProcess } from '../serve/processes.ts';
-import { SupervisedProcess } from '../serve/supervised-process.ts';
+import { InMemoryTemporal } from '../serve/in-memory-temporal.ts';
 
 export interface OpenTemporal {
   readonly client: Client;
@@ -51,35 +49,25 @@ async function startTemporary(report: (line: string) => void): Promise<OpenTempo
     temporal: { address, namespace: 'default', embedded: true },
     environment: { name: 'none', domain: NO_DOMAIN, index: 0 },
   };
-  const { command, ...definition } = embeddedTemporalProcess(settings, program, 'memory');
-  const attributes = Object.values(SEARCH_ATTRIBUTES).map((one) => `--search-attribute=${one}=Keyword`);
-  const lines: string[] = [];
-  const server = new SupervisedProcess({ ...definition, command: [...command, ...attributes] }, (line) =>
-    lines.push(line),
-  );
-  await server.start().catch(async (error: unknown) => {
-    await server.stop(0);
-    for (const line of lines) report(line);
-    throw error;
+  const flags = Object.values(SEARCH_ATTRIBUTES).map((one) => `--search-attribute=${one}=Keyword`);
+  const failed = Promise.withResolvers<never>();
+  failed.promise.catch(() => undefined);
+  const server = new InMemoryTemporal();
+  await server.start(settings, {
+    program,
+    flags,
+    report,
+    onFailure: failed.reject,
+    remedy: 'the same command continues the roll',
   });
   const channelArgs = { 'grpc.enable_http_proxy': 0 };
   const client = new Client({
     connection: await Connection.connect({ address, interceptors: GRPC_INTERCEPTORS, channelArgs }),
   });
   await setUpTemporalNamespace(client);
-  const failed = Promise.withResolvers<never>();
-  failed.promise.catch(() => undefined);
-  const watch = setInterval(() => {
-    const { lastExit } = server.status;
-    if (lastExit !== undefined)
-      failed.reject(
-        new ClientError('failed', `The temporary Temporal ${lastExit}; the same command continues the roll`),
-      );
-  }, 1_000);
   const close = async (): Promise<void> => {
-    clearInterval(watch);
     await client.connection.close();
-    await server.stop(0);
+    await server.stop();
   };
   return { client, forWorkers: { address, client }, failed: failed.promise, close };
 }

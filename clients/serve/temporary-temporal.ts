@@ -3,14 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { modulePath } from '../../bin/installation.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
-import { ClientError } from '../../connections/errors.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
 import type { OneShotOptions, OneShotWorkers, StartOneShotWorkers } from '../../connections/one-shot.ts';
 import type { TemporalSession } from '../../connections/session.ts';
-import { embeddedTemporalProcess } from './processes.ts';
-import { SupervisedProcess } from './supervised-process.ts';
-
-const CHECK_MS = 1_000;
+import { InMemoryTemporal } from './in-memory-temporal.ts';
 
 interface StartOptions extends OneShotOptions {
   /** The path of the `temporal` CLI. */
@@ -21,10 +17,9 @@ interface StartOptions extends OneShotOptions {
 }
 
 export class TemporaryTemporal {
-  #server: SupervisedProcess | undefined;
+  readonly #server = new InMemoryTemporal();
   #session: TemporalSession | undefined;
   #workers: OneShotWorkers | undefined;
-  #check: NodeJS.Timeout | undefined;
 
   async start(
     base: ZonewrightContext,
@@ -32,27 +27,15 @@ export class TemporaryTemporal {
   ): Promise<TemporalSession> {
     const address = `127.0.0.1:${await findFreeLocalPort()}`;
     const context = { ...base, temporal: { address, namespace, embedded: true } };
-    const lines: string[] = [];
-    this.#server = new SupervisedProcess(embeddedTemporalProcess(context, program, 'memory'), (line) =>
-      lines.push(line),
-    );
     // These modules take seconds to load, so load them while Temporal starts. `clients/` must not import `workers/`.
     const [, { startOneShotWorkers }, { connectTemporal }, { setUpTemporalNamespace }] = await Promise.all([
-      this.#server.start().catch((error: unknown) => {
-        for (const line of lines) report(line);
-        throw error;
-      }),
+      this.#server.start(context, { program, report, onFailure, remedy: 'run the command again' }),
       import(pathToFileURL(modulePath('workers/one-shot.ts')).href) as Promise<{
         startOneShotWorkers: StartOneShotWorkers;
       }>,
       import('../../connections/temporal.ts'),
       import('../setup/temporal.ts'),
     ]);
-    this.#check = setInterval(() => {
-      const { lastExit } = this.#server?.status ?? {};
-      if (lastExit !== undefined)
-        onFailure(new ClientError('failed', `The temporary Temporal ${lastExit}; run the command again`));
-    }, CHECK_MS);
     this.#session = { context, client: await connectTemporal(context) };
     await setUpTemporalNamespace(this.#session.client);
     this.#workers = await startOneShotWorkers(this.#session, { ...options, report });
@@ -61,11 +44,9 @@ export class TemporaryTemporal {
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#check);
     // Workers that have lost their Temporal would wait for it.
     await Promise.race([this.#workers?.stop(), sleep(20_000, undefined, { ref: false })]);
     await this.#session?.client.connection.close();
-    // Its state is in memory, so it has nothing to save.
-    await this.#server?.stop(0);
+    await this.#server.stop();
   }
 }
