@@ -9,7 +9,7 @@ import { retryOnConflict } from '../cloud/kubernetes/errors.ts';
 import { nodeNotReadyReason, patchNode, readNode } from '../cloud/kubernetes/nodes.ts';
 import { summarizePod } from '../cloud/kubernetes/pods.ts';
 import { listRawAs } from '../cloud/kubernetes/raw-lists.ts';
-import { returnToLoadBalancers } from '../node/load-balancers.ts';
+import { releaseCordon } from '../node/cordons.ts';
 
 export function factsOf(node: V1Node): NodeFacts {
   const { name = '', uid = '', labels = {} } = node.metadata ?? {};
@@ -76,14 +76,7 @@ export const handOverCordon = (access: KubernetesAccess, name: string, signal: A
   retryOnConflict(async () => {
     const node = await readNode(access, name, signal);
     if (node === undefined) return;
-    // `kubectl uncordon` would not remove the label.
-    const back = returnToLoadBalancers(node);
-    await patchNode(
-      access,
-      node,
-      { ...back, annotations: { ...back.annotations, [CORDONED_BY_ROLL]: null } },
-      signal,
-    );
+    await releaseCordon(access, node, { annotations: [CORDONED_BY_ROLL], uncordons: false }, signal);
   });
 
 /** Also returns the node to its load balancers. */
@@ -91,8 +84,11 @@ export const uncordon = (access: KubernetesAccess, name: string, signal: AbortSi
   retryOnConflict(async () => {
     const node = await readNode(access, name, signal);
     if (node === undefined) return;
-    const back = returnToLoadBalancers(node);
-    const own = { unschedulable: null, annotations: { ...back.annotations, [CORDONED_BY_ROLL]: null } };
-    const patch = { ...back, ...(isCordonedByRoll(node) && own) };
-    if (Object.keys(patch).length > 0) await patchNode(access, node, patch, signal);
+    const uncordons = isCordonedByRoll(node);
+    await releaseCordon(
+      access,
+      node,
+      { annotations: uncordons ? [CORDONED_BY_ROLL] : [], uncordons },
+      signal,
+    );
   });

@@ -24,8 +24,8 @@ import { podNameOf, listPodsOnNode, setPodDeregistered } from '../cloud/kubernet
 import { toleratePoolForGroups } from '../cloud/kubernetes/tolerations.ts';
 import { syncHostPortIngressIps } from '../cloud/kubernetes/worker-ports.ts';
 import type { ResourceHandler, HandlerSettings } from '../runtime/handler-types.ts';
-import { returnToLoadBalancers } from './load-balancers.ts';
 import { chooseReplacementNodes, SUCCESSORS, successorsIn } from './successors.ts';
+import { releaseCordon } from './cordons.ts';
 
 type Plan = PlanOf<'node'>;
 
@@ -165,15 +165,10 @@ export const nodeCordonHandler = (
     if (!node || nodeUid(node) !== ref.id) return;
     const before = node.metadata?.annotations?.[CORDONED_BY_ANNOTATION]?.endsWith(ALREADY_CORDONED) ?? false;
     await labelReplacementNodes(connectKubernetes(access, signal), node, successorsIn(node), false);
-    const balanced = returnToLoadBalancers(node);
-    await patchNode(
+    await releaseCordon(
       access,
       node,
-      {
-        ...balanced,
-        annotations: { ...balanced.annotations, [CORDONED_BY_ANNOTATION]: null, [SUCCESSORS]: null },
-        ...(before ? {} : { unschedulable: null }),
-      },
+      { annotations: [CORDONED_BY_ANNOTATION, SUCCESSORS], uncordons: !before },
       signal,
     );
   },
