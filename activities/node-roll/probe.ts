@@ -8,7 +8,6 @@ import { NotYet } from '../../domain/errors.ts';
 import type { NodeFacts } from '../../domain/node-roll/evidence.ts';
 import type { RollRecord } from '../../domain/node-roll/record.ts';
 import { truncate } from '../../domain/text/truncate.ts';
-import { PROBE_POD_LABELS } from '../../domain/zone/kubernetes/pods.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import {
   kubernetesErrorReason,
@@ -17,6 +16,7 @@ import {
 } from '../cloud/kubernetes/errors.ts';
 import { podNameOf, type KubernetesApis } from '../cloud/kubernetes/pods.ts';
 import { whyDown } from '../service/stop-surge-pods.ts';
+import { buildProbePod, deleteProbePod } from '../node/probe-pod.ts';
 import { listNodeFacts } from './nodes.ts';
 
 const ROLL_LABEL = 'zonewright.dev/node-roll';
@@ -58,49 +58,42 @@ const AMOUNTS = { cpu: '100m', memory: '32Mi' };
 /** It meets the pod security level `restricted`. */
 const probePod = (
   image: string,
-  nodeName: string,
+  node: string,
   script: string,
   variables: Record<string, string> = {},
-): V1Pod => ({
-  metadata: {
-    generateName: 'zonewright-probe-',
-    labels: { ...PROBE_POD_LABELS, [ROLL_LABEL]: 'probe', 'sidecar.istio.io/inject': 'false' },
-    annotations: { 'linkerd.io/inject': 'disabled' },
-  },
-  spec: {
-    nodeName,
-    tolerations: [{ operator: 'Exists' }],
-    restartPolicy: 'Never',
-    activeDeadlineSeconds: 600,
-    terminationGracePeriodSeconds: 0,
-    automountServiceAccountToken: false,
-    enableServiceLinks: false,
-    securityContext: { runAsNonRoot: true, runAsUser: 65_534, seccompProfile: { type: 'RuntimeDefault' } },
-    volumes: [{ name: 'tmp', emptyDir: {} }],
-    containers: [
-      {
-        name: 'probe',
-        image,
-        imagePullPolicy: 'IfNotPresent',
-        // Kubernetes expands `$(…)` in a command, unless the dollar sign is doubled.
-        command: ['sh', '-c', script.replaceAll('$(', () => '$$(')],
-        env: [
-          { name: 'OWN', valueFrom: { fieldRef: { fieldPath: 'status.podIP' } } },
-          ...Object.entries(variables).map(([name, value]) => ({ name, value })),
-        ],
-        // A full node admits a pod that requests next to nothing, and a quota may demand both fields.
-        resources: { requests: { cpu: '1m', memory: '4Mi' }, limits: AMOUNTS },
-        securityContext: {
-          allowPrivilegeEscalation: false,
-          readOnlyRootFilesystem: true,
-          capabilities: { drop: ['ALL'] },
-        },
-        terminationMessagePolicy: 'FallbackToLogsOnError',
-        volumeMounts: [{ name: 'tmp', mountPath: '/tmp' }],
+): V1Pod =>
+  buildProbePod({
+    metadata: {
+      generateName: 'zonewright-probe-',
+      labels: { [ROLL_LABEL]: 'probe', 'sidecar.istio.io/inject': 'false' },
+      annotations: { 'linkerd.io/inject': 'disabled' },
+    },
+    node,
+    spec: {
+      activeDeadlineSeconds: 600,
+      enableServiceLinks: false,
+      securityContext: { runAsNonRoot: true, runAsUser: 65_534, seccompProfile: { type: 'RuntimeDefault' } },
+      volumes: [{ name: 'tmp', emptyDir: {} }],
+    },
+    container: {
+      name: 'probe',
+      image,
+      // Kubernetes expands `$(…)` in a command, unless the dollar sign is doubled.
+      command: ['sh', '-c', script.replaceAll('$(', () => '$$(')],
+      env: [
+        { name: 'OWN', valueFrom: { fieldRef: { fieldPath: 'status.podIP' } } },
+        ...Object.entries(variables).map(([name, value]) => ({ name, value })),
+      ],
+      // A full node admits a pod that requests next to nothing, and a quota may demand both fields.
+      resources: { requests: { cpu: '1m', memory: '4Mi' }, limits: AMOUNTS },
+      securityContext: {
+        allowPrivilegeEscalation: false,
+        readOnlyRootFilesystem: true,
+        capabilities: { drop: ['ALL'] },
       },
-    ],
-  },
-});
+      volumeMounts: [{ name: 'tmp', mountPath: '/tmp' }],
+    },
+  });
 
 /**
  * @param attempt each attempt takes another peer, so that one broken peer fails no node
@@ -131,7 +124,8 @@ export async function probeNetwork(
     const variables = { PEER: peer.status?.podIP ?? '', PEER_NODE: peerNode };
     await start(probePod(image, node, CLIENT, variables), (pod) => endOf(pod)?.exitCode === 0);
   } finally {
-    if (!signal.aborted) await Promise.all(created.map((pod) => deletePod(cluster, pod)));
+    if (!signal.aborted)
+      await Promise.all(created.map((pod) => deleteProbePod(cluster.core, podNameOf(pod))));
   }
 }
 
@@ -174,11 +168,8 @@ async function waitForPod(
   }
 }
 
-const deletePod = ({ core }: KubernetesApis, pod: V1Pod): Promise<unknown> =>
-  undefinedIf404(core.deleteNamespacedPod({ ...podNameOf(pod), gracePeriodSeconds: 0 }));
-
 /** Deletes the probe pods that a stopped roll has left. */
 export async function deleteProbePods(cluster: KubernetesApis, namespace: string): Promise<void> {
   const { items } = await cluster.core.listNamespacedPod({ namespace, labelSelector: ROLL_LABEL });
-  await Promise.all(items.map((pod) => deletePod(cluster, pod)));
+  await Promise.all(items.map((pod) => deleteProbePod(cluster.core, podNameOf(pod))));
 }

@@ -3,12 +3,12 @@ import type { CoreV1Api, V1Pod } from '@kubernetes/client-node';
 import { Context } from '@temporalio/activity';
 import { NotYet, ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
-import { PROBE_POD_LABELS } from '../../domain/zone/kubernetes/pods.ts';
-import { httpStatusOfKubernetesError, undefinedIf404 } from '../cloud/kubernetes/errors.ts';
+import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import { connectKubernetes, type KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { nodeNotReadyReason } from '../cloud/kubernetes/nodes.ts';
+import { buildProbePod, deleteProbePod } from './probe-pod.ts';
 
 export interface ProbePodCheck extends ProbePod {
   readonly namespace?: string;
@@ -67,7 +67,7 @@ export const probePodMutations = (access: KubernetesAccess, port = PORT) => ({
     'delete the probe pod',
     async ({ name, namespace = 'default' }: Omit<ProbePodCheck, 'image'>) => {
       const { core } = connectKubernetes(access, Context.current().cancellationSignal);
-      await remove(core, name, namespace);
+      await deleteProbePod(core, { name, namespace });
     },
   ),
 });
@@ -103,7 +103,7 @@ async function runningPod(
   // A pod left over from an earlier check serves a different nonce.
   const isOther = pod.metadata?.annotations?.['zonewright.dev/nonce'] !== nonce;
   if (isOther || pod.metadata?.deletionTimestamp) {
-    await remove(core, name, namespace);
+    await deleteProbePod(core, { name, namespace });
     throw new NotYet(`waiting until an earlier pod "${name}" is gone`, DELAY_MS);
   }
   const { status = {} } = pod;
@@ -115,7 +115,7 @@ async function runningPod(
     status,
   });
   if (status.phase === 'Failed' || (check.node === undefined && (await isOnLostNode(core, pod)))) {
-    await remove(core, name, namespace);
+    await deleteProbePod(core, { name, namespace });
     throw new NotYet(`pod "${name}" failed and is being recreated: ${because}`, DELAY_MS);
   }
   throw new NotYet(`waiting for pod "${name}" to run: ${because}`, DELAY_MS);
@@ -124,14 +124,6 @@ async function runningPod(
 async function isOnLostNode(core: CoreV1Api, { spec }: V1Pod): Promise<boolean> {
   const node = spec?.nodeName ? await undefinedIf404(core.readNode({ name: spec.nodeName })) : undefined;
   return node !== undefined && nodeNotReadyReason(node) !== undefined;
-}
-
-async function remove(core: CoreV1Api, name: string, namespace: string): Promise<void> {
-  try {
-    await core.deleteNamespacedPod({ name, namespace, gracePeriodSeconds: 0 });
-  } catch (error) {
-    if (httpStatusOfKubernetesError(error) !== 404) throw error;
-  }
 }
 
 export interface ProbePod {
@@ -161,27 +153,18 @@ httpd -f -p ${port} -h /tmp/www &
 wait $!`;
 
 /** Builds a pod that serves the nonce at `/`, and the output of nslookup at `cgi-bin/resolve?<name>`. */
-const probePod = ({ name, image = IMAGE, node }: ProbePod, nonce: string, port: number): V1Pod => ({
-  metadata: { name, labels: PROBE_POD_LABELS, annotations: { 'zonewright.dev/nonce': nonce } },
-  spec: {
-    restartPolicy: 'Never',
-    activeDeadlineSeconds: 3_600,
-    terminationGracePeriodSeconds: 0,
-    automountServiceAccountToken: false,
-    // A node that is selected by name may still have the joining taint, and has those of its pool.
-    ...(node === undefined ? {} : { nodeName: node, tolerations: [{ operator: 'Exists' }] }),
-    containers: [
-      {
-        name: 'answer',
-        image,
-        imagePullPolicy: 'IfNotPresent',
-        terminationMessagePolicy: 'FallbackToLogsOnError',
-        command: ['sh', '-ec', serve(port)],
-        env: [{ name: 'NONCE', value: nonce }],
-      },
-    ],
-  },
-});
+const probePod = ({ name, image = IMAGE, node }: ProbePod, nonce: string, port: number): V1Pod =>
+  buildProbePod({
+    metadata: { name, annotations: { 'zonewright.dev/nonce': nonce } },
+    node,
+    spec: { activeDeadlineSeconds: 3_600 },
+    container: {
+      name: 'answer',
+      image,
+      command: ['sh', '-ec', serve(port)],
+      env: [{ name: 'NONCE', value: nonce }],
+    },
+  });
 
 /** @throws {NotYet} until the pod responds */
 async function fetchFromPod(pod: V1Pod, port: number, path: string, signal: AbortSignal): Promise<string> {
