@@ -79,6 +79,8 @@ const SCOPES: readonly Scope[] = [
     allow: ['sandbox'],
     deny: [/^(\.\.\/)+slack\//, 'The CLI may only start the Slack bot. Shared code belongs in runs/.'],
   },
+  // This is workflow code, which runs in a team's workers.
+  { files: 'clients/library/workflow.ts', allow: ['workflows/runtime/terminated-child.ts'] },
   // A hollow zone has no machines, so it runs their programs itself.
   { files: 'sandbox/hollow-zone/*', allow: ['activities', 'agents', 'connections'] },
   {

@@ -14,7 +14,6 @@ import {
   ParentClosePolicy,
   setHandler,
   startChild,
-  TerminatedFailure,
   workflowInfo,
   type ChildWorkflowHandle,
   type Workflow,
@@ -22,6 +21,7 @@ import {
 import { APPROVAL_REQUEST_SIGNAL, type ApprovalRequest } from '../../domain/operations/approval-request.ts';
 import { CHILD_TERMINATED_SIGNAL } from '../../domain/operations/resets.ts';
 import { TASK_QUEUES } from '../../domain/queues.ts';
+import { childTerminatedByReset } from '../../workflows/runtime/terminated-child.ts';
 import type * as api from './workflow-api.ts';
 
 export type * from './workflow-api.ts';
@@ -70,14 +70,7 @@ function resultUnlessTerminatedByReset<R>(
   setHandler(defineSignal<[unknown]>(CHILD_TERMINATED_SIGNAL), (id) => childWaits.get(id)?.());
   const result = new Promise<R>((resolve, reject) => {
     child.result().then(resolve, reject);
-    childWaits.set(runId, () => {
-      const cause = new TerminatedFailure(
-        'terminated by the reset of an earlier run with the same workflow id',
-      );
-      reject(
-        new ChildWorkflowFailure(undefined, { workflowId, runId }, type, 'NON_RETRYABLE_FAILURE', cause),
-      );
-    });
+    childWaits.set(runId, () => reject(childTerminatedByReset(type, { workflowId, runId })));
   });
   const forget = (): void => void childWaits.delete(runId);
   result.then(forget, forget);

@@ -6,10 +6,8 @@
 import {
   ApplicationFailure,
   CancellationScope,
-  ChildWorkflowFailure,
   condition,
   setHandler,
-  TerminatedFailure,
   type StartChildWorkflowExecutionInput,
   type WorkflowInterceptorsFactory,
   type WorkflowInternalsInterceptor,
@@ -18,6 +16,7 @@ import {
 import { getActivator } from '@temporalio/workflow/internal';
 import { changeKeyOf } from '../../domain/operations/resets.ts';
 import { childTerminatedSignal } from './messages.ts';
+import { childTerminatedByReset } from './terminated-child.ts';
 
 // Each workflow has its own copy of this module.
 let uncheckedResets = 0;
@@ -73,16 +72,7 @@ export const hasUnrepeatedCreations = (): boolean => unrepeated.size > 0;
 function noteChild({ seq, options, workflowType }: StartChildWorkflowExecutionInput, runId: string): void {
   const execution = { workflowId: options.workflowId, runId };
   childWaits.set(runId, () => {
-    const cause = new TerminatedFailure(
-      'terminated by the reset of an earlier run with the same workflow id',
-    );
-    const failure = new ChildWorkflowFailure(
-      undefined,
-      execution,
-      workflowType,
-      'NON_RETRYABLE_FAILURE',
-      cause,
-    );
+    const failure = childTerminatedByReset(workflowType, execution);
     getActivator().completions.childWorkflowComplete.get(seq)?.reject(failure);
   });
 }
