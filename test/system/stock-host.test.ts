@@ -77,6 +77,10 @@ async function fillRoot(root: string): Promise<void> {
   copyCheckout(join(root, 'opt/zonewright'));
   await copy(join(CHECKOUT, 'node_modules'), '/opt/zonewright/node_modules');
   await copy(tools.node, '/usr/local/bin/node');
+  // Debian 12's own Python is too old for the AWS emulator.
+  const python = (await runCommand('python3', ['-c', 'import sys; print(sys.base_prefix)'])).trim();
+  await copy(python, '/opt/python');
+  await inRoot('ln', '-s', '/opt/python/bin/python3', '/usr/local/bin/python3');
   const cached = [
     'agents',
     'bundles',
