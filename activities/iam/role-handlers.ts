@@ -22,7 +22,6 @@ import { ec2Principal } from '../../domain/aws/partitions.ts';
 import { allPages } from '../../connections/pagination.ts';
 import { BOUNDED_CONCURRENCY } from '../../domain/pagination.ts';
 import type { PlanOf, RefOf } from '../../domain/resources/index.ts';
-import { withoutLoadBalancerTypeWildcard } from '../../domain/zone/spec/cloud-roles.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { ignoreIamNotFound, ignoreNotFound, undefinedIfNotFound } from '../cloud/aws/errors.ts';
 import {
@@ -49,7 +48,11 @@ const trustPolicy = (region: string) => ({
 
 const policyOf = (plan: Plan) => ({
   Version: '2012-10-17',
-  Statement: withoutLoadBalancerTypeWildcard(plan.statements),
+  // A zone manifest names load balancers with "*/*" until the zone's next update. Only EC2 documents that form.
+  Statement: plan.statements.map((one) => ({
+    ...one,
+    Resource: one.Resource.map((arn) => arn.replace(/(:elasticloadbalancing:[^:]*:[^:]*:\*)\/\*$/, '$1')),
+  })),
 });
 
 export interface RoleSettings {
@@ -87,7 +90,7 @@ export function roleHandler(
       const policy = await getPolicy(plan.roleName, signal);
       const trust = trustPolicy(await iam.config.region());
       const planned = plain(policyOf(plan));
-      // Versions before 0.7.0 wrote the statements exactly as planned.
+      // Until that update, the role itself can have either form.
       const accepted = [undefined, planned, plain({ ...policyOf(plan), Statement: plan.statements })];
       const found = toFoundResource(owner, role.Tags, roleRefOf(role), {
         path: [role.Path, IAM_PATH],

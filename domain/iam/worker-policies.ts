@@ -13,11 +13,7 @@ import { kinds, PKI_KINDS, resources, KINDS_HANDLED_ON_BORDER, type Kind } from 
 import { BALANCER_PREFIX } from '../resources/load-balancer.ts';
 import { SECRETS_KMS_KEY_ALIAS, storeKmsPolicyStatement } from '../store/keys.ts';
 import { ebsKmsPolicyStatement } from '../aws/volume-keys.ts';
-import {
-  CLOUD_ROLES,
-  controllerPolicyStatements,
-  withoutLoadBalancerTypeWildcard,
-} from '../zone/spec/cloud-roles.ts';
+import { CLOUD_ROLES, controllerPolicyStatements } from '../zone/spec/cloud-roles.ts';
 import { replicaWorkerStatements } from './replica-policies.ts';
 import { ISSUER_KEYS_KEY, tokenIssuerBucket } from '../aws/token-issuer.ts';
 import { PRIVATE_DOMAIN } from '../zone/dns/private-names.ts';
@@ -55,7 +51,7 @@ export function workerPolicy(host: IamPolicyName, place: PolicyAccountContext): 
       ...(host === 'workflows' ? [] : [storeKmsPolicyStatement(place)]),
       ...(host === 'zone'
         ? [
-            ...withoutLoadBalancerTypeWildcard(controllerPolicyStatements(CLOUD_ROLES, place)),
+            ...controllerPolicyStatements(CLOUD_ROLES, place),
             machineDenyStatement(place),
             denyForeignMachines(place),
           ]

@@ -167,3 +167,14 @@ test('a worker with pods: false gets no services and does not count towards a po
   assert.deepEqual(moves([medium(2)], undefined, manifest), ['worker-0>worker-2']);
   assert.throws(() => moves([{ ...medium(1), pods: false }]), /at least one pool that runs pods/);
 });
+
+test('an update without changes rewrites an IAM policy that the zone manifest records in another form', () => {
+  const { manifest } = activeZone({ resources: [{ name: 'csi', path: 'csi.yaml', role: 'ebs-csi' }] });
+  const updated = (one: ZoneManifest) =>
+    planUpdate(one, { spec: one.spec, imageId: one.imageId }, nodeUserData);
+  assert.equal(updated(manifest).settings, undefined);
+  const text = JSON.stringify(manifest).replaceAll(/(:elasticloadbalancing:[^:"]*:[^:"]*:\*)"/g, '$1/*"');
+  const { settings, moves } = updated(JSON.parse(text));
+  assert.deepEqual([settings?.first.map(({ step }) => step), moves], [['access/role-worker'], []]);
+  assert.doesNotMatch(JSON.stringify(settings.first[0].plan), /elasticloadbalancing:[^"]*\*\/\*/);
+});

@@ -157,12 +157,12 @@ function changesSettings(
   spec: ZoneSpec,
   record: SettingsRecord,
 ): boolean {
-  const policiesOf = (one: ZoneSpec) => iamSteps(initialZoneLayout(one, facts));
+  const roles = ofKind('role', iamSteps(initialZoneLayout(spec, facts)));
   return (
     (manifest.settingsUpdate ?? record.settingsUpdate.resources) !== undefined ||
     changedSettingKeys(manifest.spec, spec).length > 0 ||
     !isEqualJson([facts.temporal, manifest.keptImages ?? []], [record.temporal, record.keptImages ?? []]) ||
-    !isEqualJson(policiesOf(manifest.spec), policiesOf(spec))
+    planResourceUpdates(manifest.made, roles).length > 0
   );
 }
 

@@ -77,9 +77,10 @@ export function controllerPolicyStatements(
   const actionsFor = (need: keyof (typeof ACTIONS)[CloudRole]) => [
     ...new Set(roles.flatMap((role) => ACTIONS[role][need])),
   ];
-  const Resource = ['ec2', 'elasticloadbalancing'].map(
-    (service) => `arn:${partitionOf(region)}:${service}:${region}:${accountId}:*/*`,
-  );
+  const arn = (service: string, resource: string): string =>
+    `arn:${partitionOf(region)}:${service}:${region}:${accountId}:${resource}`;
+  // Only EC2 documents a wildcard for the resource type in an ARN.
+  const Resource = [arn('ec2', '*/*'), arn('elasticloadbalancing', '*')];
   const allow = (Action: string[], Condition?: Statement['Condition']): Statement => ({
     Effect: 'Allow',
     Action,
@@ -103,18 +104,6 @@ export function controllerPolicyStatements(
     ...(roles.includes('ebs-csi') ? [ebsKmsPolicyStatement({ region })] : []),
   ];
 }
-
-/**
- * The statements as IAM gets them. Only EC2 documents a wildcard for the resource type in an ARN. Plans keep that form for
- * load balancers too, because released clients hash it.
- */
-export const withoutLoadBalancerTypeWildcard = <S extends { readonly Resource: readonly string[] }>(
-  statements: readonly S[],
-): S[] =>
-  statements.map((one) => ({
-    ...one,
-    Resource: one.Resource.map((arn) => arn.replace(/(:elasticloadbalancing:[^:]*:[^:]*:\*)\/\*$/, '$1')),
-  }));
 
 /** Allows creating the service-linked role that Elastic Load Balancing needs for an account's first load balancer. */
 const serviceLinkedRole = (region: string, accountId: string): Statement => ({
