@@ -60,6 +60,8 @@ export function findCommand<C extends CommandSyntax>(commands: readonly C[], wor
   });
 }
 
+const OPTION_WORD = /^--([\w-]+)(?:=(.*))?$/s;
+
 /** Parses the words of a command. @throws {ClientError} for an unknown command, or an invalid argument or option */
 export function parseCommand<C extends CommandSyntax>(
   commands: readonly C[],
@@ -73,8 +75,10 @@ export function parseCommand<C extends CommandSyntax>(
     .configureOutput({ writeOut: ignore, writeErr: ignore });
   for (const argument of command.arguments) parser.addArgument(argument);
   for (const option of slackOptions(command)) parser.addOption(option);
+  const rest = words.slice(command.name.split(' ').length);
+  checkOptions(command, rest);
   try {
-    parser.parse(inCliSyntax(command, words.slice(command.name.split(' ').length)), { from: 'user' });
+    parser.parse(rest, { from: 'user' });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     const problem = error.message.replace(/^error: /, '').replaceAll('\n', ' ');
@@ -85,38 +89,18 @@ export function parseCommand<C extends CommandSyntax>(
   return { command, args: parser.processedArgs, options: parser.opts() };
 }
 
-/**
- * Rewrites the spellings that only Slack accepts: `node join <zone> <role>`, `--force true`, `--image a=x,b=y`, and
- * `--image x` before the arguments.
- */
-function inCliSyntax(command: CommandSyntax, words: readonly string[]): string[] {
-  const rest = [...words];
-  const args: string[] = [];
-  const options: string[] = [];
-  for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
-    const [, name, attached] = /^--([^=]+)(?:=(.*))?$/s.exec(word) ?? [];
-    if (name === undefined) {
-      args.push(word);
-      continue;
-    }
+/** Refuses an option that Slack does not have, and a value that is missing or not wanted. */
+function checkOptions(command: CommandSyntax, words: readonly string[]): void {
+  for (const [at, word] of words.entries()) {
+    const [, name, attached] = OPTION_WORD.exec(word) ?? [];
+    if (name === undefined) continue;
     const option = findOption(command, name);
-    if (option.isBoolean()) {
-      const value = attached ?? (rest[0] === 'true' ? rest.shift() : 'true');
-      if (value !== 'true') throw new ClientError('usage', `"--${name}" takes no value, found "${value}"`);
-      options.push(`--${name}`);
-      continue;
-    }
-    const isValue = (next: string | undefined): boolean => next !== undefined && !/^--[\w-]+(=|$)/.test(next);
-    const values = attached === undefined ? rest.splice(0, isValue(rest[0]) ? 1 : 0) : [attached];
-    if (values.length === 0)
+    if (option.isBoolean() && attached !== undefined)
+      throw new ClientError('usage', `"--${name}" takes no value, found "${attached}"`);
+    const next = words[at + 1];
+    if (option.required && attached === undefined && (next === undefined || OPTION_WORD.test(next)))
       throw new ClientError('usage', `"--${name}" needs a value`, { expectation: option.flags });
-    const takesMore = option.variadic && attached === undefined && args.length >= command.arguments.length;
-    while (takesMore && isValue(rest[0])) values.push(...rest.splice(0, 1));
-    const items = option.variadic ? values.flatMap((value) => value.split(',')) : values;
-    options.push(...items.map((item) => `--${name}=${item}`));
   }
-  if (command.name === 'node join' && args.length === 2) options.unshift(`--role=${args.pop()}`);
-  return [...options, '--', ...args];
 }
 
 function findOption(command: CommandSyntax, name: string): Option {

@@ -184,7 +184,7 @@ class Handlers {
     };
     const postInChannel = (): Promise<void> =>
       post(channel || this.#channel).catch(() => post(this.#channel));
-    await (responseUrl === undefined ? postInChannel() : respond(responseUrl, answer).catch(postInChannel));
+    await respond(responseUrl, answer).catch(postInChannel);
   }
 }
 

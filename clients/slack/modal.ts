@@ -12,8 +12,8 @@ const INPUT = 'text';
 /** The modal's private metadata, which carries the button's payload to the submission. */
 const modalMetadataSchema = controlActionSchema.extend({
   channel: z.string(),
-  /** The click's response URL. A modal that an earlier release opened has none. */
-  responseUrl: z.string().optional(),
+  /** The click's response URL. */
+  responseUrl: z.string(),
   /** Idempotency key of the click. */
   request: z.string(),
 });

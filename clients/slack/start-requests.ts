@@ -56,7 +56,7 @@ const buttonSchema = z.strictObject({
   text: z.string(),
   /** Hash of the plan that the user saw. Absent on the button that shows the plan after a bake. */
   hash: z.string().optional(),
-  /** Workflow ids that the button starts. Absent in the messages of 0.2.0. */
+  /** Workflow ids that the button starts. Absent whenever `hash` is. */
   ids: z.array(z.string()).optional(),
   /** Set if the button starts only the bake that the command needs first. */
   bakes: z.literal(true).optional(),
@@ -130,7 +130,7 @@ export class SlackRequestHandler {
     const planned = await this.#plan(button.text, sender);
     if (button.hash === undefined) return this.#continueAfterBake(planned, sender);
     const { hash, ids } = approvalOf(planned);
-    if (hash !== button.hash || ids.join() !== (button.ids ?? ids).join())
+    if (hash !== button.hash || ids.join() !== button.ids?.join())
       return showPlan(planned, sender, [':warning: The plan has changed since you saw it:']);
     if (!isStartable(planned)) return showPlan(planned, sender);
     if (planned.cadence !== undefined) return this.#schedule(planned, planned.cadence);

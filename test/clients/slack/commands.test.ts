@@ -116,14 +116,7 @@ test("options are converted by the CLI's parsers", () => {
   assert.deepEqual(parse('etcd prove zone03').args, ['zone03', 'latest']);
 });
 
-test('the spellings that Slack accepted in 0.2.0 keep their meaning', () => {
-  for (const [earlier, now] of [
-    ['node join zone03 director', 'node join zone03 --role director'],
-    ['service roll zone03 web --image a=x:1,b=y:2', 'service roll zone03 web --image a=x:1 b=y:2'],
-    ['service roll --image x:1 zone03 web', 'service roll zone03 web --image x:1'],
-    ['node remove zone03 worker-1 --force true --last=true', 'node remove zone03 worker-1 --force --last'],
-  ] as const)
-    assert.deepEqual(parse(earlier), parse(now), earlier);
+test('quotes and backslashes are read as in a shell', () => {
   assert.deepEqual(splitSlashCommand(`a "b \\"c\\"" 'd e' --n=1`), ['a', 'b "c"', 'd e', '--n=1']);
   assert.deepEqual(splitSlashCommand('"C:\\new ^\\d \\\\"'), ['C:\\new ^\\d \\']);
   assert.equal(parse('etcd backup zone03 --reason="disk a=b, full"').options['reason'], 'disk a=b, full');
@@ -136,6 +129,7 @@ test('invalid commands are refused with the reason', () => {
     ['image bake a b', /too many arguments/],
     ['image bake a --sauce x', /"image bake" has no option "--sauce"$/],
     ['image bake a --log', /has no option "--log" in Slack/],
+    ['node join zone03 director', /too many arguments/],
     ['node join zone03 --count two', /'two' is invalid. Expected a whole number/],
     ['node remove zone03 worker-1 --force=false', /"--force" takes no value, found "false"/],
     ['node remove zone03 worker-1 --reason --force', /"--reason" needs a value/],
