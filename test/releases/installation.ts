@@ -5,9 +5,6 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { writeObjectText } from '../../connections/zone-store.ts';
-import { zoneStoreKeysOfMachine } from '../../domain/machine-config.ts';
-import { INSTANCE_IDS } from '../../sandbox/hollow-zone/zone.ts';
 import { freeAddresses } from '../free-addresses.ts';
 import { bucket, startServers, startZone } from '../services/pipeline-fixture.ts';
 import { deadlineMs, until } from '../waiting.ts';
@@ -101,18 +98,6 @@ export class Installation {
       console.log(JSON.stringify(${expression}));
       await zonewright.close();`;
     return this.#node('--input-type=module', '--eval', program);
-  }
-
-  /** Makes the zone's machines report this release. */
-  async reportRelease(release) {
-    const report = JSON.stringify({ software: { release, agents: [] } });
-    for (const id of Object.values(INSTANCE_IDS))
-      await writeObjectText(
-        this.cloud.clients,
-        bucket,
-        zoneStoreKeysOfMachine(`simulated:${id}`).phase,
-        report,
-      );
   }
 
   async stop() {

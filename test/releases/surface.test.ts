@@ -1,4 +1,4 @@
-/** Programs and files written against any release keep working: today's code reads the samples of each. */
+/** Programs that were written for the previous release keep working, and the files of every release are still read. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { readServices } from '../../planning/services/read-services.ts';
 import { readYamlFile } from '../../planning/input/yaml-file.ts';
 import { operations, type OperationType } from '../../domain/operations.ts';
 import { parse } from '../../domain/input/parse.ts';
-import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
+import { PREVIOUS_RELEASE, ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { FILE_SCHEMAS } from '../../schema/schemas.ts';
 import { createTestUser } from '../clients/cli/cli.ts';
 import { runWithEnv } from '../clients/cli/in-process.ts';
@@ -29,9 +29,10 @@ function samplesOf(release: string, pattern: string): string[] {
   return paths;
 }
 
-/** Sample files that are refused because what they did was unsafe. The refusal must name the setting that allows it. */
+/** Sample files that use a form that is unsafe or has been removed. The refusal must name the cause. */
 const REFUSED_FILES: Readonly<Record<string, RegExp>> = {
   '0.1.0/files/context/docker-compose.yaml': /"temporal\.plaintext: true" allows connecting without TLS/,
+  '0.1.0/files/slack-policy/docs-slack-2.yaml': /temporalUi: .* no such key/,
 };
 
 test('every release with a release date has samples', () => {
@@ -41,49 +42,45 @@ test('every release with a release date has samples', () => {
   assert.deepEqual(missing, [], 'run "npm run record-release" on that release');
 });
 
-for (const section of Object.keys(SECTIONS) as Section[]) {
-  test(`every line of each release's ${section}.txt is still supported`, async () => {
-    const current = await SECTIONS[section](ROOT);
-    for (const release of releases) {
-      const breaks = breaksBetween(read(`${release}/${section}.txt`).trimEnd().split('\n'), current);
-      const exceptions = EXCEPTIONS.filter(
-        (one) => one.section === section && one.releases.includes(release),
-      );
+suite(`programs for ${PREVIOUS_RELEASE}`, () => {
+  for (const section of Object.keys(SECTIONS) as Section[])
+    test(`every line of its ${section}.txt is still supported`, async () => {
+      const released = read(`${PREVIOUS_RELEASE}/${section}.txt`).trimEnd().split('\n');
+      const breaks = breaksBetween(released, await SECTIONS[section](ROOT));
+      const exceptions = EXCEPTIONS.filter((one) => one.section === section);
       const unexplained = breaks.filter((line) => !exceptions.some(({ lines }) => lines.test(line)));
-      assert.deepEqual(unexplained, [], `programs written for ${release} would break`);
+      assert.deepEqual(unexplained, [], 'programs would break');
       const unused = exceptions.filter(({ lines }) => !breaks.some((line) => lines.test(line)));
-      assert.deepEqual(unused, [], `exceptions that ${release} no longer needs`);
+      assert.deepEqual(unused, [], 'exceptions that are no longer needed');
+    });
+
+  test('its workflow inputs are accepted', () => {
+    for (const path of samplesOf(PREVIOUS_RELEASE, 'inputs/*.json')) {
+      const type = basename(path, '.json') as OperationType;
+      assert.doesNotThrow(() => parse(operations[type].input, JSON.parse(read(path)), path));
     }
   });
-}
+
+  test('commands still print its JSON fields and use its exit codes', async (t) => {
+    const env = exampleUser(createTestUser(t).folder);
+    for (const path of samplesOf(PREVIOUS_RELEASE, 'outputs/*.json')) {
+      const { args, exitCode, document } = JSON.parse(read(path)) as OutputSample;
+      const { code, stdout } = await runWithEnv(env, ...args);
+      assert.equal(code, exitCode, path);
+      const fields = fieldsOfValue(JSON.parse(stdout));
+      const gone = fieldsOfValue(document).filter((field) => !fields.includes(field));
+      assert.deepEqual(gone, [], path);
+    }
+  });
+});
 
 for (const release of releases) {
   suite(`samples of ${release}`, () => {
-    test('its workflow inputs are accepted', () => {
-      for (const path of samplesOf(release, 'inputs/*.json')) {
-        const type = basename(path, '.json') as OperationType;
-        const input = JSON.parse(read(path));
-        assert.doesNotThrow(() => parse(operations[type].input, input, path));
-      }
-    });
-
-    test('its user files are accepted', async () => {
+    test('its user files are accepted, or refused with their cause', async () => {
       for (const path of samplesOf(release, 'files/*/*.yaml')) {
         const refusal = REFUSED_FILES[path];
         if (refusal === undefined) await assert.doesNotReject(readUserFile(path));
         else await assert.rejects(readUserFile(path), refusal);
-      }
-    });
-
-    test('commands still print its JSON fields and use its exit codes', async (t) => {
-      const env = exampleUser(createTestUser(t).folder);
-      for (const path of samplesOf(release, 'outputs/*.json')) {
-        const { args, exitCode, document } = JSON.parse(read(path)) as OutputSample;
-        const { code, stdout } = await runWithEnv(env, ...args);
-        assert.equal(code, exitCode, path);
-        const fields = fieldsOfValue(JSON.parse(stdout));
-        const gone = fieldsOfValue(document).filter((field) => !fields.includes(field));
-        assert.deepEqual(gone, [], path);
       }
     });
 

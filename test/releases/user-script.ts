@@ -1,4 +1,4 @@
-/** What a user's script does with Kubernetes manifests and a services file. It uses only what 0.4.0 had. */
+/** What a user's script does with Kubernetes manifests and a services file. It uses only what the previous release has. */
 import { application, asYaml, deployment } from '../services/manifest-fixtures.ts';
 
 const APPLY = '--zone zone03 --namespace shop';
@@ -23,15 +23,12 @@ export async function runUserScript(user) {
   steps['question'] = await user.evaluate(
     `await new Promise((onQuestion) => zonewright.operation('${operation}').follow({ onQuestion }).then(onQuestion))`,
   );
-  steps['library by fixed id'] = await user.evaluate(
-    `await zonewright.operation('services-zone03').explain()`,
-  );
-  await step('explanation by fixed id', 'op explain services-zone03');
-  const approval = await step('approval by fixed id', 'op approve services-zone03');
-  if (approval.code !== 0) await user.run(`op approve ${operation}`);
+  steps['library'] = await user.evaluate(`await zonewright.operation('${operation}').explain()`);
+  await step('explanation', `op explain ${operation}`);
+  await step('approval', `op approve ${operation}`);
   await step('outcome', `op show ${operation} --follow`);
-  await step('operation by fixed id', 'op show services-zone03');
-  await step('late abort by fixed id', 'op abort services-zone03 --yes');
+  await step('operation', `op show ${operation}`);
+  await step('late abort', `op abort ${operation} --yes`);
 
   await step('service', 'service show zone03 shop');
   await step('services', 'service list zone03');

@@ -16,8 +16,9 @@ import { test, type TestContext } from 'node:test';
 import { parse, parseDocument } from 'yaml';
 import { projectSettings } from '../../clients/project/settings.ts';
 import { renderContextFile } from '../../clients/project/templates.ts';
-import { withWarningsSentTo } from '../../connections/deprecation.ts';
+import { withWarningsSentTo } from '../../connections/warnings.ts';
 import { contextSchema } from '../../domain/context.ts';
+import { PREVIOUS_RELEASE } from '../../domain/release.ts';
 import { configureServices } from '../../workers/compose/configure.ts';
 import { SERVICES, type Service, type Variables } from '../../workers/compose/credentials.ts';
 
@@ -144,27 +145,25 @@ const keysOf = (value: unknown): string[] =>
         ['', ...keysOf(inner)].map((rest) => `.${name}${rest}`),
       );
 
-for (const release of readdirSync(RELEASES).filter((name) => name !== '0.1.0')) {
-  test(`release ${release} knows every key of the context that "workers-previous" reads`, (t) => {
-    const host = createHost(t, {
-      'alerts.email': 'ops@example.com',
-      'environment.publicDomain': false,
-      'store.keepRecordsDays': 90,
-      'zoneProxy.formerNamespaces': ['earlier'],
-      people: { alice: { aws: 'arn:aws:iam::123456789012:user/alice', may: 'view' } },
-    });
-    host.configure(ENV);
-    const known = readFileSync(join(RELEASES, release, 'file-keys.txt'), 'utf8').split('\n');
-    const keys = keysOf(parse(host.read('workflows', 'contexts/compose.yaml')));
-    assert.ok(keys.includes('.zoneProxy.address'));
-    assert.deepEqual(
-      keys.filter((one) => !known.includes(`context ${one}`)),
-      [],
-    );
-    assert.equal(host.contextOf('aws').zoneProxy?.checkReachability, true);
-    assert.deepEqual(host.contextOf('zone-proxy').zoneProxy?.formerNamespaces, ['earlier']);
+test(`release ${PREVIOUS_RELEASE} knows every key of the context that "workers-previous" reads`, (t) => {
+  const host = createHost(t, {
+    'alerts.email': 'ops@example.com',
+    'environment.publicDomain': false,
+    'store.keepRecordsDays': 90,
+    'zoneProxy.formerNamespaces': ['earlier'],
+    people: { alice: { aws: 'arn:aws:iam::123456789012:user/alice', may: 'view' } },
   });
-}
+  host.configure(ENV);
+  const known = readFileSync(join(RELEASES, PREVIOUS_RELEASE, 'file-keys.txt'), 'utf8').split('\n');
+  const keys = keysOf(parse(host.read('workflows', 'contexts/compose.yaml')));
+  assert.ok(keys.includes('.zoneProxy.address'));
+  assert.deepEqual(
+    keys.filter((one) => !known.includes(`context ${one}`)),
+    [],
+  );
+  assert.equal(host.contextOf('aws').zoneProxy?.checkReachability, true);
+  assert.deepEqual(host.contextOf('zone-proxy').zoneProxy?.formerNamespaces, ['earlier']);
+});
 
 test('a private CA for AWS is copied, unless it may be a file of the image', (t) => {
   const host = createHost(t, { 'aws.caFile': `${HOME}/aws-ca.crt` });

@@ -1,22 +1,17 @@
-/** TypeScript that was written against a release compiles against today's types. The library exists since 0.3.0. */
+/** TypeScript that was written for the previous release compiles against today's types. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { globSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { isOlderRelease } from '../../../domain/release.ts';
+import { PREVIOUS_RELEASE } from '../../../domain/release.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
-/** Each recorded release needs a program, and the next release may have one already. */
-const releases = [
-  ...new Set([
-    ...readdirSync(join(ROOT, 'test/fixtures/releases')),
-    ...readdirSync(join(import.meta.dirname, 'programs')),
-  ]),
-];
+/** The previous release needs a program, and this release may have one already. */
+const releases = new Set([PREVIOUS_RELEASE, ...readdirSync(join(import.meta.dirname, 'programs'))]);
 
-for (const release of releases.filter((one) => !isOlderRelease(one, '0.3.0')))
+for (const release of releases)
   test(`the programs of ${release} compile`, (t) => {
     const files = globSync(join(import.meta.dirname, 'programs', release, '*.ts'));
     assert.notEqual(files.length, 0, `add a program to test/clients/library/programs/${release}`);
