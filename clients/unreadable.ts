@@ -1,4 +1,4 @@
-import { printWarning } from '../connections/deprecation.ts';
+import { printWarning } from '../connections/warnings.ts';
 import type { OnUnreadable } from '../domain/store/formats.ts';
 import { printableMessage } from '../domain/text/printable.ts';
 

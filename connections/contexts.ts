@@ -22,7 +22,7 @@ import { parse } from '../domain/input/parse.ts';
 import { sourceTextOf } from '../domain/input/written-forms.ts';
 import { parseYaml } from '../domain/input/yaml.ts';
 import { withoutCredentials } from '../domain/text/url-credentials.ts';
-import { printWarning } from './deprecation.ts';
+import { printWarning } from './warnings.ts';
 import { ClientError } from './errors.ts';
 import { readFileUpToLimit } from './read-limited.ts';
 import { writeAtomically } from './atomic-write.ts';

@@ -20,7 +20,7 @@ import {
   type SpanExporter,
 } from '@opentelemetry/sdk-trace';
 import { hasProxy, proxyFor } from '../domain/network/proxy.ts';
-import { printWarning } from './deprecation.ts';
+import { printWarning } from './warnings.ts';
 import { OutboundAgent } from './proxy.ts';
 import { batchSettings, sampler, spanLimits } from './trace-settings.ts';
 import { checkAgainst, ipAddressOf, PLACEHOLDER_SERVER_NAME } from './tls-server-name.ts';

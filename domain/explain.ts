@@ -91,7 +91,7 @@ export interface Explanation extends OperationActors {
   /** Activities that are being retried. The client adds them from Temporal. */
   readonly retries?: readonly ActivityRetry[];
   readonly question?: OperationQuestion;
-  /** The plan that `question` asks to approve. Absent if it is too long, or if a client before 0.3.0 started the operation. */
+  /** The plan that `question` asks to approve. Absent if it is too long. */
   readonly plan?: string;
   readonly paused?: {
     readonly by: string;

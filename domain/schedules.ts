@@ -34,7 +34,7 @@ export function cronProblem(cron: string): string | undefined {
 
 export const EXPECTED_TIME_ZONE = '"UTC" or an IANA time zone, e.g. "Europe/Berlin", with its exact capitals';
 
-/** Copies only the cadence of a schedule. An interval has no `cron` key, so its plan hashes stay those of 0.2.0. */
+/** Copies only the cadence of a schedule. */
 export const pickCadence = ({ everyMs, cron, timeZone = 'UTC' }: Cadence): Cadence =>
   cron === undefined ? { everyMs } : { everyMs, cron, timeZone };
 

@@ -1,5 +1,5 @@
 /** Completes a hand-written input. A Temporal worker runs this code, in the place of a client. */
-import { withWarningsSentTo } from '../connections/deprecation.ts';
+import { withWarningsSentTo } from '../connections/warnings.ts';
 import { ZonewrightError } from '../domain/errors.ts';
 import {
   parseHandWrittenInput,

@@ -41,10 +41,9 @@ export function withWrittenForms(schema: z.core.$ZodType, strict: JsonSchema): J
 
 function widened(strict: JsonSchema, forms: readonly JsonSchema[]): JsonSchema {
   if (forms.length === 0) return strict;
-  const { description, deprecated, default: byDefault, ...rules } = strict;
+  const { description, default: byDefault, ...rules } = strict;
   return {
     ...(description === undefined ? {} : { description }),
-    ...(deprecated === undefined ? {} : { deprecated }),
     ...(byDefault === undefined ? {} : { default: byDefault }),
     anyOf: [rules, ...forms],
   };

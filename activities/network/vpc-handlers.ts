@@ -93,7 +93,7 @@ export const subnetHandler = ({
   },
 
   async complete(ref, plan, { owner, signal: abortSignal }) {
-    // These ranges are not in the plan, because adding them would change the plan hash that released clients compute.
+    // The ranges of a private subnet follow from its CIDR block, so neither a plan nor a zone manifest lists them.
     const reserved = owner.step.startsWith(subnetStep('private'))
       ? reservedMachineCidrs(plan.cidr)
       : plan.reserved;

@@ -67,7 +67,7 @@ export const releaseScopeQueries = (
   ),
 });
 
-/** Clients before 0.6.0 write no receipt, so manifests without any receipt are accepted. */
+/** Manifests without any receipt are accepted, because a recovery can bring back manifests that were stored without one. */
 async function assertResourcesMeantFor(
   s3: S3Client,
   bucket: string,
@@ -92,7 +92,7 @@ async function assertResourcesMeantFor(
   if (others.some(Boolean))
     throw new ZonewrightError(
       'Declined',
-      `Cannot use the manifests ${digest.slice(0, 12)} in ${zones.join(' or ')}: they were uploaded for another zone; apply the zone file with zonewright 0.6.0 or later`,
+      `Cannot use the manifests ${digest.slice(0, 12)} in ${zones.join(' or ')}: they were uploaded for another zone; apply the zone file, which uploads them for this zone`,
     );
 }
 

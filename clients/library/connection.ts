@@ -1,5 +1,5 @@
 /** The state that the public objects of one `connect()` share, and the rules for each of their calls. */
-import { withWarningsSentTo } from '../../connections/deprecation.ts';
+import { withWarningsSentTo } from '../../connections/warnings.ts';
 import type { TemporalSession } from '../../connections/session.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { describeError } from '../terminal/failures.ts';

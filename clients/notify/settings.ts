@@ -14,7 +14,7 @@ import {
   TIME_OF_DAY,
   timeOfDayMs,
 } from '../../domain/local-time.ts';
-import { printDeprecationWarning } from '../../connections/deprecation.ts';
+import { printWarningOnce } from '../../connections/warnings.ts';
 
 const time = z.string().regex(TIME_OF_DAY, 'a time of day, e.g. "22:00"');
 
@@ -126,7 +126,7 @@ export async function readNotificationReceivers(
   return Object.entries(file.receivers).map(([name, one]) => {
     // A refusal would stop all notifications after an upgrade.
     const problem = one.quietHours && ambiguousTimeZoneProblem(one.quietHours.timeZone);
-    if (problem) printDeprecationWarning(`receivers.${name}.quietHours.timeZone: use ${problem}`);
+    if (problem) printWarningOnce(`receivers.${name}.quietHours.timeZone: use ${problem}`);
     const refusal = (transport: 'webhook' | 'slack', value: string, what: string) => {
       const expected = `an environment variable set to ${what}`;
       return new InvalidInput(path, [{ path: `receivers.${name}.${transport}.secret`, value, expected }]);

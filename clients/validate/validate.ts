@@ -2,7 +2,7 @@
 import { existsSync, globSync, statSync } from 'node:fs';
 import { basename, dirname, join, parse as parsePath } from 'node:path';
 import { contextFromDocument } from '../../connections/contexts.ts';
-import { printWarning, withWarningsSentTo } from '../../connections/deprecation.ts';
+import { printWarning, withWarningsSentTo } from '../../connections/warnings.ts';
 import { regionSpellingProblem } from '../../domain/aws/partitions.ts';
 import { assertNoMachineImpersonation } from '../../domain/services/spec/machine-names.ts';
 import { contextSchema } from '../../domain/context.ts';

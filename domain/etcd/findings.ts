@@ -12,7 +12,7 @@ export function withFinding<R extends RetentionRecord>(record: R, finding: Findi
   return { ...record, pins: { ...record.pins, [backup]: pin }, findings: [...findingsOf(record), finding] };
 }
 
-/** Leaves out the findings whose backups have been unpinned, which an older CLI does without knowing of them. */
+/** Leaves out the findings whose backups have been unpinned. */
 export const findingsOf = ({ findings = [], pins }: RetentionRecord): Finding[] =>
   findings.filter(({ backup }) => pins[backup] !== undefined);
 

@@ -10,7 +10,7 @@ const MAX_SERVICES = 10;
 export const lockScopeSchema = z.object({
   /** The names of the services to lock. */
   services: z.array(z.string().min(1)).min(1).max(MAX_SERVICES).optional(),
-  /** What is locked if `services` is absent (default: the whole zone, which is also how earlier releases read this). */
+  /** What is locked if `services` is absent (default: the whole zone). */
   part: z.enum(['services', 'joins']).optional(),
 });
 export type LockScope = z.output<typeof lockScopeSchema>;

@@ -2,7 +2,7 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import type { AwsClients } from '../../connections/aws.ts';
 import { borderTemporalEndpoint, type ZonewrightContext } from '../../connections/contexts.ts';
-import { printWarning } from '../../connections/deprecation.ts';
+import { printWarning } from '../../connections/warnings.ts';
 import { DnsLookup } from '../../connections/dns-lookup.ts';
 import { listObjects, readDocument } from '../../connections/zone-store.ts';
 import { HOUR } from '../../domain/durations.ts';

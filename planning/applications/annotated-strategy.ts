@@ -3,7 +3,7 @@ import { parse } from '../../domain/input/parse.ts';
 import { labelOf, refusal, type ManifestObject, withIssuesIn } from './read.ts';
 import { type ServiceStrategy, strategySchema } from '../../domain/services/spec/strategy.ts';
 import { mapAt } from '../../domain/applications/references.ts';
-import { printWarning } from '../../connections/deprecation.ts';
+import { printWarning } from '../../connections/warnings.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { hasUrlCredentials, redactUrls } from '../../domain/text/url-credentials.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';

@@ -1,5 +1,5 @@
 /** Refuses what `kubectl apply` refuses, as far as that can be seen without an API server. */
-import { printWarning } from '../../connections/deprecation.ts';
+import { printWarning } from '../../connections/warnings.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';

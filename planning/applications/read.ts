@@ -1,6 +1,6 @@
 /** Reads the Kubernetes manifests of an application. */
 import type { z } from 'zod';
-import { printWarning } from '../../connections/deprecation.ts';
+import { printWarning } from '../../connections/warnings.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { objectKey } from '../../domain/services/spec/deployment.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';

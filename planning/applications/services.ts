@@ -1,6 +1,6 @@
 /** Turns Kubernetes manifests into services, as a services file would define them. */
 import { dirname, normalize } from 'node:path';
-import { printWarning } from '../../connections/deprecation.ts';
+import { printWarning } from '../../connections/warnings.ts';
 import { validateAll } from '../input/validate-all.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';

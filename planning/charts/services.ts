@@ -1,5 +1,5 @@
 /** Turns a Helm chart into the services of an application. */
-import { printWarning } from '../../connections/deprecation.ts';
+import { printWarning } from '../../connections/warnings.ts';
 import { ClientError } from '../../connections/errors.ts';
 import {
   PLACEHOLDER_PREFIX,

@@ -1,5 +1,5 @@
 /** Keeps credentials in the URLs of users' files out of workflow histories, plans and the zone store. */
-import { printWarning } from '../../connections/deprecation.ts';
+import { printWarning } from '../../connections/warnings.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import type { Recipe } from '../../domain/recipe.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';

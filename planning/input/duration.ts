@@ -1,6 +1,6 @@
 /** Durations in flags and Slack commands, written as in Kubernetes and Prometheus. */
 import ms from 'ms';
-import { printDeprecationWarning } from '../../connections/deprecation.ts';
+import { printWarningOnce } from '../../connections/warnings.ts';
 import { MAX_DURATION_MS, YEAR, sumDurationMs } from '../../domain/durations.ts';
 
 /** Parses a duration such as `0`, `30s`, `90 min` or `1h30m` into ms, capped at 100 years; undefined if invalid. */
@@ -13,7 +13,7 @@ export function parseDurationOrZeroMs(text: string): number | undefined {
     unit === 'M' && note === undefined ? undefined : unitMs(unit),
   );
   if (Number.isNaN(total)) return undefined;
-  if (note !== undefined) printDeprecationWarning(note);
+  if (note !== undefined) printWarningOnce(note);
   return total === 0 ? 0 : Math.min(Math.max(1, Math.round(total)), MAX_DURATION_MS);
 }
 

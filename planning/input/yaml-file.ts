@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs';
 import type { z } from 'zod';
-import { printWarning } from '../../connections/deprecation.ts';
+import { printWarning } from '../../connections/warnings.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { USER_INPUT_LIMITS } from '../../domain/input/limits.ts';
 import { parseInlineDocument, parseYaml } from '../../domain/input/yaml.ts';

@@ -1,6 +1,6 @@
 /** Reads a user's file for one zone, in which its Deployments may already have a service and an application. */
 import { withAws } from '../../connections/aws.ts';
-import { withWarningsSentTo } from '../../connections/deprecation.ts';
+import { withWarningsSentTo } from '../../connections/warnings.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { serviceName } from '../../domain/discovery/values.ts';
 import { parse } from '../../domain/input/parse.ts';

@@ -1,5 +1,5 @@
 import { stat } from 'node:fs/promises';
-import { printWarning } from '../../connections/deprecation.ts';
+import { printWarning } from '../../connections/warnings.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { validateDocument } from '../input/validate-all.ts';
 import { parse } from '../../domain/input/parse.ts';

@@ -1,6 +1,6 @@
 /** Finds slips in kubelet and API server settings. The schema accepts them, because stored zone manifests can have them. */
 import { z } from 'zod';
-import { printWarning } from '../../connections/deprecation.ts';
+import { printWarning } from '../../connections/warnings.ts';
 import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { quantityValue } from '../../domain/quantities.ts';
 import { printable } from '../../domain/text/printable.ts';

@@ -93,7 +93,7 @@ function scheduleSections(document: unknown): [path: string, section: Record<str
     : [['backups', backups]];
 }
 
-/** Reads `every` as `--every` does, and rewrites forms such as `1w` to a form that earlier releases accept in a zone manifest. */
+/** Reads `every` as `--every` does, and rewrites forms such as `1w` to the form that a zone manifest stores. */
 function normalizeInterval(section: Record<string, unknown>): void {
   const { every } = section;
   if (typeof every !== 'string' || !Number.isNaN(intervalMs(every))) return;

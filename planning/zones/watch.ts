@@ -1,6 +1,5 @@
 /** Starts, reads and stops a zone's watch: the workflow that automatically replaces failed machines. */
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
-import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { formatDuration } from '../../domain/durations.ts';
 import {
   ZONE_WATCH_WORKFLOW_TYPE,
@@ -93,7 +92,7 @@ export const autoReplaceRulesText = ({
 export const autoReplaceStatusLines = (watched: ZoneWatchStatus): string[] => [
   autoReplaceRulesText(watched),
   ...downMachineLines(watched),
-  ...[watched.because, watched.unhealthy].flatMap((line) => line ?? []).map(rewordForDisplay),
+  ...[watched.because, watched.unhealthy].flatMap((line) => line ?? []),
   ...maintenanceAlerts(watched).map(({ text }) => text),
 ];
 

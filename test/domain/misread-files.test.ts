@@ -10,7 +10,7 @@ import { readNotificationReceivers } from '../../clients/notify/settings.ts';
 import { cadenceFromOptions } from '../../clients/schedules/cadence-options.ts';
 import { renderSystemdUnit } from '../../clients/serve/systemd-unit.ts';
 import { loadContext } from '../../connections/contexts.ts';
-import { withWarningsSentTo } from '../../connections/deprecation.ts';
+import { withWarningsSentTo } from '../../connections/warnings.ts';
 import { parseCron } from '../../domain/cron.ts';
 import { DAY } from '../../domain/durations.ts';
 import { translateDockerOptions } from '../../domain/services/spec/docker-options.ts';

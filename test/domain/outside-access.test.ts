@@ -75,7 +75,15 @@ test('what an interrupted update left unfinished is deleted and created again', 
 });
 
 test('an update and a migration open the way to webhooks on the host network', () => {
-  const old = activeZone({}, {}, '0.3.0').manifest!;
+  const zone = activeZone().manifest!;
+  const withoutWebhooks = ({ egress, ...plan }) => ({
+    ...plan,
+    egress: egress.filter(({ description }) => description !== 'webhooks on the host network'),
+  });
+  const made = zone.made.map((one) =>
+    one.kind === 'security-group-rules' ? { ...one, plan: withoutWebhooks(one.plan) } : one,
+  );
+  const old = { ...zone, made };
   const migration = planMigration(
     old,
     { imageId, temporal, schedules: [], directorsDown: false },

@@ -13,7 +13,7 @@ import { readServices } from '../../planning/services/read-services.ts';
 import { readSlackPolicy } from '../../clients/slack/policy.ts';
 import { readZoneSpec } from '../../planning/zones/read-spec.ts';
 import { contextNames, loadContext } from '../../connections/contexts.ts';
-import { withWarningsSentTo } from '../../connections/deprecation.ts';
+import { withWarningsSentTo } from '../../connections/warnings.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { servicesSchema } from '../../domain/services/spec/spec.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';

@@ -16,7 +16,7 @@ import {
   object,
   read,
 } from '../services/manifest-fixtures.ts';
-import { withWarningsSentTo } from '../../connections/deprecation.ts';
+import { withWarningsSentTo } from '../../connections/warnings.ts';
 import { withApplications, withServiceNames } from '../../planning/services/applications-in-zone.ts';
 import { formatReleasePlan } from '../../domain/plans/application/plan-text.ts';
 

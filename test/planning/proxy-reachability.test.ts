@@ -4,7 +4,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { after, test } from 'node:test';
 import dnsPacket from 'dns-packet';
-import { withWarningsSentTo } from '../../connections/deprecation.ts';
+import { withWarningsSentTo } from '../../connections/warnings.ts';
 import { isPublicIpv4 } from '../../domain/network/proxy-reachability.ts';
 import { checkProxyForNewZone } from '../../planning/account/proxy-reachability.ts';
 

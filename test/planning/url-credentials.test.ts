@@ -15,7 +15,7 @@ import { planOperation } from '../../planning/plan-operation.ts';
 import { packRecipe } from '../../planning/recipes/pack.ts';
 import type { RequestDependencies } from '../../planning/sources.ts';
 import { temporalUiLink } from '../../connections/contexts.ts';
-import { withWarningsSentTo } from '../../connections/deprecation.ts';
+import { withWarningsSentTo } from '../../connections/warnings.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { emptyServicesRecord, servicesRecordKey } from '../../domain/services/state/record.ts';
 import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';

@@ -2,6 +2,7 @@ import { workflowInfo } from '@temporalio/workflow';
 import { formatScope, scopeOf } from '../../domain/approvals/scope.ts';
 import { canonicalJson, sha256Hex } from '../../domain/hash.ts';
 import { operationInput, STARTERS_PLAN_MEMO } from '../../domain/operations/definition.ts';
+import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 import { truncate } from '../../domain/text/truncate.ts';
 import { sendApprovalRequest } from './parent.ts';
 import type { RunControl } from './run-control.ts';
@@ -114,7 +115,7 @@ async function obtainApproval(
   const { approvedPlan = approvedBeforeLock, doubt } = input;
   if (approvedPlan !== undefined && approvedPlan !== planHash) {
     throw createDeclinedFailure(
-      `Cannot ${what}: plan ${approvedPlan.slice(0, 12)} was approved, but plan ${planHash.slice(0, 12)} would run; review the plan again`,
+      `Cannot ${what}: plan ${approvedPlan.slice(0, 12)} was approved, but plan ${planHash.slice(0, 12)} would run; review the plan again, with a client of the Temporal workers' release, ${ZONEWRIGHT_VERSION}`,
     );
   }
   if (approvedBeforeLock === planHash) return;

@@ -110,7 +110,7 @@ export class ZoneMonitor {
   get unhealthy(): string | undefined {
     const { cluster } = this;
     return typeof cluster === 'string'
-      ? `nobody in the zone answers: ${cluster}`
+      ? `the zone's Temporal worker is not responding: ${cluster}`
       : cluster && firstHealthProblem(cluster);
   }
 

@@ -8,7 +8,6 @@ import {
   workflowInfo,
 } from '@temporalio/workflow';
 import { z } from 'zod';
-import { rewordForDisplay } from '../../domain/compat/display-text.ts';
 import { DAY } from '../../domain/durations.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -82,9 +81,7 @@ function show(watched: ZoneWatchStatus): void {
   const lines = [...downMachineLines(watched), ...maintenanceAlerts(watched).map(({ text }) => text)].map(
     (line) => `- ${escapeMarkdown(line)}`,
   );
-  const notes = [because, unhealthy].flatMap((note) =>
-    note ? [escapeMarkdown(rewordForDisplay(note))] : [],
-  );
+  const notes = [because, unhealthy].flatMap((note) => (note ? [escapeMarkdown(note)] : []));
   setCurrentDetails([...lines, ...notes].join('\n') || 'all machines are running');
 }
 

@@ -10,7 +10,7 @@ type Options = Pick<ReleasePlan, 'options'>;
 export const batchOf = ({ options }: Options, { spec }: ReleasedService): CountOrPercentage | undefined =>
   options.batch ?? spec.strategy?.batch;
 
-/** Like a canary, batches need a trial with all replicas. The plan's own request lacks this, so that it keeps its hash. */
+/** Like a canary, batches need a trial with all replicas. */
 export function requestForBorder(plan: ReleasePlan): ReleaseRequest {
   const batched = new Set(
     plan.services.filter((one) => batchOf(plan, one) !== undefined).map(({ service }) => service),

@@ -220,7 +220,7 @@ function pairUp(next: ZoneManifest, leaving: readonly string[], lacking: readonl
   });
 }
 
-/** A wave has nodes of one pool. Without `maxSurge` the order is left unchanged, because released clients hash it. */
+/** A wave has nodes of one pool. Without waves, nodes are replaced in the order of their names. */
 const inWaveOrder = ({ workers }: ZoneSpec, pairs: readonly Pair[]): readonly Pair[] =>
   workers.some(({ maxSurge = 1 }) => maxSurge > 1)
     ? pairs.toSorted((a, b) => (a.pool ?? 0) - (b.pool ?? 0))
@@ -448,12 +448,11 @@ export function planUpdate(
   const upgraded = { ...next, made: withKey, kubernetesUpgrade: undefined };
   const directors = planDirectorOrBorderChanges(upgraded, 'director', userDataOf, leavingDirectors);
   const borders = planDirectorOrBorderChanges(directors.then, 'border', userDataOf);
-  // The hash covers this order, which released clients compute.
   const byRole = [...directors.moves, ...borders.moves, ...planWorkerNodeChanges(borders.then, userDataOf)];
   const { moves, missingBorders } = withMissingBordersFirst(manifest, byRole);
   assertBordersReconnectFirst(next, moves, labels.length > 0);
   const scaledNodes = scaledNodesOf(manifest);
-  const approved = approvedMachineChanges(manifest, { moves: byRole, labels, scaledNodes });
+  const approved = approvedMachineChanges(manifest, { moves, labels, scaledNodes });
   const isWatchUnchanged =
     !missing?.includes('watch') && isEqualJson(spec.selfReplace ?? null, manifest.spec.selfReplace ?? null);
   const watch = isWatchUnchanged ? undefined : formatAutoReplaceSettings(spec.selfReplace);

@@ -2,8 +2,7 @@
  * The kubelet rewrites `args` and `env` of a pod: `$(NAME)` becomes the variable's value, and `$$` becomes `$`. It also
  * corrupts a character outside ASCII that follows a `$`. Values of `services.yml` are literal, so they are escaped.
  *
- * Only services that need it are escaped. All others keep the version and the plan hash that earlier releases gave
- * them.
+ * Only services that need it are escaped. Escaping the others would change their stored versions, and so roll them.
  */
 import { RESERVED_VARIABLE_PREFIX, type Container } from './attributes.ts';
 

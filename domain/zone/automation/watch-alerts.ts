@@ -1,5 +1,4 @@
 /** What users are told about the status of a zone watch. */
-import { rewordForDisplay } from '../../compat/display-text.ts';
 import { MINUTE } from '../../durations.ts';
 import { formatTime } from '../../text/time.ts';
 import { isDown } from '../state/down-machines.ts';
@@ -47,9 +46,7 @@ export function watchAlerts(status: ZoneWatchStatus, now: number): WatchAlert[] 
   const isOutage = hasLasted(outageSince, OUTAGE_MS);
   if (!isOutage && !hasLasted(troubleSince, PROBLEM_MS)) return maintenanceAlerts(status);
   const machines = off.slice(0, 3).map((one) => `${one.machine} is ${machineStateText(one)}`);
-  const notes = [because, off.some(isDown) ? undefined : unhealthy].flatMap((note) =>
-    note ? rewordForDisplay(note) : [],
-  );
+  const notes = [because, off.some(isDown) ? undefined : unhealthy].flatMap((note) => note || []);
   const details = [
     ...machines,
     ...(off.length > 3 ? [`${off.length - 3} more machines are down`] : []),

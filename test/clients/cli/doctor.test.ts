@@ -28,7 +28,7 @@ import {
 import { createTestUser } from './cli.ts';
 import { runInProcess } from './in-process.ts';
 import { AwsProxyControl } from '../../faults/harness/aws-proxy-control.ts';
-import { withWarningsSentTo } from '../../../connections/deprecation.ts';
+import { withWarningsSentTo } from '../../../connections/warnings.ts';
 
 const BUCKET = 'doctor-store';
 const EXAMPLE = join(import.meta.dirname, '../../../examples/zone.yaml');

@@ -41,12 +41,12 @@ test('a soak may be zero', () => {
   assert.deepEqual([parseDurationOrZero('0'), parseDurationOrZero('0s')], [0, 0]);
 });
 
-test('1M still means one minute, and prints a deprecation notice', (t) => {
+test('1M means one minute, and prints a warning', (t) => {
   const write = t.mock.method(process.stderr, 'write', () => true);
   assert.deepEqual([parseDuration('1m'), parseDuration('1M')], [MINUTE, MINUTE]);
   assert.deepEqual(
     write.mock.calls.map((call) => call.arguments[0]),
-    ['deprecated: "1M" is read as minutes, not months: write "1m", or days such as "30d"\n'],
+    ['warning: "1M" is read as minutes, not months: write "1m", or days such as "30d"\n'],
   );
 });
 

@@ -263,7 +263,7 @@ test('the library prints nothing, and close() ends a follow and lets the process
     import { connect } from 'zonewright';
     const messages = [];
     const zonewright = await connect({ onMessage: (message) => messages.push(message) });
-    // "1M" is deprecated, so the CLI would print a warning.
+    // "1M" is ambiguous, so the CLI would print a warning.
     const input = { zone: '${ZONE}', service: 'web', image: 'web:5', soak: '1M' };
     const roll = await (await zonewright.plan('RollingServiceUpdate', input)).start({ ask: true });
     const outcome = await roll.follow({ onQuestion: () => zonewright.close() });
@@ -275,7 +275,7 @@ test('the library prints nothing, and close() ends a follow and lets the process
   assert.deepEqual(JSON.parse(stdout), {
     outcome: { state: 'running' },
     late: 'Cannot use the connection: it is closed',
-    messages: ['deprecated'],
+    messages: ['warning'],
   });
   const roll = (await open(t)).operation(`roll-${ZONE}-web`);
   await roll.answer('reject');

@@ -16,13 +16,9 @@ import { planJoin, type JoinPlan } from '../../../domain/plans/node/join.ts';
 const AT = '2026-01-01T00:00:00.000Z';
 
 /** An active zone in which every planned resource exists. */
-export function activeZone(
-  changes: Partial<ZoneSpecInput> = {},
-  known: Partial<ZoneFacts> = {},
-  client?,
-): World {
+export function activeZone(changes: Partial<ZoneSpecInput> = {}, known: Partial<ZoneFacts> = {}): World {
   const [spec, facts] = [zoneSpec(changes), zoneFacts(known)];
-  const plan = planZone(spec, facts, nodeUserData, client);
+  const plan = planZone(spec, facts, nodeUserData);
   const world = new World();
   const refs = new Map<string, Ref>();
   let manifest = newManifest(plan, spec, AT, facts);

@@ -15,9 +15,9 @@ export function printWarning(line: string): void {
   else receive(line);
 }
 
-/** Prints a deprecation note, once per process. Not for workflow code, which would print it at every replay. */
-export function printDeprecationWarning(note: string): void {
+/** Prints a warning once per process. Not for workflow code, which would print it at every replay. */
+export function printWarningOnce(note: string): void {
   if (printed.has(note)) return;
   printed.add(note);
-  printWarning(`deprecated: ${printableMessage(note)}`);
+  printWarning(`warning: ${printableMessage(note)}`);
 }
