@@ -52,15 +52,12 @@ import { objectRestoreQueries } from './objects/restore-queries.ts';
 import { userObjectQueries } from './objects/user-object-queries.ts';
 import { serviceAnswerQueries } from './service/answer-queries.ts';
 import { serviceQueries } from './service/service-queries.ts';
-import type { MetricGateAccess, ServicesAccess } from './service/access.ts';
 import { withRetryOnServiceChanges } from './service/watch-changes.ts';
 import type { ZoneConnectionSettings } from './zone-access.ts';
 import { serviceTrafficHandler } from './service/traffic.ts';
-import { serviceObjectsMutations } from './compat/stateful-set-manifests/objects-mutations.ts';
-import { manifestDryRunQueries } from './compat/stateful-set-manifests/dry-run-queries.ts';
-import { serviceObjectsHandler } from './compat/stateful-set-manifests/objects-handler.ts';
-import type { ManifestsAccess } from './compat/stateful-set-manifests/bundles.ts';
 import { drainUndoHandler, serialCordonHandler } from './node/drain-handlers.ts';
+import type { ApplicationAccess } from './application/cluster.ts';
+import type { MetricGateAccess } from './service/access.ts';
 import { applicationMutations } from './application/release-mutations.ts';
 import { applicationQueries } from './application/plan-queries.ts';
 import { applicationReleaseHandler } from './application/release-handler.ts';
@@ -151,7 +148,6 @@ export const createZoneMutations = ({
   ...routerMutations(discovery),
   ...secretMutations(kubernetes, etcd),
   ...serviceMutations({ kubernetes, discovery }),
-  ...serviceObjectsMutations({ kubernetes, readDelivered }),
   ...taintMutations(kubernetes),
   ...storedResourceMutations(kubernetes, backups.s3, resourceSecrets),
 });
@@ -182,7 +178,6 @@ export function createZoneQueries({
     ...healthQueries({ kubernetes, discovery, servesIngresses: ingress !== undefined }, healthChecks),
     ...ingressQueries({ kubernetes, discovery, ingress }),
     ...kubernetesObjectQueries(kubernetes),
-    ...manifestDryRunQueries({ kubernetes, readDelivered }),
     ...nodeQueries(kubernetes),
     ...removedApiQueries(kubernetes),
     ...userObjectQueries(kubernetes),
@@ -194,13 +189,12 @@ export function createZoneQueries({
 
 /** Creates the handlers for the resources that make up a service. */
 export const createServiceHandlers = (
-  access: ServicesAccess & ManifestsAccess,
+  access: ApplicationAccess,
   settings: Pick<HandlerSettings, 'pollMs'>,
 ) => ({
   'application-release': withRetryOnServiceChanges(access, applicationReleaseHandler(access)),
   'disruption-budget': disruptionBudgetHandler(access),
   'service-placement': servicePlacementHandler(access.kubernetes),
-  'service-objects': serviceObjectsHandler(access),
   'service-traffic': serviceTrafficHandler(access),
   'service-definition': serviceDefinitionHandler(access),
   'service-generation': withRetryOnServiceChanges(access, serviceGenerationHandler(access, settings)),

@@ -41,7 +41,6 @@ export {
   inspectZoneForWipe as LookAtLostZone,
   inspectNode as LookAtNode,
   inspectApplication as LookAtApplication,
-  inspectPodTemplates as LookAtPodTemplates,
   inspectService as LookAtService,
   inspectZone as LookAtZone,
 } from './zone/inspect.ts';

@@ -16,7 +16,7 @@ import {
   UnknownKind,
   type KubernetesObjectClient,
 } from '../cloud/kubernetes/objects-api.ts';
-import { objectsOfOlderBundle } from '../compat/stateful-set-manifests/conversion.ts';
+import { objectsOfUnpackedBundle } from '../../domain/store/migrations/stateful-set-services.ts';
 import type { ServicesAccess } from '../service/access.ts';
 import { connectKubernetesClients, type KubernetesClients } from '../service/stateful-sets.ts';
 import type { ZoneConnectionSettings } from '../zone-access.ts';
@@ -141,7 +141,7 @@ export class ApplicationCluster {
     const { packed } = JSON.parse(text) as Partial<PackedBundle>;
     const objects =
       packed === undefined
-        ? objectsOfOlderBundle(text, deployments[0]?.namespace ?? '')
+        ? objectsOfUnpackedBundle(text, deployments[0]?.namespace ?? '')
         : (parseExactJson(gunzipSync(Buffer.from(packed, 'base64')).toString()) as BundledObject[]);
     return objects.map((one) => ({ ...one, content: mapImagesOfObject(one.content, mapRegistry) }));
   }

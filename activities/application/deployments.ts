@@ -9,7 +9,7 @@ import { ZonewrightError } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import { objectKey, type PodTemplate } from '../../domain/services/spec/deployment.ts';
 import type { KubernetesObject, ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { deploymentAround } from '../compat/stateful-set-manifests/conversion.ts';
+import { deploymentAround } from '../../domain/store/migrations/stateful-set-services.ts';
 import { bundledRef, type ApplicationCluster, type LiveObject } from './cluster.ts';
 
 export interface ReplicaSet extends LiveObject {
@@ -88,7 +88,7 @@ export class WantedDeployments {
     const [{ name, namespace, template }, ref] = [target, deploymentRef(target)];
     const live = await this.#cluster.read<Deployment>(ref);
     const written = template
-      ? deploymentAround(name, template, live)
+      ? deploymentAround(template, target, live)
       : this.#written.get(objectKey(ref))?.content;
     if (written === undefined)
       throw new ZonewrightError(

@@ -24,11 +24,8 @@ export async function markService(
   { api }: ApplicationCluster,
   { service, name, namespace, version }: DeploymentName & { readonly version: string },
 ): Promise<void> {
-  const marker = namespaceMarker(service, namespace, '');
+  const marker = namespaceMarker(service, namespace);
   const annotations = { [DEPLOYMENT_ANNOTATION]: name, [VERSION_ANNOTATION]: version };
-  await api.create(
-    { ...marker, metadata: { ...marker.metadata, annotations, ownerReferences: undefined } },
-    SERVICES_NAMESPACE,
-  );
+  await api.create({ ...marker, metadata: { ...marker.metadata, annotations } }, SERVICES_NAMESPACE);
   await api.patch(markerOf(service), { metadata: { annotations, ownerReferences: null } });
 }

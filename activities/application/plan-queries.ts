@@ -18,7 +18,7 @@ import { objectKey, podSpecSchema } from '../../domain/services/spec/deployment.
 import { printable, printableJson } from '../../domain/text/printable.ts';
 import { apisDefinedByCrd } from '../../domain/zone/kubernetes/apis.ts';
 import { jobFailureReason } from '../../domain/zone/kubernetes/readiness.ts';
-import { statefulSetServicesUsing } from '../compat/stateful-set-manifests/conversion.ts';
+import { wasAppliedForStatefulSets } from '../../domain/store/migrations/stateful-set-services.ts';
 import { asActivity } from '../runtime/failures.ts';
 import {
   ApplicationCluster,
@@ -405,7 +405,7 @@ class Comparison {
     const installer = formerInstaller(content, live);
     return [
       ...(installer === undefined ? [] : [`taken over from ${installer}`]),
-      ...(statefulSetServicesUsing(live).length > 0 ? ['becomes part of the application'] : []),
+      ...(wasAppliedForStatefulSets(live) ? ['becomes part of the application'] : []),
       ...(object ? objectDifferenceLines(live, object) : ['the API server cannot show its changes yet']),
     ];
   }

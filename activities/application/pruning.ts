@@ -7,7 +7,7 @@ import { isolates, mapAt, referencesOf, selects } from '../../domain/application
 import type { LivePlan, ReleaseRequest } from '../../domain/applications/release.ts';
 import type { ListedObject } from '../../domain/resources/service-objects.ts';
 import { objectKey } from '../../domain/services/spec/deployment.ts';
-import { borderRoleObjects, statefulSetServicesUsing } from '../compat/stateful-set-manifests/conversion.ts';
+import { isBorderRole, sharingKey } from '../../domain/store/migrations/stateful-set-services.ts';
 import { bundledRef, CONCURRENT_REQUESTS, type ApplicationCluster } from './cluster.ts';
 import {
   KINDS_WITH_NEEDS,
@@ -137,19 +137,16 @@ export async function planDeletions(
   bundle: readonly BundledObject[],
   replaced: readonly ListedObject[],
 ): Promise<Required<Pick<LivePlan, 'deletions' | 'kept' | 'spared' | 'refusals'>>> {
-  const { isComplete, isRollback, removed, formerObjects, deployments } = request;
-  const roles =
-    formerObjects.length === 0 ? [] : deployments.flatMap(({ namespace }) => borderRoleObjects(namespace));
+  const { isComplete, isRollback, removed, formerObjects, sharedObjects = [], deployments } = request;
   const { objects: recorded } = await cluster.record();
+  const roles = formerObjects.filter(isBorderRole);
   const former = isComplete ? [...formerObjects, ...recorded] : removed.flatMap(({ objects }) => objects);
   const ofRemoved: ListedObject[] = removed.map((one) => ({ ...deploymentRef(one), digest: '' }));
   const refs = distinctObjects([...roles, ...former, ...replaced, ...ofRemoved]).filter(
-    ({ role }) => role !== 'copy',
+    (one) => one.role !== 'copy' && !sharedObjects.includes(sharingKey(one)),
   );
   const services = new Set(deployments.map(({ service }) => service));
-  const unlisted = (await readUnlisted(cluster, refs, bundle.map(bundledRef))).filter(({ live }) =>
-    statefulSetServicesUsing(live).every((service) => services.has(service)),
-  );
+  const unlisted = await readUnlisted(cluster, refs, bundle.map(bundledRef));
   const written = bundle.map(({ content, namespace }) => ({
     ...content,
     metadata: { ...content.metadata, namespace },

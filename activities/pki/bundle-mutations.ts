@@ -14,12 +14,10 @@ import { completeBundle, type Completion } from './bundle-placeholders.ts';
 
 interface Delivery {
   readonly zone: string;
-  /** The name of a service, or of an application if `purpose` is set. */
+  /** The name of the application. */
   readonly service: string;
-  readonly purpose?: 'plan' | 'release' | undefined;
-  readonly wanted?: string | undefined;
-  /** Only an undo needs this bundle, so its loss does not keep the service from being changed. */
-  readonly former?: string | undefined;
+  readonly purpose: 'plan' | 'release';
+  readonly wanted: string;
 }
 
 export const bundleMutations = (
@@ -32,23 +30,17 @@ export const bundleMutations = (
 
   'manifests.deliver': asActivity(
     'deliver the manifests',
-    async ({ zone, service, purpose, wanted, former }: Delivery): Promise<void> => {
+    async ({ zone, service, purpose, wanted }: Delivery): Promise<void> => {
       const signal = Context.current().cancellationSignal;
-      const texts: string[] = [];
-      for (const digest of new Set([wanted ?? [], former ?? []].flat())) {
-        const text = await openBundle(clients, bucket, digest, signal);
-        if (text !== undefined) texts.push(text);
-        else if (digest === wanted)
-          throw new ZonewrightError(
-            'InvalidInput',
-            `Cannot read the manifests of "${service}": the zone store has no "${bundleKey(digest)}"; apply their file again`,
-          );
-      }
+      const text = await openBundle(clients, bucket, wanted, signal);
+      if (text === undefined)
+        throw new ZonewrightError(
+          'InvalidInput',
+          `Cannot read the manifests of "${service}": the zone store has no "${bundleKey(wanted)}"; apply their file again`,
+        );
       const name = parse(serviceName, service, 'the service');
-      const id = bundlesDeliveryId(
-        purpose ? deliveryName(name, purpose === 'plan' ? 'plan' : 'release') : name,
-      );
-      await deliverToBorders(clients, bucket, zone, { id, text: JSON.stringify(texts) }, signal);
+      const id = bundlesDeliveryId(deliveryName(name, purpose === 'plan' ? 'plan' : 'release'));
+      await deliverToBorders(clients, bucket, zone, { id, text: JSON.stringify([text]) }, signal);
     },
   ),
 });

@@ -6,7 +6,7 @@ import {
   needsCurrentRouters,
 } from '../../domain/plans/service/border-support.ts';
 import type { ChangeTraces } from '../../domain/services/state/leftovers.ts';
-import { isPausedTarget } from '../compat/stateful-set-manifests/autoscaler.ts';
+import { isPausedTarget } from '../../domain/store/migrations/stateful-set-services.ts';
 import type { ServicesAccess } from './access.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { listInstancePods, type InstancePod, namespaceOf } from './instance-pods.ts';

@@ -6,12 +6,7 @@ import { NotYet } from '../../domain/errors.ts';
 import type { PodStatusView } from '../../domain/failures/pod.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
 import { activityAgeMs, temporalNow } from '../runtime/clock.ts';
-import {
-  listInstancePods,
-  setPodsDeregistered,
-  type ApiServerConnection,
-  type InstancePod,
-} from './instance-pods.ts';
+import { listInstancePods, type ApiServerConnection, type InstancePod } from './instance-pods.ts';
 import type { ServiceInstanceRange } from './instances.ts';
 import { isSurgePodNumber } from '../../domain/discovery/traffic.ts';
 
@@ -61,22 +56,4 @@ export function mayStillBeServiceEndpoint(status: PodStatusView): boolean {
 export function requireOutOfServices(pods: readonly InstancePod[]): void {
   const late = pods.find(({ status }) => mayStillBeServiceEndpoint(status));
   if (late) throw new NotYet(`waiting for Kubernetes Services to drop ${late.name}`, DELAY_MS);
-}
-
-/** Takes a generation out of its Services on behalf of an operation, unless no other pod serves. `null` puts it back. */
-export async function withholdFromServices(
-  connection: ApiServerConnection,
-  service: string,
-  generation: number,
-  operation: string | null,
-): Promise<void> {
-  const pods = await listInstancePods(connection, service);
-  const others = pods.filter((pod) => pod.generation !== generation);
-  if (operation !== null && !others.some(serves)) return;
-  if (operation !== null && !others.some(isEndpoint))
-    throw new NotYet(`waiting until an old pod of "${service}" is ready`, DELAY_MS);
-  const changing = pods.filter(
-    (pod) => pod.generation === generation && pod.isWithdrawn === (operation === null),
-  );
-  await setPodsDeregistered(connection, changing, operation);
 }

@@ -9,7 +9,6 @@ import {
 } from '../../domain/approvals/confined-release.ts';
 import { ownProperty } from '../../domain/input/parse.ts';
 import type { InputOf } from '../../domain/operations.ts';
-import { isReleased } from '../../domain/plans/application/plan.ts';
 import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
@@ -114,9 +113,7 @@ function inspectApply(
   const selected = Object.entries(services).filter(([service]) => only?.includes(service) ?? true);
   const specs = [
     ...changes.map((service) => [service, ownProperty(services, service)] as const),
-    ...selected.filter(
-      ([service, spec]) => locksZone || isReleased(spec, ownProperty(zone.recorded, service)),
-    ),
+    ...selected.filter(([, spec]) => locksZone || spec.from),
   ];
   const release = inspectRelease(zone, { specs, applications, isApply: true });
   if (prune) return { ...release, beyondService: 'removes services' };

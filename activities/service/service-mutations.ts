@@ -111,7 +111,7 @@ export const serviceMutations = (access: ServicesAccess) => {
         readonly service: string;
         readonly stopped: readonly number[];
         readonly stays?: number;
-        readonly minAvailable?: number | 'no budget';
+        readonly minAvailable?: number;
       }) => {
         const api = cluster();
         await stopSurplusSurgePods(access, service, api.signal);
@@ -134,7 +134,6 @@ export const serviceMutations = (access: ServicesAccess) => {
         await changeTrafficSplit(access, service, () => undefined);
         const changed = stays === undefined ? undefined : await readStatefulSet(api, service, stays);
         if (changed) await patchStatefulSet(api, changed, { annotations: clearUndoAnnotations(changed) });
-        if (minAvailable === 'no budget') return deleteDisruptionBudget(api, service);
         if (minAvailable !== undefined) return finalizeDisruptionBudget(api, service, minAvailable);
         await applyPlacement(api, service, undefined);
         await deleteServiceEtcdUserAndKeys(access.discovery, service);

@@ -24,7 +24,7 @@ import {
 } from './routing.ts';
 import { connectKubernetesClients, patchStatefulSet, readStatefulSet } from './stateful-sets.ts';
 import { retryCheckOnRoutingChanges } from './watch-changes.ts';
-import { requireOutOfServices, withholdFromServices, requireInServices } from './kubernetes-services.ts';
+import { requireOutOfServices } from './kubernetes-services.ts';
 
 const DELAY_MS = 1_000;
 
@@ -94,8 +94,6 @@ interface Shift {
   readonly split: TrafficSplit;
   /** Instances that every router must have reached before the traffic moves. Absent for a rollback. */
   readonly onto?: Generation;
-  /** In a rollback: the new generation, if it must also be removed from its Kubernetes Services. */
-  readonly withheld?: number;
 }
 
 interface Retirement {
@@ -105,18 +103,14 @@ interface Retirement {
 
 export const trafficMutations = (access: ServicesAccess) => ({
   /** Changes a roll's traffic split, and waits until every router applies it. */
-  'service.shift': asActivity('move traffic', ({ service, split, onto, withheld }: Shift): Promise<void> => {
-    const connection = { access: access.kubernetes, signal: Context.current().cancellationSignal };
+  'service.shift': asActivity('move traffic', ({ service, split, onto }: Shift): Promise<void> => {
     let isWritten = false;
     return retryCheckOnRoutingChanges(access, async () => {
       if (!isWritten) {
-        if (onto && withheld) await withholdFromServices(connection, service, withheld, null);
         if (onto) await requireReady(access, service, onto);
-        if (onto && withheld) await requireInServices(connection, { service, ...onto }, onto.count);
         await advanceSplit(access, service, split);
         isWritten = true;
       }
-      if (!onto && withheld) await withholdFromServices(connection, service, withheld, split.operation);
       await requireApplied(access, service, split);
     });
   }),

@@ -5,6 +5,7 @@ import {
   SERVING_READINESS_GATE,
   STATIC_ROUTING_LABEL,
 } from '../discovery/values.ts';
+import { isEqualJson } from '../hash.ts';
 import type { PodSpec, PodTemplate } from '../services/spec/deployment.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
 import type { DeploymentTarget } from './release.ts';
@@ -45,6 +46,11 @@ export interface DeploymentContext {
   readonly restartedAt: string | undefined;
 }
 
+/** Selects a service's pods whatever their other labels are. A selector is immutable, so a Deployment that has this one keeps it. */
+export const serviceSelector = (service: string): Deployment['spec']['selector'] => ({
+  matchLabels: { [SERVICE_LABEL]: service },
+});
+
 /** Adds to a manifest's Deployment what routing needs, and what the service's spec overrides. */
 export function desiredDeployment(
   written: Deployment,
@@ -73,8 +79,10 @@ export function desiredDeployment(
       [SERVING_PORT_ANNOTATION]: String(port),
     },
   };
+  const selector = serviceSelector(service);
   const spec = {
     ...written.spec,
+    ...(isEqualJson(context.live?.spec.selector, selector) && { selector }),
     replicas: desiredCount(target, context),
     ...(overridesLimits && {
       strategy: { ...strategy, rollingUpdate: { ...strategy?.rollingUpdate, ...limits } },

@@ -40,7 +40,7 @@ export interface DeploymentTarget extends DeploymentName {
   readonly hasCanary: boolean;
   readonly maxSurge?: CountOrPercentage | undefined;
   readonly maxUnavailable?: CountOrPercentage | undefined;
-  /** Only for a revision of 0.4.0, whose bundle has no Deployment. */
+  /** Set if the bundle has no Deployment, because the service ran as StatefulSets. */
   readonly template?: PodTemplate | undefined;
 }
 
@@ -62,8 +62,10 @@ export interface ReleaseRequest {
   readonly namespace?: string;
   /** True if the release covers every Deployment of the application, and so may delete what its manifests lack. */
   readonly isComplete: boolean;
-  /** The objects that 0.4.0 applied for the services that become Deployments now. */
+  /** The objects of the services that change from StatefulSets to Deployments now. */
   readonly formerObjects: readonly ListedObject[];
+  /** By `sharingKey`, the objects that stay because services that still run as StatefulSets use them. */
+  readonly sharedObjects?: readonly string[];
   readonly restart: boolean;
   readonly isRollback: boolean;
   readonly rules: ZoneRules;

@@ -151,7 +151,7 @@ function reachOfSpec(zone: ZoneState, service: string, wanted: ServiceSpec | und
 const omit = (value: object, keys: readonly string[]): object =>
   Object.fromEntries(Object.entries(value).filter(([key]) => !keys.includes(key)));
 
-/** False for a service from the manifests of 0.4.0, whose bundle cannot be compared and so must stay. */
+/** False for a service that runs or ran as StatefulSets, whose bundle cannot be compared and so must stay. */
 const hasComparableBundle = ({ application, isTemplateOnly }: ServiceDeployment): boolean =>
   application !== undefined && !isTemplateOnly;
 

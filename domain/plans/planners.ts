@@ -44,7 +44,7 @@ import type { StoredUpdatePlan } from './zone/replan-update.ts';
 import { waveSections } from './zone/replacement-waves.ts';
 import { planScaleUp, type JoinsPlan } from './node/join-batch.ts';
 import { planReplacementJoins } from './node/spot-nodes.ts';
-import { isReleased, planServiceRelease } from './application/plan.ts';
+import { planServiceRelease } from './application/plan.ts';
 import { planProbeBeforeBake, planProbeBeforeZone, type RenderProbeUserData } from './zone/proxy-probe.ts';
 import { assertImageStartsServices } from '../zone/state/supported-machines.ts';
 import { zoneName } from '../zone/spec/zone-names.ts';
@@ -275,8 +275,7 @@ export const planners = {
 
   RollingServiceUpdate: async ({ running, ...request }: RollInput, { sources }: PlannerDependencies) => {
     const zoneState = await sources.ground(request.zone);
-    if (isReleased(request.spec, zoneState.recorded[request.service]))
-      return planServiceRelease(zoneState, request);
+    if (request.spec.from) return planServiceRelease(zoneState, request);
     return planServiceChangeOrThrow(buildChangeRequest(zoneState, request, running));
   },
 

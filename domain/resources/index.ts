@@ -48,7 +48,6 @@ import { snapshotCopy } from './snapshot-copy.ts';
 import { storeDocument } from './store-document.ts';
 import { subnet } from './subnet.ts';
 import { vpc } from './vpc.ts';
-import { serviceObjects } from './service-objects.ts';
 import { transitAttachment } from './transit-attachment.ts';
 import { vpcPeering } from './vpc-peering.ts';
 import { issuerKeys } from './issuer-keys.ts';
@@ -109,7 +108,6 @@ export const resources = {
   'service-withdrawal': serviceDeregistration,
   'service-shrink': serviceScaleDown,
   'service-traffic': serviceTraffic,
-  'service-objects': serviceObjects,
   'application-release': applicationRelease,
   'etcd-backup': etcdBackup,
   'instance-halt': instanceStop,
@@ -142,6 +140,5 @@ export const KINDS_HANDLED_ON_BORDER = [
   'service-withdrawal',
   'service-shrink',
   'service-traffic',
-  'service-objects',
   'application-release',
 ] as const satisfies readonly Kind[];

@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { defineResourceKind } from './resource.ts';
 import { registryMapSchema } from '../registry-map.ts';
 
 /** The pod settings that the zone's rules check. */
@@ -31,25 +30,9 @@ export const serviceObjectsSchema = z.object({
   namespace: z.string(),
   /** In the order in which they are applied. */
   objects: z.array(listedObjectSchema),
-  /** The SHA-256 of the bundle, which has the objects' contents in the same order. */
+  /** The SHA-256 of the bundle, which has the objects' contents. */
   bundle: z.string().regex(/^[0-9a-f]{64}$/),
   /** Set by a recovery. It applies to the images in the bundle. */
   mapRegistry: registryMapSchema.optional(),
 });
 export type ServiceObjects = z.output<typeof serviceObjectsSchema>;
-
-/** Applies the objects beside a service's Deployment. Undo deletes the created objects, and applies the previous objects again. */
-export const serviceObjects = defineResourceKind({
-  kind: 'service-objects',
-  noun: 'Kubernetes objects of the service',
-  plan: z.strictObject({
-    service: z.string(),
-    /** `start`: what new pods need. `traffic`: changes to the Services that select them, which must wait until they are ready. */
-    stage: z.enum(['start', 'traffic']),
-    wanted: serviceObjectsSchema.optional(),
-    former: serviceObjectsSchema.optional(),
-  }),
-  ref: z.object({ id: z.string() }),
-  identity: 'name',
-  actions: [],
-});

@@ -33,7 +33,6 @@ export const QUERY_WORKFLOWS: Readonly<Record<string, QueryAudience>> = {
   LookAtHealth: 'unconfined',
   LookAtLostZone: 'unconfined',
   LookAtNode: 'unconfined',
-  LookAtPodTemplates: PLANNING_SERVICES,
   LookAtService: 'all',
   LookAtWorkerIdentity: [],
   LookAtZone: 'all',

@@ -7,7 +7,7 @@ import { isDeployment, labelOf, type ManifestObject, parseIn, refusal } from './
 import { mapAt, valueAt, isRecord } from '../../domain/applications/references.ts';
 import { z } from 'zod';
 import { podTemplateSchema } from '../../domain/services/spec/deployment.ts';
-import { systemNamespaceProblem } from '../../domain/compat/stateful-set-manifests.ts';
+import { systemNamespaceProblem } from '../../domain/services/spec/namespace.ts';
 import { isConfiguration } from '../../domain/applications/bundle.ts';
 import { DNS_LABEL } from '../../domain/kubernetes-names.ts';
 

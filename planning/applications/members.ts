@@ -3,7 +3,7 @@ import { mapAt, podSpecIn } from '../../domain/applications/references.ts';
 import { isBuiltIn } from '../../domain/applications/bundle.ts';
 import { isCreateOnly } from '../../domain/applications/charts.ts';
 import { hasNoDeployment, PLACEHOLDER_TEMPLATE } from '../../domain/services/spec/without-deployment.ts';
-import { systemNamespaceProblem } from '../../domain/compat/stateful-set-manifests.ts';
+import { systemNamespaceProblem } from '../../domain/services/spec/namespace.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { DNS_LABEL } from '../../domain/kubernetes-names.ts';
 import { needsAwsAccess } from '../../domain/objects/isolation.ts';

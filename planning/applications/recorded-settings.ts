@@ -14,7 +14,7 @@ export function withRecordedSettings(
 ): ServicesSpec {
   const kept = Object.entries(services).flatMap(([service, spec]) => {
     const before = committedSpecOf(zoneState, service);
-    // Records of 0.4.0 do not say whether a services file has named the manifests.
+    // The record of a service that ran as StatefulSets does not say whether a services file has named the manifests.
     const hasSettings = before?.from && (before.from.isInServicesFile || before.public_endpoints.length > 0);
     const isSameKind = hasNoDeployment(before) === hasNoDeployment(spec);
     return hasSettings && isSameKind && spec.from
@@ -35,7 +35,7 @@ function withSettingsOf(before: ServiceSpec, spec: ServiceSpec, from: ServiceDep
       ([key]) => !before.from?.annotatedKeys?.includes(key),
     ),
   );
-  const strategy = from.application ? { ...spec.strategy, ...ofFile } : { ...ofFile, ...spec.strategy };
+  const strategy = { ...spec.strategy, ...ofFile };
   const { annotatedKeys: written = [], ...deployment } = from;
   const annotatedKeys = written.filter((key) => !(key in ofFile));
   const { strategy: _strategy, ...settings } = before;

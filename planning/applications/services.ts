@@ -6,7 +6,6 @@ import { InvalidInput } from '../../domain/errors.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import { autoscalerOf, type ServiceDeployment } from '../../domain/services/spec/deployment.ts';
 import { readKubernetesManifests, type ObjectWithOrigin } from '../kubernetes-manifests/files.ts';
-import { Application, type ServiceFromManifests } from '../compat/stateful-set-manifests/application.ts';
 import { applicationObjects, isDeployment, labelOf, type ManifestObject } from './read.ts';
 import { isReleaseSecret } from '../../domain/applications/charts.ts';
 import { mapAt } from '../../domain/applications/references.ts';
@@ -27,8 +26,6 @@ export interface ManifestOptions {
     digestKey(): Promise<string>;
     add(digest: string, text: string, objects: readonly ManifestObject[]): void;
   };
-  /** For a zone with an older image, whose services cannot be Deployments. */
-  readonly asStatefulSets?: boolean;
 }
 
 type Written = Record<string, Record<string, unknown>>;
@@ -123,15 +120,10 @@ async function completeWithoutDeployment(
   objects: readonly ManifestObject[],
   service: string,
   file: string,
-  { bundles, asStatefulSets }: ManifestOptions,
+  { bundles }: ManifestOptions,
   isInServicesFile = false,
 ): Promise<Written> {
   const [first, given] = [leadingObject(objects, file), written[service] ?? {}];
-  if (asStatefulSets) {
-    const expected =
-      'manifests with a Deployment of apps/v1, because the machines of the zone have an older image';
-    throw new InvalidInput(file, [{ path: 'file', value: file, expected }]);
-  }
   if (given['num_instances'] !== undefined) {
     const [value, expected] = [given['num_instances'], 'no value: the manifests have no Deployment'];
     throw new InvalidInput(file, [{ path: `${service}.num_instances`, value, expected }]);
@@ -154,7 +146,7 @@ async function complete(
   objects: readonly ManifestObject[],
   services: ReadonlyMap<string, ManifestObject>,
   file: string,
-  { bundles, asStatefulSets }: ManifestOptions,
+  { bundles }: ManifestOptions,
   isInServicesFile = false,
 ): Promise<Written> {
   assertWellFormed(objects);
@@ -162,14 +154,11 @@ async function complete(
     file,
     [...services.values()].map((deployment) => () => void readDeployment(deployment)),
   );
-  const digests = await digestsFor(objects, bundles);
-  const serviceOf = asStatefulSets
-    ? statefulSetServices(objects, services, digests)
-    : deploymentServices(objects, services, digests);
+  const { text, deployments } = bundleApplication(objects, services, await digestsFor(objects, bundles));
   await validateAll(
     file,
     [...services].map(([service, deployment]) => () => {
-      const { from, bundle, replicas, strategy } = serviceOf(service, deployment);
+      const from = deployments.get(service) as ServiceDeployment;
       const given = written[service] ?? {};
       const [autoscaler, value] = [autoscalerOf(from), given['num_instances']];
       if (autoscaler && value !== undefined)
@@ -180,44 +169,21 @@ async function complete(
             expected: `no value: HorizontalPodAutoscaler "${autoscaler.name}" sets it`,
           },
         ]);
-      bundles?.add(from.bundle, bundle, objects);
+      bundles?.add(from.bundle, text, objects);
       const annotated = annotatedStrategyOf(deployment);
       const annotatedKeys = Object.keys(annotated).filter((key) => !(key in mapAt(given, 'strategy')));
-      const merged = Object.keys({ ...strategy, ...annotated }).length > 0 && {
-        strategy: { ...strategy, ...annotated, ...(given['strategy'] as object) },
+      const merged = Object.keys(annotated).length > 0 && {
+        strategy: { ...annotated, ...(given['strategy'] as object) },
       };
-      const own = from.application && {
+      const own = {
         ...(typeof value === 'number' && { replicas: value, overridesReplicas: true }),
         ...(annotatedKeys.length > 0 && { annotatedKeys }),
         ...(isInServicesFile && { isInServicesFile }),
       };
+      // `from.replicas` is what counts. This number only has to be valid for a service.
+      const replicas = Math.min(MAX_INSTANCES, from.replicas || 1);
       written[service] = { num_instances: replicas, ...given, ...merged, from: { ...from, ...own } };
     }),
   );
   return written;
-}
-
-type ServiceOf = (service: string, deployment: ManifestObject) => ServiceFromManifests;
-type Deployments = ReadonlyMap<string, ManifestObject>;
-
-function deploymentServices(
-  objects: readonly ManifestObject[],
-  services: Deployments,
-  digests: Digests,
-): ServiceOf {
-  const { text, deployments } = bundleApplication(objects, services, digests);
-  return (service) => {
-    const from = deployments.get(service) as ServiceDeployment;
-    // `from.replicas` is what counts. This number only has to be valid for a service.
-    return { from, bundle: text, replicas: Math.min(MAX_INSTANCES, from.replicas || 1), strategy: {} };
-  };
-}
-
-function statefulSetServices(
-  objects: readonly ManifestObject[],
-  services: Deployments,
-  digests: Digests,
-): ServiceOf {
-  const application = new Application(objects, services, digests);
-  return (_service, deployment) => application.serviceOf(deployment);
 }

@@ -17,7 +17,6 @@ import type { OperationRequest } from '../request.ts';
 import { parseRollFlags, type RollFlags, rollFlagsOf } from '../services/roll-options.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import type { PendingBundles } from '../applications/bundles.ts';
-import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
 import { withRunningServices } from '../services/running-services.ts';
 import { readFileInZone, type FileInZone } from '../services/applications-in-zone.ts';
 import { compareWithZone, withLivePlans } from '../applications/live-plan.ts';
@@ -29,7 +28,7 @@ import { computePlan } from '../compute-plan.ts';
 import { serviceUrls } from '../../domain/services/state/urls.ts';
 import { rollChecksOf, routingDefinitionWithFqdns } from '../../domain/plans/service/roll.ts';
 import { resolveEndpoints } from '../../domain/services/spec/endpoints.ts';
-import { findDroppedServices, unprunedServicesNotes } from '../compat/stateful-set-manifests/pruning.ts';
+import { isStatefulSetService } from '../../domain/store/migrations/stateful-set-services.ts';
 import { concurrentApplyId, queuedId } from '../../domain/operations/service-ids.ts';
 import { checkResultLines } from '../../domain/services/health/check-results.ts';
 import { unservedField, unservedLines } from '../../domain/applications/unserved.ts';
@@ -98,7 +97,7 @@ async function prepareApplyServices(
     application === undefined
       ? { id: `services-${zone}`, question: `Change services of ${domain}?` }
       : { id: `services-${zone}-${application}`, question: `Release ${application} to ${domain}?` };
-  const only = flags.only ?? (await servicesOfManifests(sources, read));
+  const only = flags.only ?? (concerns && [...concerns]);
   const request = await requestApply(
     sources,
     zoneState,
@@ -125,16 +124,15 @@ function assertSelectable(
     requireService(known, service, concerns ? `"${file}"` : `${zoneState.zone} or "${file}"`);
 }
 
-/** The services that the manifests define or used to define. `undefined` for a services file, which covers the zone. */
-async function servicesOfManifests(
-  { context }: RequestDependencies,
-  { zoneState, services, concerns }: FileInZone,
-): Promise<string[] | undefined> {
-  if (concerns === undefined) return undefined;
-  const dropped = await withAws(context, (aws) =>
-    findDroppedServices(aws, context.store.bucket, zoneState, services),
+/** A service that runs as StatefulSets belongs to no application, so no manifests can tell that they have dropped it. */
+function unprunedServicesNotes({ zone, recorded }: ZoneState, concerned: readonly string[]): string[] {
+  const others = Object.keys(recorded).filter(
+    (service) => isStatefulSetService(recorded[service]?.spec) && !concerned.includes(service),
   );
-  return [...concerns, ...dropped];
+  if (others.length === 0) return [];
+  return [
+    `note: --prune does not stop ${others.join(', ')}, which may come from other manifests; "zonewright service rm ${zone} SERVICE" stops a service`,
+  ];
 }
 
 /** Plans the removal of a service from a zone. @throws {ClientError} if the zone has no such service */
@@ -205,10 +203,7 @@ async function requestApply(
   const request = withOtherIds({
     type: 'ApplyServices',
     ...naming,
-    plan: [
-      formatServicesApplyPlan(plan, zoneState, compared),
-      ...(await checkManifestsInZone(sources, zone, plan.rolls)),
-    ].join('\n'),
+    plan: formatServicesApplyPlan(plan, zoneState, compared),
     destroys: deletionsOf(prune ? gone : [], lives),
     document: {
       plan: withLivePlans(plan, compared),

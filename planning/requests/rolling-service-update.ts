@@ -19,7 +19,6 @@ import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { readFileInZone } from '../services/applications-in-zone.ts';
 import { othersAtRevision } from '../services/application-rollback.ts';
-import { isReleased } from '../../domain/plans/application/plan.ts';
 import { MAX_INSTANCES } from '../../domain/services/spec/strategy.ts';
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { assertHasDeployment, deploymentSpecOf } from '../../domain/services/spec/without-deployment.ts';
@@ -211,7 +210,7 @@ async function prepareServiceRollback(
   const committed = to === undefined ? specBeforeUnfinishedRoll(state.ground, service, flags) : undefined;
   const revision = committed ? undefined : selectRollbackRevision(revisions, zoneState, service, to);
   const spec = (committed ?? revision?.spec) as ServiceSpec;
-  const together = isReleased(spec, zoneState.recorded[service])
+  const together = spec.from
     ? await othersAtRevision(sources.context, zoneState, service, revision)
     : undefined;
   const request = await prepareServiceChange(

@@ -1,6 +1,4 @@
 /** Reads a user's file for one zone, in which its Deployments may already have a service and an application. */
-import { withAws } from '../../connections/aws.ts';
-import { withWarningsSentTo } from '../../connections/warnings.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { serviceName } from '../../domain/discovery/values.ts';
 import { parse } from '../../domain/input/parse.ts';
@@ -8,15 +6,11 @@ import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts'
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import { applicationOf, type ServiceDeployment } from '../../domain/services/spec/deployment.ts';
 import type { ServicesSpec } from '../../domain/services/spec/spec.ts';
-import { isOlderRelease } from '../../domain/release.ts';
-import type { MachineZonewrightVersion } from '../../domain/zone/state/releases.ts';
 import { type UserDocument, documentName } from '../input/yaml-file.ts';
 import { PendingBundles } from '../applications/bundles.ts';
 import { isChart, refuseChartOptions, type ChartOptions } from '../charts/options.ts';
 import { inputName, openServices, servicesFromDocument, type OpenedServices } from './read-services.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { listManifestsToFindZone } from '../zones/zone-manifests.ts';
-import { findZoneReleases } from '../zones/releases.ts';
 import { readZoneState, requireService } from '../zones/zone-state.ts';
 import { serviceNameFor } from '../applications/services.ts';
 import { withRecordedSettings } from '../applications/recorded-settings.ts';
@@ -60,19 +54,6 @@ export async function readFileInZone(
   if (required !== undefined && !holdsManifests) requireService(written, required, `"${documentName(file)}"`);
   const zoneState = await readZoneState(sources.context, zone, type);
   if (!Object.values(written).some(applicationOf)) return { zoneState, services: written, bundles };
-  if (!(await runsApplications(sources, zoneState))) {
-    const older = new PendingBundles(sources);
-    const services = await withWarningsSentTo(
-      () => undefined,
-      () => read({ bundles: older, namespace, asStatefulSets: true }),
-    );
-    return {
-      zoneState,
-      services: holdsManifests ? withRecordedSettings(services, zoneState, documentName(file)) : services,
-      bundles: older,
-      concerns: holdsManifests ? Object.keys(services) : undefined,
-    };
-  }
   const hasObject = (key: string): boolean => bundles.ownsObject(key);
   const services = holdsManifests
     ? withRecordedSettings(
@@ -114,41 +95,12 @@ async function openInput(
     });
   const { servicesInChart } = await import('../charts/services.ts');
   const chart: OpenedInput['chart'] = {};
-  const read: OpenedServices['read'] = async ({ asStatefulSets }) => {
-    if (asStatefulSets)
-      throw new ClientError(
-        'refused',
-        `Cannot release the chart "${file}": the machines of the zone have an older image`,
-      );
+  const read: OpenedServices['read'] = async () => {
     const { written, owner } = await servicesInChart(sources, file, options, bundles);
     chart.owner = owner;
     return servicesFromDocument(written, file);
   };
   return { holdsManifests: true, read, chart };
-}
-
-/** The release that each machine of a zone runs. */
-export const machineReleasesOf = (
-  { context }: RequestDependencies,
-  zone: string,
-): Promise<readonly MachineZonewrightVersion[]> =>
-  withAws(context, async (aws) => {
-    const manifest = (await listManifestsToFindZone(aws, context.store.bucket, zone)).find(
-      (one) => one.zone === zone,
-    );
-    return manifest ? (await findZoneReleases(aws, manifest)).machines : [];
-  });
-
-/** Borders and worker nodes route to a Deployment's pods since 0.5.0. Directors let borders read ReplicaSets since 0.4.0. */
-async function runsApplications(
-  sources: RequestDependencies,
-  { zone, recorded }: ZoneState,
-): Promise<boolean> {
-  if (Object.values(recorded).some(({ spec }) => applicationOf(spec))) return true;
-  const machines = await machineReleasesOf(sources, zone);
-  return !machines.some(({ machine, release }) =>
-    isOlderRelease(release ?? '', machine.startsWith('director') ? '0.4.0' : '0.5.0'),
-  );
 }
 
 const placeOf = ({ namespace, name }: Pick<ServiceDeployment, 'namespace' | 'name'>): string =>

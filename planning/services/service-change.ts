@@ -22,7 +22,6 @@ import type { PlanningState } from './running-services.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import type { RequestDependencies } from '../sources.ts';
-import { checkManifestsInZone } from '../compat/stateful-set-manifests/zone-checks.ts';
 import { compareWithZone, withLivePlans, type WithLivePlans } from '../applications/live-plan.ts';
 import type { ServiceReleasePlan } from '../../domain/plans/application/plan.ts';
 import { ZonewrightError } from '../../domain/errors.ts';
@@ -66,7 +65,7 @@ export async function prepareServiceChange(
   const { lines, hash, plan, checks, applications } =
     'releases' in planned
       ? await describeRelease(sources, zoneState, planned, { service, bundles, isQueued })
-      : await describeNumberedChange(sources, zoneState, planned);
+      : describeNumberedChange(zoneState, planned);
   const request: Request = {
     type: 'RollingServiceUpdate',
     id: `roll-${zone}-${service}`,
@@ -105,17 +104,10 @@ interface PlannedChange {
   readonly applications?: string[] | undefined;
 }
 
-async function describeNumberedChange(
-  sources: RequestDependencies,
-  ground: ZoneState,
-  plan: ServiceChange,
-): Promise<PlannedChange> {
+function describeNumberedChange(ground: ZoneState, plan: ServiceChange): PlannedChange {
   const [{ zone, recorded }, { service }] = [ground, plan];
   assertNamesAndPortsFree(zone, { [service]: plan.definition }, routingClaimsByService(recorded));
-  const lines = [
-    serviceChangeText(plan, committedSpecOf(ground, service)),
-    ...(await checkManifestsInZone(sources, zone, [plan])),
-  ];
+  const lines = [serviceChangeText(plan, committedSpecOf(ground, service))];
   const applications = 'next' in plan && plan.replaces ? [plan.replaces.application] : undefined;
   const checks = 'next' in plan ? rollChecksOf(plan).listed : [];
   return { lines, checks, hash: plan.hash, plan, applications };

@@ -8,6 +8,7 @@ import {
   planDeletions,
 } from '../../activities/application/pruning.ts';
 import { claim, deployment, hook, object, service, workload } from '../services/manifest-fixtures.ts';
+import { sharingKey } from '../../domain/store/migrations/stateful-set-services.ts';
 
 const listed = (name, more = {}) => ({
   apiVersion: 'v1',
@@ -76,19 +77,17 @@ test('a cluster-scoped object stays while it is listed under any namespace', asy
 });
 
 test('an object stays while a StatefulSet service outside the release uses it', async () => {
-  const usedBy =
-    (...services) =>
-    () => ({ metadata: { annotations: { 'zonewright.dev/applied': JSON.stringify({ services }) } } });
-  assert.deepEqual(await deleted({ read: usedBy('web', 'bank') }), []);
-  assert.deepEqual(await deleted({ read: usedBy('web') }), ['old']);
+  assert.deepEqual(await deleted({ sharedObjects: [sharingKey(listed('old'))] }), []);
+  const inBank = (one) => [sharingKey({ ...one, namespace: 'bank' })];
+  assert.deepEqual(await deleted({ sharedObjects: inBank(listed('old')) }), ['old']);
+  const role = listed('reader', { kind: 'ClusterRole' });
+  assert.deepEqual(await deleted({ objects: [role], sharedObjects: inBank(role) }), []);
 });
 
-test("the conversion of a StatefulSet service deletes the border's Role and RoleBinding", async () => {
-  assert.deepEqual(await deleted({ formerObjects: [listed('old')] }), [
-    'zonewright:border',
-    'zonewright:border',
-    'old',
-  ]);
+test("even the partial conversion of a StatefulSet service deletes the border's Role", async () => {
+  const formerObjects = [listed('zonewright:border', { kind: 'Role' }), listed('old')];
+  assert.deepEqual(await deleted({ formerObjects }), ['zonewright:border', 'old']);
+  assert.deepEqual(await deleted({ formerObjects, isComplete: false }), ['zonewright:border']);
 });
 
 test('a versioned copy is deleted only if no pod template and no other application uses it', async () => {

@@ -69,11 +69,11 @@ import { startCloud, type Cloud } from './emulator.ts';
 import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
 import { recordServices } from './known-machine.ts';
 import { handlerRunner, inActivity, uniqueOwner } from './run-handler.ts';
-import { application, readAsStatefulSets as readManifests } from '../services/manifest-fixtures.ts';
+import { application, read as readManifests } from '../services/manifest-fixtures.ts';
 import { bundleMutations } from '../../activities/pki/bundle-mutations.ts';
 import { uploadSealed } from '../../planning/secrets/resource-secrets.ts';
-import { bundleKey } from '../../domain/services/spec/deployment.ts';
-import { readBundle } from '../../activities/compat/stateful-set-manifests/bundles.ts';
+import { bundleKey, bundlesDeliveryId } from '../../domain/services/spec/deployment.ts';
+import { deliveryName } from '../../domain/applications/release.ts';
 import { sharedDocuments } from '../../domain/backups/import-documents.ts';
 import { useStore } from './snapshot-fixture.ts';
 import { createTestUser, zonewright } from '../clients/cli/cli.ts';
@@ -545,22 +545,23 @@ test('the manifests of a service reach a border sealed, and a backup holds them'
   } = await readManifests(application('web', { password: PASSWORD }), { texts });
   const send = () =>
     inActivity(() =>
-      bundleMutations(pki, { bucket })['manifests.deliver']({ zone, service: 'web', wanted: from.bundle }),
+      bundleMutations(pki, { bucket })['manifests.deliver']({
+        zone,
+        service: 'web',
+        purpose: 'release',
+        wanted: from.bundle,
+      }),
     );
   await assert.rejects(send(), /apply their file again/);
   await uploadSealed(cloud.clients, bucket, bundleKey(from.bundle), texts.get(from.bundle));
   await send();
-  const objects = await readBundle({ readDelivered: deliveries[0] }, 'web', from);
-  assert.equal(atob(objects[0].content.data.password), PASSWORD);
-  await assert.rejects(
-    readBundle({ readDelivered: deliveries[0] }, 'web', { ...from, bundle: DIGEST }),
-    /has not received/,
-  );
+  const delivered = await deliveries[0](bundlesDeliveryId(deliveryName('web', 'release')));
+  assert.deepEqual(JSON.parse(delivered), [texts.get(from.bundle)]);
 
   await recordServices(cloud, bucket, zone, { web: 'i-9' }, { from }, {});
   await collect('with-manifests');
   const copy = sharedDocuments(await setOf('with-manifests')).find(
     ({ key }) => key === bundleKey(from.bundle),
   );
-  assert.ok(copy.sealed && !copy.text.includes(btoa(PASSWORD)));
+  assert.ok(copy.sealed && !copy.text.includes(JSON.parse(texts.get(from.bundle)).packed));
 });

@@ -35,7 +35,8 @@ import { startControlPlane, type ControlPlane } from './control-plane.ts';
 import { inActivity, retryActivity } from './run-handler.ts';
 import { asYaml, deployment, service } from '../services/manifest-fixtures.ts';
 import { readServices } from '../../planning/services/read-services.ts';
-import { AppliedObjects } from '../../activities/compat/stateful-set-manifests/applied-objects.ts';
+import { ApplicationCluster } from '../../activities/application/cluster.ts';
+import { applyObject } from '../../activities/application/objects.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-parity-'));
 const kubeconfig = join(folder, 'kubeconfig');
@@ -597,11 +598,15 @@ test('an object that kubectl or Helm installed loses the fields that leave its m
       }
       write(chart(second));
       await run(...command, '-n', theirs);
-      const objects = new AppliedObjects(plane.access.kubernetes, signal, 'orders');
+      const cluster = new ApplicationCluster(plane.access, 'orders', signal);
       const ref = { apiVersion: 'v1', kind: 'Service', name: 'orders', namespace: ours };
-      // Without a takeover, as in 0.4.0, both managers have the fields.
-      if (name === 'client-side') await objects.api.apply(first, ours);
-      await objects.apply({ ...ref, digest: 'second', content: second });
+      // Without a takeover, both managers have the fields.
+      if (name === 'client-side') await cluster.api.apply(first, ours);
+      await applyObject(
+        cluster,
+        { namespace: ours, digest: 'second', content: second },
+        await cluster.read(ref),
+      );
       assert.deepEqual(await outcome(theirs), [[80], undefined, 'a']);
       assert.deepEqual(await outcome(ours), await outcome(theirs));
     });

@@ -534,9 +534,7 @@ suite('services on a real API server and etcd', () => {
       [],
       ['hasTrafficSplit', 'hasPausedAutoscaler', 'hasDeregisteredInstances'],
     ]);
-    await inActivity(() =>
-      mutations()['service.settle']({ service: 'left', stopped: [], minAvailable: 'no budget' }),
-    );
+    await inActivity(() => mutations()['service.settle']({ service: 'left', stopped: [], minAvailable: 1 }));
     assert.equal((await look())[0], 1);
   });
 

@@ -216,20 +216,19 @@ const ZONE: ZoneState = {
   recorded: {},
 };
 const options = rollOptionsSchema.parse({});
-const plan = (ground: ZoneState, services: object, asEarlierRelease = false) =>
+const plan = (ground: ZoneState, services: object) =>
   planApply({
     ground,
     services: servicesSchema.parse(services),
     running: ground.recorded,
     options,
     prune: false,
-    asEarlierRelease,
   });
 
-/** The zone after the service has been deployed. */
-function zoneWith(web: object, asEarlierRelease: boolean): ZoneState {
-  const { spec, next, definition, placement } =
-    plan(ZONE, { web }, asEarlierRelease).rolls[0] ?? assert.fail();
+/** The zone in which `web` is recorded, but its instances run as `running`. */
+function zoneWith(web: object, running: object = web): ZoneState {
+  const { next, definition, placement } = plan(ZONE, { web: running }).rolls[0] ?? assert.fail();
+  const { web: spec } = servicesSchema.parse({ web });
   const entry = {
     spec,
     version: next.version,
@@ -266,69 +265,39 @@ suite('the rules of the zone apply to translated options', () => {
   });
 });
 
-suite('a service that an earlier release deployed', () => {
+suite('a stored service whose instances lack the effects of its options', () => {
   const endpoints = (type: string) => ({
     public_endpoints: [{ name: 'web', type, port: 8080, scheme: 'http' }],
   });
-  const services = {
+  const plain = written(undefined, {}, endpoints('dynamic'));
+  const scaledText = (web: object, running: object): string => {
+    const zone = zoneWith(web, running);
+    return formatServicesApplyPlan(plan(zone, { web: { ...web, num_instances: 4 } }), zone);
+  };
+  for (const [what, web] of Object.entries({
     'a variable': written('-e A=1'),
     'a volume': written('-v /srv/a:/a'),
-    'a port': written('-p 9000:8080'),
     'a static endpoint': written(undefined, {}, endpoints('static')),
-  };
-  for (const [what, web] of Object.entries(services))
-    test(`with ${what} stays as it is until its next roll, and both plans say so`, () => {
-      const zone = zoneWith(web, true);
-      const again = plan(zone, { web });
-      assert.deepEqual(again.unchanged, ['web']);
-      assert.match(formatServicesApplyPlan(again, zone), /^note: web: .* take effect with its next roll/m);
-      const [scaled] = plan(zone, { web: { ...web, num_instances: 4 } }).adjustments;
-      assert.deepEqual(scaled?.definition, zone.recorded['web']?.definition);
+  }))
+    test(`gets ${what} with its next scale or restart, and both plans say so`, () => {
+      assert.match(scaledText(web, plain), /^web: replace .*"docker_options".* apply as written/s);
+      assert.doesNotMatch(scaledText(web, web), /replace|apply as written/);
+      const zone = zoneWith(web, plain);
       const { spec } = zone.recorded['web']!;
       const restart = planServiceChangeOrThrow(
         buildChangeRequest(zone, { service: 'web', spec, options, restart: true }, zone.recorded['web']),
       );
-      assert.match(serviceChangeText(restart, spec), /these take effect in the new ones/);
-      assert.partialDeepStrictEqual(plan(zoneWith(web, false), { web }), { unchanged: ['web'] });
-      assert.deepEqual(plan(zoneWith(web, false), { web }).notes, {});
+      assert.match(serviceChangeText(restart, spec), /apply as written/);
     });
 
-  test('can still be scaled up if the zone does not allow its volume', () => {
-    const web = written('-v /var/log/app:/logs');
-    assert.equal(plan(zoneWith(web, true), { web: { ...web, num_instances: 4 } }).adjustments.length, 1);
+  test('gets a published port without a roll, and the plan shows it', () => {
+    const web = written('-p 9000:8080');
+    assert.match(scaledText(web, written(undefined)), /stay.*routing .*port 9000 of all worker nodes/s);
+    assert.doesNotMatch(scaledText(web, web), /routing/);
   });
 
-  test('is rolled when its options or its type change', () => {
-    const rolls = (before: object, web: object): number => plan(zoneWith(before, true), { web }).rolls.length;
-    assert.equal(rolls(written('-e A=1'), written('-e A=2')), 1);
-    assert.equal(rolls(written(undefined), written('--read-only')), 1);
-    assert.equal(rolls(written(undefined, {}, endpoints('dynamic')), services['a static endpoint']), 1);
-    assert.equal(
-      rolls(written(undefined, {}, endpoints('dynamic')), written(undefined, {}, endpoints('dynamic'))),
-      0,
-    );
-  });
-
-  test('is not rolled if 0.1.0 recorded it, until an attribute replaces its options', () => {
-    const file = new URL(
-      '../fixtures/releases/0.1.0/stored/store/zones/zone03/services.json',
-      import.meta.url,
-    );
-    const stored = JSON.parse(readFileSync(file, 'utf8')) as {
-      services: Record<string, { spec: ReturnType<typeof written> }>;
-    };
-    const entry = stored.services['web']!;
-    const containers = entry.spec.containers.map((one) => ({
-      ...one,
-      docker_options: '-e A=1',
-    }));
-    const { web } = servicesSchema.parse({ web: { ...entry.spec, containers } });
-    const zone = { ...ZONE, recorded: { web: { ...entry, spec: web } as never } };
-    assert.deepEqual(plan(zone, { web }).unchanged, ['web']);
-    assert.match(plan(zone, { web }).notes['web']?.join() ?? '', /take effect with its next roll/);
-    const moved = entry.spec.containers.map((one) => ({ ...one, environment: { A: '1' } }));
-    assert.equal(plan(zone, { web: { ...entry.spec, containers: moved } }).rolls.length, 1);
-    assert.equal(plan(zone, { web: entry.spec }).rolls.length, 0);
+  test('is refused, instead of rolled, if the zone does not allow its volume', () => {
+    assert.throws(() => scaledText(written('-v /var/log/app:/logs'), plain), /"hostVolumes"/);
   });
 });
 

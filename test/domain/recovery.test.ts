@@ -35,7 +35,8 @@ import {
 } from './recovery-fixture.ts';
 import { activeZone, planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 import { GENESIS, HOSTS } from './genesis-fixtures.ts';
-import { annotated, deployment, object, read, readAsStatefulSets } from '../services/manifest-fixtures.ts';
+import { annotated, deployment, object, read } from '../services/manifest-fixtures.ts';
+import { storedServices } from '../services/stateful-set-services.ts';
 import { PREVIOUS_RELEASE, ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 
 const [OLD, NEW] = ['a'.repeat(12), 'b'.repeat(12)];
@@ -312,7 +313,7 @@ suite('a drill', () => {
       },
       legacy: { scheduling_group: 'rack' },
       portal: { oauth2_clients: [{ name: 'portal', version: OLD }] },
-      ...(await readAsStatefulSets([deployment('shop')])),
+      ...storedServices('shop').specs,
       ...(await read([
         deployment('upload'),
         annotated(object('ServiceAccount', 'upload'), { 'eks.amazonaws.com/role-arn': 'arn' }),

@@ -333,11 +333,11 @@ suite('plans', () => {
     test(`${JSON.stringify(more)}, which 0.2.0 changed, is rolled once with a note`, () => {
       const spec = stored(more);
       const text = serviceChangeText(plan(spec, version)!, spec);
-      assert.match(text, /^web: replace .*\n {2}(args|variable|volume) .*note: an earlier release changed/s);
+      assert.match(text, /^web: replace .*\n {2}(args|variable|volume) .*note: the old instances differ/s);
       const next = stored({ ...more, image: 'app:2' });
       assert.doesNotMatch(
         serviceChangeText(plan(next, serviceVersionOf(servicePodSettingsOf(spec)), spec)!, spec),
-        /earlier release/,
+        /old instances differ/,
       );
     });
 });

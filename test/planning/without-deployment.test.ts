@@ -9,7 +9,7 @@ import { planApply } from '../../domain/plans/service/apply.ts';
 import { imagePlanLines, mapImagesOfServices } from '../../domain/recovery/service-images.ts';
 import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { readServices } from '../../planning/services/read-services.ts';
-import { asYaml, object, read, readAsStatefulSets, workload } from '../services/manifest-fixtures.ts';
+import { asYaml, object, read, workload } from '../services/manifest-fixtures.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-manifests-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -31,7 +31,6 @@ test('a new zone applies all its objects, with the registries mapped', async () 
 test('older machines are a reason to refuse it', async () => {
   const [plan] = planIn(await read(database)).releases;
   assert.match(olderBorderProblem(plan, {}), /zonewright migrate zone04/);
-  await assert.rejects(readAsStatefulSets(database), /older image/);
 });
 
 test('any object can give it a valid name', async () => {

@@ -3,11 +3,7 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import {
-  ADMIN_ACTIVITIES,
-  BORDER_RULES,
-  SERVICE_NAMESPACE_RULES,
-} from '../../domain/zone/kubernetes/border-rights.ts';
+import { ADMIN_ACTIVITIES, BORDER_RULES } from '../../domain/zone/kubernetes/border-rights.ts';
 import { ROOT, borderActivityLines } from '../releases/surface.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -43,11 +39,9 @@ const HAND_WRITTEN_REQUESTS: Readonly<Record<string, readonly Permission[]>> = {
   // `/readyz` is open to all, and the other request is meant to be refused.
   'activities/node/control-plane-queries.ts': [],
   'activities/zone/admin-access.ts': [],
-  // Only activities that run as cluster-admin use these three.
+  // Only activities that run as cluster-admin use these two.
   'activities/application/cluster.ts': [],
   'activities/cloud/kubernetes/installer.ts': [],
-  'activities/compat/stateful-set-manifests/applied-objects.ts': [],
-  'activities/compat/stateful-set-manifests/dry-run-queries.ts': ['create pods default', 'get deployments *'],
   'activities/service/host-groups.ts': ['watch nodes *'],
   'activities/service/instance-pods.ts': [
     'get services default',
@@ -130,6 +124,16 @@ const needed = sources.flatMap(({ file, text }) => {
     .flatMap((permission) => [permission, permission.replace(/ service$/, ' default')])
     .map((permission) => ({ file, permission }));
 });
+
+/** A service that runs its manifests as StatefulSets has this role in its namespace. */
+const SERVICE_NAMESPACE_RULES = [
+  { resource: 'pods', verbs: ['watch', 'patch'] },
+  ...BORDER_RULES.filter(
+    ({ namespace, resource }) =>
+      namespace === 'default' &&
+      ['events', 'pods/log', 'statefulsets', 'horizontalpodautoscalers'].includes(resource),
+  ),
+];
 
 const granted = [
   ...BORDER_RULES,

@@ -43,12 +43,7 @@ import { activeZone } from '../workflows/decisions/zones.ts';
 import { GENESIS, HOSTS } from '../domain/genesis-fixtures.ts';
 import { CALLER_ARN, memoryCloud, type MemoryCloud } from './memory-cloud.ts';
 import { noteServices, type Recording } from './recording.ts';
-import {
-  application,
-  asYaml,
-  autoscaler,
-  readAsStatefulSets as readManifests,
-} from '../services/manifest-fixtures.ts';
+import { application, asYaml, autoscaler } from '../services/manifest-fixtures.ts';
 import { bundleKey } from '../../domain/services/spec/deployment.ts';
 import { zoneSpec } from '../domain/zone-fixtures.ts';
 import { machineConfig } from '../../domain/zone/layout/machine-config.ts';
@@ -267,7 +262,7 @@ async function applyManifests(recording: Recording): Promise<void> {
   const { cloud, bucket, write } = recording;
   const [objects, texts] = [[...application('shop'), autoscaler('shop', 2)], new Map()];
   await write('shop.yml', asYaml(objects));
-  await noteServices(recording, await readManifests(objects, { texts }));
+  await noteServices(recording, await readApplication(objects, { texts }));
   for (const [digest, text] of texts) await uploadSealed(cloud.clients, bucket, bundleKey(digest), text);
 }
 
@@ -415,8 +410,8 @@ async function applyServiceSettings(recording: Recording): Promise<void> {
 async function beginRollOfManifests(recording: Recording): Promise<void> {
   const { cloud, bucket } = recording;
   const texts = new Map();
-  const former = await readManifests(application('shop'), { texts });
-  const next = await readManifests(application('shop', { colour: 'green' }), { texts });
+  const former = await readApplication(application('shop'), { texts });
+  const next = await readApplication(application('shop', { colour: 'green' }), { texts });
   await noteServices(recording, next, { formerBundle: former.shop.from.bundle });
   for (const [digest, text] of texts) await uploadSealed(cloud.clients, bucket, bundleKey(digest), text);
 }

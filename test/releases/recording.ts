@@ -1,5 +1,6 @@
 import { servicesRecordMutations } from '../../activities/service/record-mutations.ts';
 import { planApply } from '../../domain/plans/service/apply.ts';
+import { podsOf } from '../../workflows/service/application/record.ts';
 import { zoneStateOf } from '../../domain/services/state/zone-state.ts';
 import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
@@ -25,21 +26,30 @@ export interface Recording {
 export async function noteServices({ cloud, bucket, manifest }: Recording, services, duringRoll = {}) {
   const ground = zoneStateOf(manifest, undefined);
   const options = rollOptionsSchema.parse({});
-  const { rolls } = planApply({ ground, services, running: {}, options, prune: false });
+  const { rolls, releases = [] } = planApply({ ground, services, running: {}, options, prune: false });
   const { zone, updatedAt: at } = manifest;
-  const recorded = rolls.map(({ service, spec, definition, placement, next: generation }) => [
-    service,
-    {
-      spec,
-      version: generation.version,
-      definition,
-      placement,
-      generations: [generation],
-      ...duringRoll,
-      operation: 'apply',
-      at,
-    },
-  ]);
+  const released = releases
+    .flatMap((one) => one.services)
+    .map((one) => ({
+      ...one,
+      placement: undefined,
+      next: podsOf(one.version, Number(one.spec.num_instances)),
+    }));
+  const recorded = [...rolls, ...released].map(
+    ({ service, spec, definition, placement, next: generation }) => [
+      service,
+      {
+        spec,
+        version: generation.version,
+        definition,
+        placement,
+        generations: [generation],
+        ...duringRoll,
+        operation: 'apply',
+        at,
+      },
+    ],
+  );
   await servicesRecordMutations(cloud.clients)['services.note']({
     bucket,
     zone,

@@ -24,9 +24,11 @@ import { requestIdForServiceSecrets } from '../../domain/services/spec/secrets.t
 import { resourceSecretsKey } from '../../domain/zone/kubernetes/resource-secrets.ts';
 import { memoryCloud } from './memory-cloud.ts';
 import { readSamples } from './stored-documents.ts';
-import { readAsStatefulSets as readManifests } from '../services/manifest-fixtures.ts';
 import { bundleKey } from '../../domain/services/spec/deployment.ts';
-import { readBundle } from '../../activities/compat/stateful-set-manifests/bundles.ts';
+import {
+  isStatefulSetService,
+  objectsOfUnpackedBundle,
+} from '../../domain/store/migrations/stateful-set-services.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { issuerKeysHandler } from '../../activities/pki/issuer-keys-handler.ts';
@@ -140,19 +142,21 @@ for (const [release, folder] of folders) {
 
     if (release === '0.3.0') return;
 
-    test("a service's manifests decrypt, and their unchanged file gives the recorded service", async () => {
+    test("a service's manifests decrypt, and hold the objects that its record lists", async () => {
       const { clients, find } = open('manifests');
       const { spec } = JSON.parse(find('services.json')[1]).services.shop;
       const [key, text] = find(bundleKey(spec.from.bundle));
       const opened = await decryptWithKmsDataKey(clients.kms, JSON.parse(text), `${bucket}/${key}`, signal);
-      const objects = await readBundle(
-        { readDelivered: async () => JSON.stringify([opened]) },
-        'shop',
-        spec.from,
+      const objects = isStatefulSetService(spec)
+        ? objectsOfUnpackedBundle(opened, spec.from.namespace)
+        : JSON.parse(gunzipSync(Buffer.from(JSON.parse(opened).packed, 'base64')).toString());
+      const contentOf = ({ kind, name }) =>
+        objects.find(({ content }) => content.kind === kind && content.metadata.name === name)?.content;
+      assert.deepEqual(
+        spec.from.objects.filter((one) => !contentOf(one)),
+        [],
       );
-      assert.equal(atob(objects[0].content.data.password), 'first-password');
-      const { shop } = await readManifests(parseAllDocuments(find('shop.yml')[1]).map((one) => one.toJS()));
-      assert.deepEqual(JSON.parse(JSON.stringify(shop)), spec);
+      assert.equal(atob(contentOf({ kind: 'Secret', name: 'shop' }).data.password), 'first-password');
     });
 
     test("a service's manifests keep a later release's fields", () => {

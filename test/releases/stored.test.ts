@@ -174,13 +174,15 @@ for (const release of releases) {
       assert.deepEqual(Object.keys(servicesOfRecoverySet(set).services), Object.keys(services));
     });
 
-    test('an unchanged services.yml plans no change', async () => {
+    test('an unchanged services.yml plans no change, or one roll that says why', async () => {
       const discovered = (service: string): RunningService['definition'] =>
         JSON.parse(samples.get(`discovery/definitions/${service}`) ?? '');
       // The command line plans from the record, and the operation from what the border finds.
       for (const definitionOf of [undefined, discovered]) {
-        const { plan } = await planServices(release, (web) => web, definitionOf);
-        assert.deepEqual([plan.rolls, plan.adjustments, plan.unchanged], [[], [], ['api', 'web']]);
+        const { plan, text } = await planServices(release, (web) => web, definitionOf);
+        if (release === '0.1.0')
+          assert.deepEqual([plan.rolls.length, text.match(/never root/g)?.length], [2, 2]);
+        else assert.deepEqual([plan.rolls, plan.adjustments, plan.unchanged], [[], [], ['api', 'web']]);
       }
     });
 
@@ -195,10 +197,11 @@ for (const release of releases) {
         const { plan, text } = await planServices(release, withContainer(fields));
         assert.deepEqual(
           plan.rolls.map(({ service }) => service),
-          ['web'],
+          release === '0.1.0' ? ['api', 'web'] : ['web'],
         );
         assert.equal(text.includes('never root'), release === '0.1.0');
       }
+      if (release === '0.1.0') return;
       const { plan } = await planServices(release, (web) => ({ ...web, num_instances: 6 }));
       assert.deepEqual([plan.rolls, plan.adjustments.map(({ count }) => count)], [[], [6]]);
     });
@@ -385,7 +388,8 @@ async function planServices(
     { generations, definition: definitionOf?.(service) ?? definition },
   ]);
   const plan = planApply({
-    ground,
+    // A zone of 0.1.0 has no CA for the credentials of `api`, and so would refuse that service's roll.
+    ground: { ...ground, hasServicesAuthority: true },
     services: { ...file, web: change(file['web'] ?? assert.fail('no service "web"')) },
     running: Object.fromEntries(running),
     options: rollOptionsSchema.parse({}),

@@ -90,7 +90,7 @@ export const GATE_FILES = {
     'test/planning/kubernetes-upgrade.test.ts': 0.4,
     'test/planning/url-credentials.test.ts': 0.3,
     'test/services/application-faults.test.ts': 2.5,
-    'test/services/stateful-set-manifests.test.ts': 1.5,
+    'test/services/stateful-set-services.test.ts': 1.5,
     'test/services/roll.test.ts': 1.5,
     'test/services/room.test.ts': 1.5,
     'test/services/strategy.test.ts': 1.5,

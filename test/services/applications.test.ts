@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { withContainerImages } from '../../planning/services/read-services.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { until } from '../waiting.ts';
@@ -20,9 +19,9 @@ import {
   job,
   mounting,
   object,
-  readAsStatefulSets,
   service,
 } from './manifest-fixtures.ts';
+import { runStoredServices } from './stateful-set-services.ts';
 import { mapImagesOfServices } from '../../domain/recovery/service-images.ts';
 
 let lab;
@@ -228,14 +227,7 @@ suite('the rollout of a Deployment', { concurrency: 4 }, () => {
     const term = { topologyKey: 'kubernetes.io/hostname', labelSelector: { matchLabels: { app: 'room' } } };
     const pod = { affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } } };
     const version = (tag) => [deployment('room', { tag, pod, spec: limits(1, 1) })];
-    await (
-      await lab.apply(
-        await readAsStatefulSets(version('0'), { namespace: 'room', texts: lab.bundles }),
-        rollOptionsSchema.parse({ soakSeconds: 0 }),
-        false,
-        ['room'],
-      )
-    ).result();
+    await runStoredServices(lab, 'room');
     await app.apply(version('1'));
     assert.match(
       (await app.plan(version('2'))).text,
@@ -592,43 +584,6 @@ suite('the objects of an application', { concurrency: 4 }, () => {
     await app.apply(version('blue'));
     assert.deepEqual((await app.apply(version('red'))).adjusted, ['direct']);
     assert.deepEqual(await app.names('configmaps'), ['direct']);
-  });
-
-  test('a service of 0.4.0 becomes a Deployment and returns to its old revision, without a failed request', async () => {
-    const app = new TestApplication(lab, 'older');
-    const [objects, more] = [
-      (tag, colour) => [...application('older', { tag, colour }), autoscaler('older', 2)],
-      published('older'),
-    ];
-    const { older } = await readAsStatefulSets(
-      [...objects('1', 'grey'), object('ConfigMap', 'gone', { data: { a: 'b' } })],
-      { namespace: 'older', texts: lab.bundles },
-    );
-    const spec = { ...older, ...more['older'] };
-    await (
-      await lab.change({ service: 'older', spec, options: rollOptionsSchema.parse({ soakSeconds: 0 }) })
-    ).result();
-    await app.kubectl('scale', 'statefulset/older-g1', '--replicas=3');
-    await withoutFailedRequest(app, 'older', async () => {
-      const handle = await app.start(objects('2'), { more, ...soaking });
-      await untilSoaking(handle);
-      await abort(handle);
-      assert.deepEqual([await app.serving(), await app.names('deployments')], [['1', '1', '1'], []]);
-      await app.apply(objects('2'), { more });
-      assert.deepEqual(
-        [
-          await app.serving(),
-          await app.names('statefulsets,roles,rolebindings'),
-          (await app.names('configmaps')).length,
-        ],
-        [['2', '2', '2'], [], 2],
-      );
-      await app.change('older', { spec, together: {}, options: { rollback: true } });
-    });
-    assert.deepEqual(
-      [await app.serving(), (await app.get('configmap', 'older')).data.colour],
-      [['1', '1', '1'], 'grey'],
-    );
   });
 
   test('a service changes from containers to a Deployment and back, without a failed request', async () => {

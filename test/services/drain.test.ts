@@ -24,7 +24,7 @@ import { until, deadlineMs } from '../waiting.ts';
 import { ServiceHarness } from './harness.ts';
 import { HollowDeployment } from './hollow-deployment.ts';
 import { HollowService } from './hollow-service.ts';
-import { autoscaler, deployment, readAsStatefulSets } from './manifest-fixtures.ts';
+import { runStoredServices } from './stateful-set-services.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { serviceQueries } from '../../activities/service/service-queries.ts';
 import { isInRouters, readServiceRouting } from '../../activities/service/routing.ts';
@@ -156,8 +156,7 @@ for (const [what, count, drained, more] of [
   });
 
 test('moves a service from manifests without changing what its autoscaler scales', async () => {
-  const objects = [deployment('shop', { spec: { replicas: 1 } }), autoscaler('shop', 1)];
-  await (await lab.apply(await readAsStatefulSets(objects, { texts: lab.bundles }), options)).result();
+  await runStoredServices(lab, 'shop');
   await settlesAt(1);
   const generation = async () =>
     (await api.apps.readNamespacedStatefulSet({ namespace: 'shop', name: 'shop-g1' })).metadata.generation;

@@ -31,8 +31,6 @@ import { workflowWorkerActivities } from '../../workers/workflow-activities.ts';
 import { realServer } from '../workflows/toy-runtime.ts';
 import { planActivities } from '../workflows/plan-activities.ts';
 import { bundlesDeliveryId } from '../../domain/services/spec/deployment.ts';
-import { serviceObjectsMutations } from '../../activities/compat/stateful-set-manifests/objects-mutations.ts';
-import { manifestDryRunQueries } from '../../activities/compat/stateful-set-manifests/dry-run-queries.ts';
 import { deliveryName } from '../../domain/applications/release.ts';
 import { applicationMutations } from '../../activities/application/release-mutations.ts';
 import { applicationQueries } from '../../activities/application/plan-queries.ts';
@@ -191,16 +189,16 @@ export class ServiceHarness<Z extends TestZone> {
   }
 
   readonly #deliver = async ({
-    service = '',
-    purpose = undefined,
-    wanted = '',
-    former = '',
+    service,
+    purpose,
+    wanted,
+  }: {
+    service: string;
+    purpose: 'plan' | 'release';
+    wanted: string;
   }): Promise<void> => {
-    const texts = [wanted, former].flatMap((digest) => this.bundles.get(digest) ?? []);
-    this.#delivered.set(
-      bundlesDeliveryId(purpose ? deliveryName(service, purpose) : service),
-      JSON.stringify(texts),
-    );
+    const texts = [this.bundles.get(wanted) ?? []].flat();
+    this.#delivered.set(bundlesDeliveryId(deliveryName(service, purpose)), JSON.stringify(texts));
   };
 
   #zoneActivities(): Record<string, AnyActivity> {
@@ -281,14 +279,12 @@ const zoneActivities = (access: ServicesAccess) => {
       {
         ...serviceMutations(access),
         ...routeMutations(access),
-        ...serviceObjectsMutations(access),
         ...applicationMutations(access),
       },
       settings.permits,
     ),
     ...asReadOnlyActivities({
       ...serviceQueries(access),
-      ...manifestDryRunQueries(access),
       ...applicationQueries(access),
     }),
   };

@@ -83,7 +83,7 @@ export const application = (name, { colour = 'blue', password = 'first-password'
   object('Secret', name, { stringData: { password } }),
 ];
 
-export { asYaml, read, readAsStatefulSets } from './read-manifests.ts';
+export { asYaml, read } from './read-manifests.ts';
 
 export const annotated = (one, annotations) => ({ ...one, metadata: { ...one.metadata, annotations } });
 

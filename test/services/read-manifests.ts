@@ -8,7 +8,7 @@ export const asYaml = (objects: readonly object[]): string =>
 
 export async function read(
   objects: readonly object[],
-  { namespace = 'shop', texts = new Map<string, string>(), key = 'key', asStatefulSets = false } = {},
+  { namespace = 'shop', texts = new Map<string, string>(), key = 'key' } = {},
 ): Promise<ServicesSpec> {
   const bundles = {
     digestKey: async () => key,
@@ -17,11 +17,6 @@ export async function read(
   const written = await servicesWrittenIn(Buffer.from(asYaml(objects)), 'app.yaml', {
     namespace,
     bundles,
-    asStatefulSets,
   });
   return servicesFromDocument(written, 'app.yaml');
 }
-
-/** Reads manifests as 0.4.0 did, and as is still done for a zone with an older image. */
-export const readAsStatefulSets: typeof read = (objects, options) =>
-  read(objects, { ...options, asStatefulSets: true });

@@ -26,23 +26,15 @@ import {
   waitUntilInstancesRegistered,
   waitUntilRoutersLoadDefinition,
 } from './waits.ts';
-import {
-  applyServiceObjects,
-  involvesManifests,
-  settleServiceObjects,
-} from '../compat/stateful-set-manifests.ts';
-import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
 
 /** Scales the running generation up or down and updates the service definition, without replacing any instance. */
 export async function updateServiceInPlace(
   operation: Operation,
-  planned: InPlaceServiceChange,
-  described: ServiceDescription,
+  plan: InPlaceServiceChange,
+  found: ServiceDescription,
   recorder: ServicesRecorder,
 ): Promise<RollResult> {
-  operation.stepGiveUpMs = stepDeadlineMs(planned);
-  const found = involvesManifests(planned) ? await applyServiceObjects(operation, planned) : described;
-  const plan = autoscalerOf(planned.former) ? withCurrentCount(planned, found) : planned;
+  operation.stepGiveUpMs = stepDeadlineMs(plan);
   const { service, runs, count } = plan;
   const [toStart, toStop] = [addedInstances(plan), removedInstances(plan)];
   await recorder.beginAdjustment(plan);
@@ -63,14 +55,6 @@ export async function updateServiceInPlace(
     instances: formatServiceInstanceRange(service, { ...runs, count }),
     stopped: toStop.count === 0 ? '' : formatServiceInstanceRange(service, toStop),
   };
-}
-
-function withCurrentCount(
-  plan: InPlaceServiceChange,
-  { generations }: ServiceDescription,
-): InPlaceServiceChange {
-  const { count } = generations.find(({ generation }) => generation === plan.runs.generation) ?? plan;
-  return { ...plan, count, runs: { ...plan.runs, count } };
 }
 
 async function start(
@@ -159,19 +143,11 @@ async function commit(
   plan: InPlaceServiceChange,
   recorder: ServicesRecorder,
 ): Promise<void> {
-  const { zone, service, runs, count, minAvailable, spec } = plan;
+  const { zone, service, runs, count, minAvailable } = plan;
   await operation.passCommitPoint(`${service} matches its spec`, async () => {
-    const what = {
-      service,
-      stopped: [],
-      stays: runs.generation,
-      minAvailable: spec.from ? ('no budget' as const) : minAvailable,
-    };
-    const summary = spec.from
-      ? `finishing the change of ${service}`
-      : `setting the disruption budget of ${service} to ${minAvailable} available`;
+    const what = { service, stopped: [], stays: runs.generation, minAvailable };
+    const summary = `setting the disruption budget of ${service} to ${minAvailable} available`;
     await operation.mutate['service.settle'](what, summary, zone);
-    if (spec.from) await settleServiceObjects(operation, plan, runs.generation);
     await recorder.finish({ ...plan, next: { ...runs, count } });
   });
 }

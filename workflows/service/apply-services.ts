@@ -25,7 +25,7 @@ import { createServicesRecorder, type ServicesRecorder } from './record.ts';
 import { waitUntilServiceInstancesStopped } from './instances.ts';
 import { syncRecordWithRunningServices, assertNoAutoscalers } from './plan-change.ts';
 import { waitUntilInstancesDrained, waitUntilRoutesUnfrozen, type ServiceWaitParams } from './waits.ts';
-import { deliverAndValidateManifests } from '../compat/stateful-set-manifests.ts';
+import { deleteObjectsOfRemovedService } from './application/deletions.ts';
 import { compareWithCluster, type ServiceResult } from './application/release.ts';
 import { hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
 import { releaseApplication, rollService } from './rolling-service-update.ts';
@@ -66,17 +66,7 @@ export const applyServices = (raw: unknown): Promise<ApplyServicesResult> =>
 
     async apply(operation, input, approved) {
       const plan = approved ?? (await planQueuedChanges(operation, input));
-      const { outline } = plan;
-      checkLockScope(outline, input);
-      for (const [list, at] of itemsOf(outline, input))
-        if (
-          (list === 'rolls' || list === 'adjustments') &&
-          outline.fromManifests?.includes(outline[list][at] ?? '')
-        )
-          await deliverAndValidateManifests(
-            operation,
-            await readPlanItem(operation, 'ApplyServices', list, at),
-          );
+      checkLockScope(plan.outline, input);
       return changeServices(operation, input, plan);
     },
 
@@ -267,7 +257,8 @@ async function applyItem(
     const gone = await readPlanItem(operation, 'ApplyServices', list, at);
     await removeOne(
       operation,
-      gone.former ? { ...gone, generations: generationsOf(found.generations) } : gone,
+      // An autoscaler may have changed the count since the plan.
+      gone.objects ? { ...gone, generations: generationsOf(found.generations) } : gone,
       recorded[service]?.spec.drain_seconds ?? DEFAULT_DRAIN_SECONDS,
       input,
       recorder,
@@ -278,19 +269,14 @@ async function applyItem(
 
 async function removeOne(
   operation: Operation,
-  { service, generations, former }: ServiceRemoval,
+  { service, generations, objects }: ServiceRemoval,
   drainSeconds: number,
   { zone, options }: Input,
   recorder: ServicesRecorder,
 ): Promise<void> {
   await operation.passCommitPoint(`${service} is being removed`, async () => {
     await removeService(operation, { zone, service, options }, generations, drainSeconds);
-    if (former)
-      await operation.mutate['manifests.settle'](
-        { service, former, generation: 0 },
-        `deleting the Kubernetes objects of ${service}`,
-        zone,
-      );
+    if (objects) await deleteObjectsOfRemovedService(operation, { zone, service, options }, objects);
     await recorder.note({ [service]: null });
   });
 }

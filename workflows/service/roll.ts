@@ -4,7 +4,7 @@ import { MINUTE } from '../../domain/durations.ts';
 import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import { formatServiceInstanceRange } from '../../domain/services/state/instances.ts';
 import type { Generation } from '../../domain/services/state/record.ts';
-import { type RollPlan, resizeRoll } from '../../domain/plans/service/roll.ts';
+import type { RollPlan } from '../../domain/plans/service/roll.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { inParallel } from '../runtime/parallel.ts';
@@ -12,29 +12,16 @@ import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { registeredCount } from './instances.ts';
 import type { ServicesRecorder } from './record.ts';
 import { serviceWaitOptions, stepDeadlineMs } from './waits.ts';
-import {
-  applyServiceObjects,
-  involvesManifests,
-  settleServiceObjects,
-} from '../compat/stateful-set-manifests.ts';
-import { autoscalerOf } from '../../domain/services/spec/deployment.ts';
-import { deleteReplacedDeployment } from './application/replaced-deployment.ts';
+import { deleteReplacedDeployment } from './application/deletions.ts';
 import type { RollResult } from '../../domain/operations/services.ts';
 import type { CheckResult } from '../../domain/services/health/check-results.ts';
 
-/** Sets the roll's deadlines and the guard of its rollback. Returns the plan, with the count that an autoscaler has set. */
-export async function prepareRoll(
-  operation: Operation,
-  planned: RollPlan,
-  described: ServiceDescription,
-): Promise<{ readonly plan: RollPlan; readonly found: ServiceDescription }> {
-  operation.stepGiveUpMs = stepDeadlineMs(planned);
-  const found = involvesManifests(planned) ? await applyServiceObjects(operation, planned) : described;
-  const plan = autoscalerOf(planned.former) ? resizeRoll(planned, found.generations) : planned;
+/** Sets the roll's deadlines and the guard of its rollback. */
+export function prepareRoll(operation: Operation, plan: RollPlan, found: ServiceDescription): void {
+  operation.stepGiveUpMs = stepDeadlineMs(plan);
   // Otherwise no guard is needed: the undo waits for a working old instance before it stops the new instances.
   if (plan.old.length > 0 && registeredCount(found.generations) === 0)
     operation.guardRollback(() => whyNewInstancesAreNeeded(plan));
-  return { plan, found };
 }
 
 /** Runs `steps` under the service's `on_failure`. A pause waits if it could leave the service without instances. */
@@ -92,7 +79,7 @@ export async function commitRoll(
       const what = {
         service,
         stopped,
-        minAvailable: plan.spec.from ? ('no budget' as const) : budget.after,
+        minAvailable: budget.after,
         ...stays,
       };
       const settled = operation.asStep(`settle ${service}`, () =>
@@ -100,7 +87,6 @@ export async function commitRoll(
       );
       await inParallel(settled, recorder.finish(plan));
       if (plan.replaces) await deleteReplacedDeployment(operation, plan);
-      if (involvesManifests(plan)) await settleServiceObjects(operation, plan, next.generation);
     },
   );
   return {

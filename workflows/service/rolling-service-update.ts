@@ -22,7 +22,6 @@ import { updateServiceInPlace } from './adjust.ts';
 import type { ServicesRecorder } from './record.ts';
 import { commitRoll, prepareRoll, withRollPolicy } from './roll.ts';
 import type { RollResult } from '../../domain/operations/services.ts';
-import { deliverAndValidateManifests, involvesManifests } from '../compat/stateful-set-manifests.ts';
 import { withRelease, type ReleaseResult, type ServiceResult } from './application/release.ts';
 import { hashWithLivePlans, type LivePlan } from '../../domain/applications/release.ts';
 import type { ReleasePlan, ServiceReleasePlan } from '../../domain/plans/application/plan.ts';
@@ -67,7 +66,6 @@ async function changeService(
   { plan, lives, found, recorder }: ServiceChange,
 ): Promise<RollResult> {
   if ('releases' in plan) return releaseService(operation, input, plan, lives);
-  if (involvesManifests(plan)) await deliverAndValidateManifests(operation, plan);
   return isRoll(plan)
     ? rollService(operation, plan, found, recorder)
     : updateServiceInPlace(operation, plan, found, recorder);
@@ -100,11 +98,11 @@ function resultsOf(workload: CheckedWorkload): CheckResult[] {
 /** Replaces the instances of a service. Traffic moves only to registered instances, and no instance stops while a router can reach it. */
 export async function rollService(
   operation: Operation,
-  planned: RollPlan,
-  described: ServiceDescription,
+  plan: RollPlan,
+  found: ServiceDescription,
   recorder: ServicesRecorder,
 ): Promise<RollResult> {
-  const { plan, found } = await prepareRoll(operation, planned, described);
+  prepareRoll(operation, plan, found);
   if (!splitsTraffic(found)) return rollWithoutSplit(operation, plan, found, recorder);
   const roll = new StatefulSetRoll(operation, plan, found, recorder);
   const checks = await withRollPolicy(operation, plan, () => rollOut(roll));

@@ -17,8 +17,6 @@ import {
 import { addInstancesStep, deregistrationSteps, stepsForNewServiceGeneration } from './steps.ts';
 import { RollTraffic } from './traffic.ts';
 import { serviceWaitOptions, waitUntilInstancesDrained, waitUntilInstancesRegistered } from './waits.ts';
-import { involvesManifests, kubernetesServiceSteps } from '../compat/stateful-set-manifests.ts';
-import type { PlannedStep } from '../../domain/plan.ts';
 import type { ServiceChecks } from '../../domain/plans/service/checks.ts';
 import { inParallel } from '../runtime/parallel.ts';
 import { GUARDS_ROUTES, publishedRoute } from '../../domain/services/health/route-guard.ts';
@@ -49,8 +47,6 @@ export class StatefulSetRoll implements Workload {
   #generations: Found;
   /** How many new instances have become healthy. */
   #started = 0;
-  /** Changes the user's Services before the first old instance is deregistered. Empty afterwards. */
-  readonly #serviceSteps: PlannedStep[];
 
   constructor(operation: Operation, plan: RollPlan, found: ServiceDescription, recorder: ServicesRecorder) {
     const { old, next, spec, definition } = plan;
@@ -71,9 +67,7 @@ export class StatefulSetRoll implements Workload {
     this.judgeRoutes = routes && (() => routes.judge(soakSeconds));
     this.#traffic = new RollTraffic(operation, plan);
     this.#generations = found.generations;
-    this.#serviceSteps = kubernetesServiceSteps(plan);
-    this.#hasKubernetesService =
-      found.hasKubernetesService === true || involvesManifests(plan) || definition.workerPort !== undefined;
+    this.#hasKubernetesService = found.hasKubernetesService === true || definition.workerPort !== undefined;
   }
 
   get name(): string {
@@ -170,8 +164,6 @@ export class StatefulSetRoll implements Workload {
     if (this.#started > 0 && !plan.options.rollback) await this.checks.watchFor(() => 0);
     // From here on, the old instances could not serve the share that the canary has left them.
     if (plan.canary?.steps && this.#traffic.areOldComplete) await this.#shift(undefined);
-    if (this.#started > 0 && this.#serviceSteps.length > 0)
-      await applyPlan(this.#operation, this.#serviceSteps.splice(0));
     this.#traffic.areOldComplete = false;
     this.#generations = withoutInstances(found, going);
     // A rollback does not count on the instances of the version that it replaces.
@@ -186,9 +178,8 @@ export class StatefulSetRoll implements Workload {
     await this.#operation.asStep(`announce ${this.#newInstances()}`, async () => {
       await this.#shift(100);
       if (!this.#hasKubernetesService) return;
-      const after = this.#serviceSteps.map(({ step }) => step);
       const steps = deregistrationSteps(this.#plan, statusOf(this.standby, this.#generations), 1);
-      await this.#traffic.deregister([...this.#serviceSteps, ...steps.map((one) => ({ ...one, after }))]);
+      await this.#traffic.deregister(steps);
     });
   }
 

@@ -60,7 +60,7 @@ export function stepsForNewServiceGeneration(plan: RollPlan, kept: number): Plan
   const name = `${plan.zone}-${service}`;
   const isDefinitionUnchanged = isEqualJson(definition, definedAs);
   return [
-    ...budgetSteps(plan),
+    budgetStep(plan),
     ...servicePlacementSteps(plan),
     {
       step: generationStep(service, generation),
@@ -90,20 +90,14 @@ export function stepsForNewServiceGeneration(plan: RollPlan, kept: number): Plan
   ];
 }
 
-/** A service from Kubernetes manifests gets only the budget that they define. A pod that two budgets select cannot be evicted. */
-const budgetSteps = ({ zone, service, spec, budget }: RollPlan): PlannedStep[] =>
-  spec.from
-    ? []
-    : [
-        {
-          step: `services/${service}/budget`,
-          kind: 'disruption-budget',
-          name: `${zone}-${service}`,
-          summary: `setting the disruption budget of ${service} to ${budget.during} available`,
-          plan: { service, minAvailable: budget.during },
-          undoneLast: true,
-        },
-      ];
+const budgetStep = ({ zone, service, budget }: RollPlan): PlannedStep => ({
+  step: `services/${service}/budget`,
+  kind: 'disruption-budget',
+  name: `${zone}-${service}`,
+  summary: `setting the disruption budget of ${service} to ${budget.during} available`,
+  plan: { service, minAvailable: budget.during },
+  undoneLast: true,
+});
 
 export const definitionStep = (
   name: string,

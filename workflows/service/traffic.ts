@@ -72,7 +72,7 @@ export class RollTraffic {
       );
     }
     await waitOrThrow['service.shift'](
-      { service, split, ...(this.absent === 0 && { onto, ...this.#withheld() }) },
+      { service, split, ...(this.absent === 0 && { onto }) },
       serviceWaitOptions(this.#plan, what),
     );
     this.shiftedAt = Date.now();
@@ -93,11 +93,7 @@ export class RollTraffic {
     const step = `return traffic to the old instances of ${service}${this.areOldComplete ? '' : ' that still run'}`;
     await returnTraffic(operation, this.#plan, step, async (limits) => {
       await operation.undoStepsNow(this.#deregistrations, limits.giveUpMs);
-      await operation.mutateNonCancellable['service.shift'](
-        { service, split, ...this.#withheld() },
-        step,
-        limits,
-      );
+      await operation.mutateNonCancellable['service.shift']({ service, split }, step, limits);
     });
   }
 
@@ -107,10 +103,6 @@ export class RollTraffic {
     this.#attempt += 1;
     await this.shift(this.#percent, count);
     await this.deregister(this.#deregistrations);
-  }
-
-  #withheld(): { readonly withheld?: number } {
-    return this.#plan.spec.from && this.areOldComplete ? { withheld: this.#plan.next.generation } : {};
   }
 
   #nextSplit(percent: number | undefined): TrafficSplit {

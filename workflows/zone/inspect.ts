@@ -16,7 +16,6 @@ import {
 } from '../runtime/activities.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { HEALTH_CHECK_MS_PER_MACHINE } from '../../domain/zone/state/health.ts';
-import { serviceDeploymentSchema } from '../../domain/services/spec/deployment.ts';
 import type { LivePlan, ReleaseRequest } from '../../domain/applications/release.ts';
 import { serviceName } from '../../domain/discovery/values.ts';
 import { MINUTE } from '../../domain/durations.ts';
@@ -92,20 +91,6 @@ export async function inspectGenerations(raw: unknown): Promise<ReadActivityResu
   return scheduleReadOnlyActivity['services.look'](
     { services },
     shortTimeouts('describing the services'),
-    zone,
-  );
-}
-
-const deploymentsInput = zoneInput.extend({
-  deployments: z.array(serviceDeploymentSchema.pick({ name: true, namespace: true, template: true })),
-});
-
-/** Has the API server validate pod templates, for a plan. */
-export async function inspectPodTemplates(raw: unknown): Promise<ReadActivityResult<'manifests.checkPods'>> {
-  const { zone, deployments } = parse(deploymentsInput, raw, 'the input of LookAtPodTemplates');
-  return scheduleReadOnlyActivity['manifests.checkPods'](
-    { deployments },
-    shortTimeouts('validating pod templates'),
     zone,
   );
 }

@@ -1,5 +1,11 @@
 /** Groups the services that are Deployments into releases. A border then compares each release with the cluster. */
-import { assertUsableNamespace, withCurrentApplication } from '../../compat/stateful-set-manifests.ts';
+import {
+  asDeployments,
+  inStartOrder,
+  keysOfSharedObjects,
+  objectsOfStatefulSetService,
+} from '../../store/migrations/stateful-set-services.ts';
+import { assertUsableNamespace } from '../../services/spec/namespace.ts';
 import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
 import type { ListedObject } from '../../resources/service-objects.ts';
 import {
@@ -20,8 +26,6 @@ import {
 } from '../../services/spec/deployment.ts';
 import type { ServiceSpec } from '../../services/spec/service.ts';
 import type { ServicesSpec } from '../../services/spec/spec.ts';
-import { committedVersionOf } from '../../services/state/committed.ts';
-import type { RecordedService } from '../../services/state/record.ts';
 import type {
   DeploymentTarget,
   LivePlan,
@@ -80,16 +84,13 @@ export interface ReleasesRequest {
   readonly inheritedCounts?: Readonly<Record<string, number>> | undefined;
 }
 
-/** True if a service with this spec is released as a Deployment. */
-export const isReleased = (spec: ServiceSpec, recorded: RecordedService | undefined): boolean =>
-  applicationOf(withCurrentApplication(spec, recorded?.spec)) !== undefined;
-
 type Named = readonly [service: string, spec: ServiceSpec & { readonly from: ServiceDeployment }];
 
 /** @throws {InvalidInput} if the zone cannot run a service */
 export function planReleases(request: ReleasesRequest): ReleasePlan[] {
   const { recorded } = request.ground;
-  const named = Object.entries(request.services)
+  const services = asDeployments(request.services, recorded);
+  const named = Object.entries(services)
     .map(([service, spec]) => [service, withRecordedMarks(request, spec, recorded[service]?.spec)] as const)
     .filter((entry): entry is Named => applicationOf(entry[1]) !== undefined)
     .toSorted(([a], [b]) => (a < b ? -1 : 1));
@@ -98,7 +99,8 @@ export function planReleases(request: ReleasesRequest): ReleasePlan[] {
     Map.groupBy(named, ([, spec]) => applicationOf(spec) ?? ''),
     Map.groupBy(removed, (service) => applicationOf(recorded[service]?.spec) ?? ''),
   ];
-  return [...new Set([...wanted.keys(), ...going.keys()])].toSorted().flatMap((application) => {
+  const applications = [...new Set([...wanted.keys(), ...going.keys()])].toSorted();
+  return inStartOrder(applications, services).flatMap((application) => {
     // After "--only", the services of one application have different bundles. The latest bundle has the other objects.
     const groups = [...Map.groupBy(wanted.get(application) ?? [], ([, { from }]) => from.bundle).values()];
     const [latest = [], ...earlier] = groups.toSorted(
@@ -116,10 +118,9 @@ export function planReleases(request: ReleasesRequest): ReleasePlan[] {
 /** Only an apply makes a bundle the application's latest again. */
 function withRecordedMarks(
   { isApply }: ReleasesRequest,
-  wanted: ServiceSpec,
+  spec: ServiceSpec,
   recorded: ServiceSpec | undefined,
 ): ServiceSpec {
-  const spec = withCurrentApplication(wanted, recorded);
   // Records of 0.5.0 lack this mark, which is no reason for a release.
   if (recorded && isEqualJson({ ...spec, from: { ...spec.from, overridesReplicas: undefined } }, recorded))
     return recorded;
@@ -136,7 +137,11 @@ function scopeOf({ ground, isApply }: ReleasesRequest, group: readonly Named[]):
   const hasNewBundle = group.some(
     ([service, { from }]) => !hasSameManifests(from, ground.recorded[service]?.spec.from),
   );
-  return (isApply || hasNewBundle) && !isSuperseded(group) ? 'application' : 'deployments';
+  // The autoscaler of a service that ran as StatefulSets must get its new target.
+  const converts = group.some(
+    ([service]) => objectsOfStatefulSetService(ground.recorded[service]).length > 0,
+  );
+  return (isApply || hasNewBundle || converts) && !isSuperseded(group) ? 'application' : 'deployments';
 }
 
 function planRelease(
@@ -160,6 +165,7 @@ function planRelease(
   ];
   const services = deployments.map((entry) => releasedService(whole, entry));
   const staying = others.flatMap(([, { spec }]) => spec.from?.objects ?? []);
+  const sharedObjects = objectsSharedWith(ground, covered);
   const request: ReleaseRequest = {
     application,
     bundle,
@@ -171,7 +177,8 @@ function planRelease(
     ),
     ...(only && { namespace: only[1].from.namespace }),
     isComplete: others.length === 0 && hasAllObjects,
-    formerObjects: group.flatMap(([service]) => formerObjectsOf(ground.recorded[service])),
+    formerObjects: group.flatMap(([service]) => objectsOfStatefulSetService(ground.recorded[service])),
+    ...(sharedObjects.length > 0 && { sharedObjects }),
     restart,
     isRollback,
     rules: { images: ground.images, hostVolumes: ground.hostVolumes },
@@ -298,9 +305,14 @@ function removedDeployment(
   return { service, name, namespace, objects: objects.filter((one) => !needed.has(objectKey(one))) };
 }
 
-function formerObjectsOf(recorded: RecordedService | undefined): ListedObject[] {
-  const specs = recorded ? [...new Set([recorded.spec, committedVersionOf(recorded).spec])] : [];
-  return specs.flatMap(({ from }) => (from && from.application === undefined ? from.objects : []));
+/** The objects that these services may share with other services that run as StatefulSets. */
+function objectsSharedWith({ recorded }: ZoneState, services: ReadonlySet<string>): string[] {
+  const namespaces = [...services].flatMap((service) => {
+    const { namespace, objects = [] } = recorded[service]?.spec.from ?? {};
+    return [namespace, ...objects.map((one) => one.namespace)];
+  });
+  const others = Object.entries(recorded).flatMap(([service, one]) => (services.has(service) ? [] : one));
+  return keysOfSharedObjects(others, new Set(namespaces));
 }
 
 /** The services that a release records. Their strategies hold the settings of the whole application. */

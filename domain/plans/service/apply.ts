@@ -1,7 +1,6 @@
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import {
   buildChangeRequest,
-  hasPendingEffects,
   serviceChangeText,
   isRoll,
   planServiceChange,
@@ -11,7 +10,6 @@ import {
 import { specDifferenceLines } from '../../services/spec/difference.ts';
 import { routingClaimsByService, assertNamesAndPortsFree } from './name-conflicts.ts';
 import { resolveEndpoints } from '../../services/spec/endpoints.ts';
-import { pendingEffectsNote, type FormerlyIgnoredChoice } from '../../compat/formerly-ignored.ts';
 import { committedSpecOf, type ZoneState } from '../../services/state/zone-state.ts';
 import { formatServiceInstanceRange } from '../../services/state/instances.ts';
 import { placementNodesText } from '../../services/spec/placement.ts';
@@ -22,19 +20,19 @@ import type { RollOptions } from '../../services/spec/roll-options.ts';
 import { serviceSpecWarnings } from '../../services/kubernetes/shape.ts';
 import type { ServicesSpec } from '../../services/spec/spec.ts';
 import {
-  formerObjectsOf,
-  inStartOrder,
-  objectChangeLines,
-  withNominalCounts,
-  type FormerObjects,
-} from '../../compat/stateful-set-manifests.ts';
-import { isReleased, planReleases, type ReleasePlan, type ReleasesRequest } from '../application/plan.ts';
+  objectsOfRemovedService,
+  type ObjectsOfRemovedService,
+} from '../../store/migrations/stateful-set-services.ts';
+import { objectLabel } from '../application/plan-text.ts';
+import { planReleases, type ReleasePlan, type ReleasesRequest } from '../application/plan.ts';
 import { applicationOf } from '../../services/spec/deployment.ts';
 import { hasNoDeployment } from '../../services/spec/without-deployment.ts';
 
-export interface ServiceRemoval extends FormerObjects {
+export interface ServiceRemoval {
   readonly service: string;
   readonly generations: readonly Generation[];
+  /** Set if the service runs Kubernetes manifests as StatefulSets. */
+  readonly objects?: ObjectsOfRemovedService;
 }
 
 /** The changes that make a zone's services match a file. Plain JSON. */
@@ -65,8 +63,6 @@ export interface ApplyOutline {
   readonly adjustments: readonly string[];
   readonly unchanged: readonly string[];
   readonly gone: readonly string[];
-  /** The changed services that come, or came, from Kubernetes manifests, if any. */
-  readonly fromManifests?: readonly string[];
   /** The application of each release, if there are any. */
   readonly releases?: readonly string[];
   readonly left?: readonly string[];
@@ -89,7 +85,6 @@ export function appliesSameChanges(stored: string, fresh: object): boolean {
 export const summarizeApplyPlan = (plan: ApplyPlan): ApplyOutline => {
   const { rolls, adjustments, unchanged, gone, releases, left, hash } = plan;
   const names = (parts: readonly { readonly service: string }[]) => parts.map(({ service }) => service);
-  const fromManifests = names([...rolls, ...adjustments].filter(({ spec, former }) => spec.from ?? former));
   return {
     rolls: names(rolls),
     adjustments: names(adjustments),
@@ -98,7 +93,6 @@ export const summarizeApplyPlan = (plan: ApplyPlan): ApplyOutline => {
     hash,
     ...(left && { left }),
     ...(releases && { releases: releases.map(({ request }) => request.application) }),
-    ...(fromManifests.length > 0 && { fromManifests }),
   };
 };
 
@@ -109,7 +103,7 @@ export const changedServices = ({ rolls, adjustments, gone }: ApplyOutline, prun
   ...(prune ? gone : []),
 ];
 
-export interface ApplyRequest extends FormerlyIgnoredChoice {
+export interface ApplyRequest {
   readonly ground: ZoneState;
   readonly services: ServicesSpec;
   readonly running: Readonly<Record<string, RunningService>>;
@@ -126,17 +120,18 @@ export interface ApplyRequest extends FormerlyIgnoredChoice {
  * @throws {InvalidInput} if a service has no node to run on, or claims a name or port that is in use
  */
 export function planApply(request: ApplyRequest): ApplyPlan {
-  const { ground: zoneState, running, options, prune, only, asEarlierRelease } = request;
+  const { ground: zoneState, running, options, prune, only } = request;
   const services = resolveEndpoints(zoneState, request.services);
   const isSelected = (service: string) => only === undefined || only.includes(service);
   const rolls: RollPlan[] = [];
   const adjustments: InPlaceServiceChange[] = [];
   const unchanged: string[] = [];
   const named = Object.entries(services).filter(([service]) => isSelected(service));
-  const numbered = named.filter(([service, spec]) => !isReleased(spec, zoneState.recorded[service]));
-  for (const [service, spec] of inStartOrder(numbered)) {
-    const wanted = buildChangeRequest(zoneState, { service, spec, options }, running[service]);
-    const change = planServiceChange({ ...wanted, asEarlierRelease });
+  const numbered = named.filter(([, { from }]) => from === undefined);
+  for (const [service, spec] of numbered.toSorted(([a], [b]) => (a < b ? -1 : 1))) {
+    const change = planServiceChange(
+      buildChangeRequest(zoneState, { service, spec, options }, running[service]),
+    );
     if (change === undefined) unchanged.push(service);
     else if (isRoll(change)) rolls.push(change);
     else adjustments.push(change);
@@ -155,10 +150,10 @@ export function planApply(request: ApplyRequest): ApplyPlan {
     isApply: true,
   });
   assertClaimsFree(request, [...rolls, ...adjustments, ...releases.flatMap((one) => one.services)]);
-  const gone = missing
-    .filter(([service]) => !isDeployment(service))
-    .map(([service, { generations }]) => removalOf(service, generations, zoneState))
-    .toSorted((a, b) => (a.service < b.service ? -1 : 1));
+  const gone = removalsOf(
+    zoneState,
+    missing.filter(([service]) => !isDeployment(service)),
+  );
   const plan = {
     zone: zoneState.zone,
     rolls,
@@ -196,15 +191,15 @@ const leftDeployments = ({
     .map(([service]) => service)
     .toSorted();
 
-const removalOf = (
-  service: string,
-  generations: readonly Generation[],
-  { recorded }: ZoneState,
-): ServiceRemoval => ({
-  service,
-  generations: withNominalCounts(generations, recorded[service]?.spec),
-  ...formerObjectsOf(recorded[service]?.spec),
-});
+/** The services are removed in this order, so the last of them deletes the objects that they share. */
+function removalsOf({ recorded }: ZoneState, missing: readonly [string, RunningService][]): ServiceRemoval[] {
+  const sorted = missing.toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const names = sorted.map(([service]) => service);
+  return sorted.map(([service, { generations }], at) => {
+    const objects = objectsOfRemovedService(service, recorded, names.slice(0, at));
+    return { service, generations, ...(objects && { objects }) };
+  });
+}
 
 type Claiming = Pick<ServiceChange, 'service' | 'definition'>;
 
@@ -220,11 +215,10 @@ function assertClaimsFree({ ground, running }: ApplyRequest, changes: readonly C
 
 /** The notes of each service that has any. */
 function notesOf(
-  { ground, running, options, asEarlierRelease = false }: ApplyRequest,
+  { ground }: ApplyRequest,
   services: ServicesSpec,
   changes: readonly ServiceChange[],
 ): ApplyPlan['notes'] {
-  const rolled = new Set(changes.filter(isRoll).map(({ service }) => service));
   const closed = changes.flatMap(({ service, definition: { hostPort } }) =>
     hostPort === undefined || ground.publicPorts.includes(hostPort) ? [] : [[service, hostPort] as const],
   );
@@ -232,15 +226,7 @@ function notesOf(
   const all = Object.entries(services).map(([service, spec]) => {
     const port = ports.get(service);
     const closedPortNote = `${service}: port ${port} is not reachable from outside the zone: it is not in "border.publicPorts"`;
-    const isPending =
-      !asEarlierRelease &&
-      !rolled.has(service) &&
-      hasPendingEffects(buildChangeRequest(ground, { service, spec, options }, running[service]));
-    const notes = [
-      ...serviceSpecWarnings(service, spec),
-      ...(port === undefined ? [] : [closedPortNote]),
-      ...(isPending ? [pendingEffectsNote(service)] : []),
-    ];
+    const notes = [...serviceSpecWarnings(service, spec), ...(port === undefined ? [] : [closedPortNote])];
     return [service, notes] as const;
   });
   return Object.fromEntries(all.filter(([, notes]) => notes.length > 0));
@@ -275,11 +261,11 @@ export function formatServicesApplyPlan(
     ),
     ...releases.lines,
     ...(unchanged.length > 0 ? [`unchanged: ${unchanged.map(whereIs).join(', ')}`] : []),
-    ...gone.flatMap(({ service, generations, former }) =>
+    ...gone.flatMap(({ service, generations, objects }) =>
       prune
         ? [
             `${service}: deregister, drain and stop ${generations.map((one) => formatServiceInstanceRange(service, one)).join(', ')}`,
-            ...objectChangeLines(undefined, former).map((line) => `  ${line}`),
+            ...(objects ? removedObjectLines(objects) : []),
           ]
         : `${service}: is running but is not in the file; --prune stops it`,
     ),
@@ -289,6 +275,17 @@ export function formatServicesApplyPlan(
       .map((line) => `note: ${line}`),
   ];
   return [...lines, `plan ${releases.hash.slice(0, 12)}`].join('\n');
+}
+
+function removedObjectLines({ deletions, kept }: ObjectsOfRemovedService): string[] {
+  const line = (verb: string, objects: typeof kept, remark: string): string[] => {
+    const labels = objects.filter(({ role }) => role !== 'copy').map(objectLabel);
+    return labels.length === 0 ? [] : [`  ${verb.padEnd(11)}${labels.join(', ')}, ${remark}`];
+  };
+  return [
+    ...line('delete', deletions, 'unless another workload needs them'),
+    ...line('leave', kept, 'which may hold data'),
+  ];
 }
 
 export const hasChangesToApply = ({ rolls, adjustments, gone, prune }: ApplyPlan): boolean =>

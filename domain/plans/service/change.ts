@@ -3,7 +3,6 @@ import { ZonewrightError } from '../../errors.ts';
 import { canonicalJson, isEqualJson, sha256Hex } from '../../hash.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import {
-  serviceHostPort,
   servicePodSettingsOf,
   serviceVersionOf,
   type HealthCheck,
@@ -11,16 +10,8 @@ import {
 } from '../../services/kubernetes/shape.ts';
 import { assertNoMachineImpersonation } from '../../services/spec/machine-names.ts';
 import { withDockerOptionsAsAttributes } from '../../services/spec/docker-options.ts';
-import { NEW_EFFECTS_NOTE, specInEffect, withoutFormerlyIgnored } from '../../compat/formerly-ignored.ts';
-import {
-  isLegacyDefinition,
-  isLegacyVersion,
-  isUnchangedLegacy,
-  LEGACY_WARNING,
-} from '../../compat/legacy-instances.ts';
 import type { ServiceSpec } from '../../services/spec/service.ts';
 import { resolveInstanceCount } from '../../services/spec/strategy.ts';
-import { ALTERED_VALUES_NOTE, hasValuesAlteredByOldReleases } from '../../compat/altered-values.ts';
 import { formatContainerArgsAndEnv } from '../../services/spec/values.ts';
 import { formatServiceInstanceRange } from '../../services/state/instances.ts';
 import { committedVersionOf } from '../../services/state/committed.ts';
@@ -41,20 +32,15 @@ import {
   minAvailableOf,
   planRoll,
   formatRollPlan,
+  routingText,
   type RollPlan,
   type RollRequest,
 } from './roll.ts';
 import type { RollOptions } from '../../services/spec/roll-options.ts';
 import { cumulativeRollBatchSizes } from './rollout-settings.ts';
 import type { ZoneState } from '../../services/state/zone-state.ts';
-import { autoscalerOf } from '../../services/spec/deployment.ts';
-import {
-  assertUsableNamespace,
-  formerObjectsOf,
-  objectChangeLines,
-  withNominalCounts,
-  type FormerObjects,
-} from '../../compat/stateful-set-manifests.ts';
+import { refuseContainersInItsPlace } from '../../store/migrations/stateful-set-services.ts';
+import { assertUsableNamespace } from '../../services/spec/namespace.ts';
 import { isDeploymentNumber } from '../../discovery/deployment-pods.ts';
 import type { ServicesSpec } from '../../services/spec/spec.ts';
 
@@ -126,10 +112,7 @@ export const buildChangeRequest = (
   hostVolumes: zoneState.hostVolumes,
   hasServicesAuthority: zoneState.hasServicesAuthority,
   isMonitored: zoneState.isMonitored,
-  running: withNominalCounts(
-    running?.generations.filter(({ first }) => !isDeploymentNumber(first)) ?? [],
-    zoneState.recorded[desired.service]?.spec,
-  ),
+  running: running?.generations.filter(({ first }) => !isDeploymentNumber(first)) ?? [],
   definedAs: running?.definition,
   known: running?.known,
   specified: zoneState.recorded[desired.service]?.spec,
@@ -143,7 +126,7 @@ export const buildChangeRequest = (
 });
 
 /** A change that keeps a service's instances, apart from scaling up or down. Plain JSON. */
-export interface InPlaceServiceChange extends FormerObjects {
+export interface InPlaceServiceChange {
   readonly zone: string;
   readonly service: string;
   readonly spec: ServiceSpec;
@@ -180,42 +163,14 @@ export function planServiceChange(request: ChangeRequest): ServiceChange | undef
   assertBorderSupportsService(zone, service, withDockerOptionsAsAttributes(spec), known);
   assertNoMachineImpersonation(service, spec);
   assertUsableNamespace(service, spec, request.specified);
-  // Only a roll can take over from an autoscaler, whose count the plan does not know.
-  const losesAutoscaler = autoscalerOf(request.specified?.from) && !autoscalerOf(spec.from);
+  refuseContainersInItsPlace(request.zone, service, request.specified);
   const [only, ...others] = generationsOf(running).filter(({ count }) => count > 0);
-  if (only === undefined || others.length > 0 || restart || request.isUnfinished || losesAutoscaler)
-    return planRoll(request);
-  const kept = { ...request, asEarlierRelease: request.asEarlierRelease || hasPendingEffects(request) };
-  const stays = matchesRunning(only, kept) && (!request.placedAt || placementFor(request, only));
-  return stays ? adjustment(kept, only) : planRoll(request);
-}
-
-type Comparison = Pick<ChangeRequest, 'spec' | 'specified' | 'asEarlierRelease'>;
-
-/** True if the instances of a generation run the specification. */
-function matchesRunning(runs: Generation, request: Comparison): boolean {
-  const spec = specInEffect(request);
-  const applied = request.specified && withoutFormerlyIgnored(request.specified);
-  return runs.version === versionOf(spec) || isUnchangedLegacy(runs, spec, applied);
+  if (only === undefined || others.length > 0 || restart || request.isUnfinished) return planRoll(request);
+  const stays = only.version === versionOf(spec) && (!request.placedAt || placementFor(request, only));
+  return stays ? adjustment(request, only) : planRoll(request);
 }
 
 const versionOf = (spec: ServiceSpec): string => serviceVersionOf(servicePodSettingsOf(spec));
-
-/** True if the service is unchanged, but an earlier release started its instances and ignored some of its attributes. */
-export function hasPendingEffects(
-  request: Pick<ChangeRequest, 'spec' | 'specified' | 'running' | 'definedAs'>,
-): boolean {
-  const { spec, specified, running, definedAs } = request;
-  const [before, hostPort] = [withoutFormerlyIgnored(spec), serviceHostPort(spec)];
-  if (specified === undefined || isEqualJson(before, spec)) return false;
-  const isUnchanged = versionOf(spec) === versionOf(specified) && hostPort === serviceHostPort(specified);
-  const lacksPort = serviceHostPort(before) !== hostPort && definedAs?.workerPort === undefined;
-  return (
-    isUnchanged &&
-    (versionOf(before) !== versionOf(spec) || lacksPort) &&
-    running.some((runs) => runs.count > 0 && matchesRunning(runs, { ...request, asEarlierRelease: true }))
-  );
-}
 
 /** A placement that keeps the running instances on their nodes; `undefined` if one must move or none is recorded. */
 const placementFor = (request: ChangeRequest, runs: Generation): Placement | undefined =>
@@ -243,22 +198,18 @@ export function planServiceChangeOrThrow(request: ChangeRequest): ServiceChange 
 
 function adjustment(request: ChangeRequest, runs: Generation): InPlaceServiceChange | undefined {
   const { zone, service, spec, specified, definedAs, placedAt, options } = request;
-  const count = autoscalerOf(spec.from) ? runs.count : desiredInstanceCount(spec, request.workers);
+  const count = desiredInstanceCount(spec, request.workers);
   const placement = placementFor(request, runs);
   const batch = options.batch ?? spec.strategy?.batch;
   // Scaling down is allowed even if the zone could no longer start this service.
-  if (count > runs.count || count === 0 || spec.from?.bundle !== specified?.from?.bundle)
-    assertServiceCanRun(request);
-  const definition = routingDefinitionWithFqdns(service, specInEffect(request), request.domain);
-  const isDefined =
-    isEqualJson(definition, definedAs) ||
-    (isLegacyVersion(runs, specInEffect(request)) && isLegacyDefinition(definedAs, definition));
+  if (count > runs.count || count === 0) assertServiceCanRun(request);
+  const definition = routingDefinitionWithFqdns(service, spec, request.domain);
+  const isDefined = isEqualJson(definition, definedAs);
   if (count === runs.count && isDefined && isEqualJson(spec, specified)) return undefined;
   const plan = {
     zone,
     service,
     spec,
-    ...formerObjectsOf(specified),
     runs,
     count,
     definition,
@@ -296,39 +247,31 @@ export const removedInstances = ({
   count: Math.max(0, runs.count - count),
 });
 
-/** True if an earlier release started the `old` instances with arguments, variables or mounts that it had altered. */
-function runsWithChangedValues(old: readonly Generation[], specified: ServiceSpec): boolean {
-  if (old.length === 0 || !hasValuesAlteredByOldReleases(specified)) return false;
-  const matches = (one: Generation, asEarlierRelease: boolean): boolean =>
-    matchesRunning(one, { spec: specified, specified, asEarlierRelease });
-  return !old.some((one) => matches(one, false) || matches(one, true));
-}
+/** An earlier version of zonewright can have built other pods from the same specification. */
+const DEVIATION_NOTE =
+  'note: the old instances differ from their recorded specification, and the new ones follow it exactly: they run as "user" (never root), volumes without ":rw" are read-only, and "docker_options", arguments and variables apply as written';
 
 /** Formats a service's planned change for approval. It lists the differences from the committed version. */
 export function serviceChangeText(change: ServiceChange, specified: ServiceSpec | undefined): string {
   const differences = displayedSpecDifferences(specified, change.spec).map((line) => `  ${line}`);
   if (isRoll(change)) {
-    const isLegacy =
+    const deviates =
       specified !== undefined &&
-      change.old.some((one) => isLegacyVersion(one, withoutFormerlyIgnored(specified)));
-    const isCorrection = specified !== undefined && runsWithChangedValues(change.old, specified);
-    const hasNewEffects =
-      specified !== undefined &&
-      hasPendingEffects({ spec: specified, specified, running: change.old, definedAs: change.definedAs });
+      change.old.length > 0 &&
+      change.old.every(({ version }) => version !== versionOf(specified));
     const values =
-      specified === undefined || isCorrection || hasNewEffects
+      specified === undefined || deviates
         ? formatContainerArgsAndEnv(withDockerOptionsAsAttributes(change.spec))
         : [];
     return [
       formatRollPlan(change),
       ...values.map((line) => `  ${line}`),
       ...differences,
-      ...(isLegacy ? [`  ${LEGACY_WARNING}`] : []),
-      ...(isCorrection ? [`  ${ALTERED_VALUES_NOTE}`] : []),
-      ...(hasNewEffects ? [`  ${NEW_EFFECTS_NOTE}`] : []),
+      ...(deviates ? [`  ${DEVIATION_NOTE}`] : []),
     ].join('\n');
   }
-  const { service, runs, minAvailable, spec, placement } = change;
+  const { service, runs, minAvailable, spec, placement, definition, definedAs = definition } = change;
+  const routing = routingText(service, definition);
   const [more, fewer] = [addedInstances(change), removedInstances(change)];
   const stay = { ...runs, count: runs.count - fewer.count };
   return [
@@ -341,9 +284,8 @@ export function serviceChangeText(change: ServiceChange, specified: ServiceSpec 
         ]
       : []),
     ...(placement === undefined ? [] : [`  nodes      ${placementNodesText(placement)}`]),
-    ...(spec.from
-      ? objectChangeLines(spec.from, change.former).map((line) => `  ${line}`)
-      : [`  evictions  must leave ${minAvailable} serving`]),
+    ...(routing === routingText(service, definedAs) ? [] : [`  routing    ${routing}`]),
+    `  evictions  must leave ${minAvailable} serving`,
     ...differences,
   ].join('\n');
 }

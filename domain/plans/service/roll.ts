@@ -8,7 +8,6 @@ import {
   totalInstances,
   type RolloutSettings,
 } from './rollout-settings.ts';
-import { specInEffect, type FormerlyIgnoredChoice } from '../../compat/formerly-ignored.ts';
 import { formatServiceCredential } from '../../services/spec/credentials.ts';
 import { assertNoServiceCredentials } from '../../services/kubernetes/node-mounts.ts';
 import { formatServiceInstanceRange } from '../../services/state/instances.ts';
@@ -35,12 +34,6 @@ import {
 } from '../../services/kubernetes/shape.ts';
 import { resolveInstanceCount } from '../../services/spec/strategy.ts';
 import { assertZoneAllows, type ZoneRules } from '../../services/spec/zone-rules.ts';
-import { autoscalerOf } from '../../services/spec/deployment.ts';
-import {
-  formerObjectsOf,
-  objectChangeLines,
-  type FormerObjects,
-} from '../../compat/stateful-set-manifests.ts';
 import type { DeploymentName } from '../../applications/release.ts';
 import type { RollOptions } from '../../services/spec/roll-options.ts';
 import { scalingGroupOf, whyServiceNeedsNamedNodes } from '../../services/spec/scaling-groups.ts';
@@ -48,7 +41,7 @@ import type { WorkerPool } from '../../zone/spec/machine-fields.ts';
 import { poolScales } from '../../zone/spec/pool-size.ts';
 import { checkLines, planChecks, type ServiceChecks } from './checks.ts';
 
-export interface RollRequest extends FormerlyIgnoredChoice, ZoneRules {
+export interface RollRequest extends ZoneRules {
   readonly zone: string;
   readonly service: string;
   readonly spec: ServiceSpec;
@@ -76,7 +69,7 @@ export interface RollRequest extends FormerlyIgnoredChoice, ZoneRules {
 }
 
 /** Everything about one roll, decided before anything changes. Plain JSON. */
-export interface RollPlan extends RolloutSettings, FormerObjects {
+export interface RollPlan extends RolloutSettings {
   readonly zone: string;
   readonly service: string;
   readonly spec: ServiceSpec;
@@ -108,10 +101,9 @@ export const desiredInstanceCount = (
 /** Returns the worker nodes that a service's specification assigns it to. */
 export function desiredPlacement({ service, spec, workers, pools, placedAt }: RollRequest): Placement {
   const { scheduling_group: group = ALL_WORKERS_GROUP } = spec;
-  // The scheduler places the pods of a user's template.
-  const wanted = { group, count: spec.from ? 0 : desiredInstanceCount(spec, workers) };
+  const wanted = { group, count: desiredInstanceCount(spec, workers) };
   const scaling = scalingGroupOf(pools, group);
-  if (spec.from || scaling === undefined) return placeService(service, workers, wanted);
+  if (scaling === undefined) return placeService(service, workers, wanted);
   const nodes = placedAt?.group === group ? placedAt.nodes : {};
   return whyServiceNeedsNamedNodes(spec) === undefined
     ? { group, nodes, anyNode: { tolerations: scaling.tolerations } }
@@ -127,7 +119,7 @@ export function desiredPlacement({ service, spec, workers, pools, placedAt }: Ro
 export function planRoll(request: RollRequest): RollPlan {
   const { zone, service, spec, running, workers, options, definedAs, placedAt } = request;
   assertServiceCanRun(request);
-  const shape = servicePodSettingsOf(specInEffect(request));
+  const shape = servicePodSettingsOf(spec);
   const count = desiredInstanceCount(spec, workers);
   const placement = desiredPlacement(request);
   const version = serviceVersionOf(shape);
@@ -144,7 +136,6 @@ export function planRoll(request: RollRequest): RollPlan {
     zone,
     service,
     spec,
-    ...formerObjectsOf(request.specified),
     ...replacedDeployment(request),
     shape,
     old,
@@ -153,7 +144,7 @@ export function planRoll(request: RollRequest): RollPlan {
     ...(placedAt === undefined ? {} : { placedAt }),
     object: statefulSet({ service, ...next, shape, placement }),
     budget: rollBudgetOf(spec, count, old),
-    definition: routingDefinitionWithFqdns(service, specInEffect(request), request.domain),
+    definition: routingDefinitionWithFqdns(service, spec, request.domain),
     ...(definedAs === undefined ? {} : { definedAs }),
     drainSeconds: spec.drain_seconds,
     ...rolloutSettingsOf({
@@ -176,16 +167,6 @@ function replacedDeployment({ service, specified }: RollRequest): Pick<RollPlan,
 /** A roll with limited surge stops a rejected version before the committed version, which has the traffic. */
 const inStopOrder = (old: readonly Generation[], { committedVersion }: RollRequest): Generation[] =>
   old.toSorted((a, b) => Number(a.version === committedVersion) - Number(b.version === committedVersion));
-
-/** Fits a roll to the instance counts that an autoscaler has set. An autoscaled new version starts with no fewer instances. */
-export function resizeRoll(plan: RollPlan, running: readonly Generation[]): RollPlan {
-  const { service, spec, shape, placement, options } = plan;
-  const old = generationsOf(running).filter(({ count }) => count > 0);
-  const count = Math.max(plan.next.count, ...(autoscalerOf(spec.from) ? old.map((one) => one.count) : []));
-  const next = { ...plan.next, first: highestInstanceNumber(running) + 1, count };
-  const settings = rolloutSettingsOf({ service, strategy: spec.strategy, options, count, old });
-  return { ...plan, ...settings, old, next, object: statefulSet({ service, ...next, shape, placement }) };
-}
 
 /** The highest instance number in use, or 0. */
 export const highestInstanceNumber = (running: readonly Pick<Generation, 'first' | 'count'>[]): number =>
@@ -219,7 +200,7 @@ export function routingDefinitionWithFqdns(
 export function assertServiceCanRun(request: RollRequest): void {
   const { zone, service, spec } = request;
   const { hasServicesAuthority = false, isMonitored = false } = request;
-  assertZoneAllows(service, specInEffect(request), request);
+  assertZoneAllows(service, spec, request);
   if (!hasServicesAuthority) assertNoServiceCredentials(zone, service, spec);
   assertSecretVersions(service, spec);
   if (!isMonitored) assertMetricGateHasPrometheus(service, spec.strategy);
@@ -271,12 +252,7 @@ export function formatRollPlan(plan: RollPlan): string {
     ...(plan.replaces
       ? [`  delete     Deployment ${plan.replaces.name}; the other objects of its application stay`]
       : []),
-    ...objectChangeLines(spec.from, plan.former).map((line) => `  ${line}`),
-    ...(spec.from
-      ? []
-      : [
-          `  evictions  must leave ${budget.after} serving${budget.after < next.count ? '' : ': draining a node will ask for confirmation first; lower min_available to allow evictions'}`,
-        ]),
+    `  evictions  must leave ${budget.after} serving${budget.after < next.count ? '' : ': draining a node will ask for confirmation first; lower min_available to allow evictions'}`,
     `  drain      ${drainSeconds} s, soak ${soakSeconds} s`,
   ].join('\n');
 }

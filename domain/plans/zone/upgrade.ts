@@ -12,6 +12,7 @@ import { planPromotion } from './promote.ts';
 import type { ZoneSpec } from '../../zone/spec/spec.ts';
 import { minorVersionOf } from '../../zone/spec/versions.ts';
 import { dataVolumeStep } from '../../zone/steps/slot-steps.ts';
+import { refuseUpgradeWithJobs } from '../../store/migrations/stateful-set-services.ts';
 import { applicationOf } from '../../services/spec/deployment.ts';
 import { hasPublicDomain, NO_PUBLIC_DOMAIN } from '../../zone/dns/public-domain.ts';
 
@@ -80,6 +81,7 @@ export function planUpgrade(
   mustLoseNothing(manifest);
   if (carryObjects) assertNotOlderKubernetes(manifest, spec);
   const services = committedServiceSpecs(zoneState);
+  refuseUpgradeWithJobs(zone, services);
   planFirstServices(plannedManifest(next, spec, facts), services);
   const plan = {
     zone,

@@ -19,14 +19,12 @@ export const namespaceMarkerRef = (
   namespace: SERVICES_NAMESPACE,
 });
 
-/** @param uid the namespace's UID, so that the marker is deleted with the namespace */
-export const namespaceMarker = (service: string, namespace: string, uid: string) => ({
+export const namespaceMarker = (service: string, namespace: string) => ({
   apiVersion: 'v1',
   kind: 'Service',
   metadata: {
     ...namespaceMarkerRef(service),
     labels: { ...MANAGED_BY_LABEL, [NAMESPACE_LABEL]: namespace },
-    ownerReferences: [{ apiVersion: 'v1', kind: 'Namespace', name: namespace, uid }],
   },
   spec: { clusterIP: 'None' },
 });

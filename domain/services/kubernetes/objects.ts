@@ -4,7 +4,6 @@ import {
   SERVICE_LABEL,
   SERVING_READINESS_GATE,
   STATIC_ROUTING_LABEL,
-  SERVING_PORT_ANNOTATION,
 } from '../../discovery/values.ts';
 import type { Placement } from '../../resources/service-placement.ts';
 import { podSchedulingFields } from './scheduling.ts';
@@ -15,7 +14,6 @@ import { credentialAndSecretMounts } from './node-mounts.ts';
 import type { Generation } from '../state/record.ts';
 import type { HealthCheck, ServicePodSettings } from './shape.ts';
 import { UNIT_LABEL, SYSTEMD_UNIT_UID } from './unit.ts';
-import type { PodTemplate } from '../spec/deployment.ts';
 
 /** Labels and annotations of a service's Kubernetes objects, besides those that node agents read. */
 export const GENERATION_LABEL = 'zonewright.dev/generation';
@@ -60,44 +58,28 @@ export function statefulSet({ service, generation, version, first, shape, placem
     kind: 'StatefulSet',
     metadata: { name: statefulSetName(service, generation), labels },
     spec: {
-      serviceName: shape.template?.spec.subdomain ?? service,
+      serviceName: service,
       replicas: 0,
       ordinals: { start: first },
       podManagementPolicy: 'Parallel',
       updateStrategy: { type: 'OnDelete' },
       selector: { matchLabels: selected },
-      template: shape.template
-        ? withRouting(shape.template, { ...selected, [VERSION_LABEL]: version, ...routing }, shape.port)
-        : {
-            metadata: {
-              labels: { ...shape.docker?.labels, ...labels, ...routing },
-              ...fromNode.metadata,
-              ...(annotations && { annotations: { ...annotations, ...fromNode.metadata.annotations } }),
-            },
-            spec: {
-              ...podSpec(service, shape, fromNode),
-              ...podSchedulingFields(service, selected, shape, placement),
-            },
-          },
+      template: {
+        metadata: {
+          labels: { ...shape.docker?.labels, ...labels, ...routing },
+          ...fromNode.metadata,
+          ...(annotations && { annotations: { ...annotations, ...fromNode.metadata.annotations } }),
+        },
+        spec: {
+          ...podSpec(service, shape, fromNode),
+          ...podSchedulingFields(service, selected, shape, placement),
+        },
+      },
     },
   } as const;
 }
 
-type Labels = Readonly<Record<string, string>>;
 type NodeMounts = ReturnType<typeof credentialAndSecretMounts>;
-
-/** Adds to a user's pod template only what the node's agent needs to register the pod. */
-const withRouting = ({ metadata, spec }: PodTemplate, labels: Labels, port: number): PodTemplate => ({
-  metadata: {
-    ...metadata,
-    labels: { ...metadata.labels, ...labels },
-    annotations: { ...metadata.annotations, [SERVING_PORT_ANNOTATION]: String(port) },
-  },
-  spec: {
-    ...spec,
-    readinessGates: [...(spec.readinessGates ?? []), { conditionType: SERVING_READINESS_GATE }],
-  },
-});
 
 function podSpec(service: string, shape: ServicePodSettings, fromNode: NodeMounts) {
   const { containers, docker } = shape;

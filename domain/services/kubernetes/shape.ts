@@ -186,10 +186,7 @@ function hasStaticEndpoints({ public_endpoints: all }: ServiceSpec): boolean {
 const needsEscaping = (container: Container): boolean =>
   findKubeletVariableExpansions(containerArgs(container), container.environment).length > 0;
 
-/**
- * Strips the default `:ro` suffix from mount targets, so that `/data:ro` and `/data` give the same service version.
- * That version differs from the one of 0.2.0, which wrongly mounted the volume at a directory named `/data:ro`.
- */
+/** Strips the default `:ro` suffix from mount targets, so that `/data:ro` and `/data` give the same service version. */
 const withoutDefaultMode = (volumes: Container['volumes']): Container['volumes'] =>
   Object.fromEntries(Object.entries(volumes).map(([source, target]) => [source, target.replace(/:ro$/, '')]));
 
@@ -280,13 +277,8 @@ export function serviceSpecWarnings(name: string, spec: ServiceSpec): string[] {
 
 function templateNotes({ from, public_endpoints: endpoints }: ServiceSpec): string[] {
   if (from === undefined) return [];
-  const { containers, hostname } = from.template.spec;
+  const { containers } = from.template.spec;
   const getsTraffic = endpoints.length > 0 || from.objects.some(({ role }) => role === 'service');
   const isProbed = containers.some((one) => one['readinessProbe'] ?? one['startupProbe']);
-  return [
-    ...(getsTraffic && !isProbed ? ['without a readiness probe, a pod gets requests before it listens'] : []),
-    ...(hostname === undefined || from.application
-      ? []
-      : ['"hostname" has no effect: the host name of a pod is its own name']),
-  ];
+  return getsTraffic && !isProbed ? ['without a readiness probe, a pod gets requests before it listens'] : [];
 }

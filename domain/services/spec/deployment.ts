@@ -70,9 +70,9 @@ export type ApplicationMember = z.output<typeof memberSchema>;
 export const serviceDeploymentSchema = serviceObjectsSchema.extend({
   name: z.string(),
   template: podTemplateSchema.loose(),
-  /** Only without `application`: the services that are applied first. */
+  /** The services that are released first. Only a service that has run as StatefulSets names any. */
   after: z.array(z.string()),
-  /** Set if the service runs as a Deployment. Otherwise it runs as StatefulSets, as in 0.4.0. */
+  /** Set if the service runs as a Deployment. Otherwise it runs as StatefulSets until its next change. */
   application: z.string().optional(),
   /** Absent if the Kubernetes manifest does not set `replicas`. */
   replicas: z.int().min(0).optional(),
@@ -84,7 +84,7 @@ export const serviceDeploymentSchema = serviceObjectsSchema.extend({
   annotatedKeys: z.array(z.string()).optional(),
   /** Set if a later bundle has the application's other objects. */
   isSuperseded: z.literal(true).optional(),
-  /** Set if the bundle was written by 0.4.0, and so has no Deployment. */
+  /** Set if the bundle has no Deployment, because the service ran as StatefulSets. */
   isTemplateOnly: z.literal(true).optional(),
   /** Set if the application holds AWS credentials or a role, which a drill takes away. */
   usesAws: z.literal(true).optional(),
@@ -116,17 +116,12 @@ type ObjectName = Pick<ListedObject, 'apiVersion' | 'kind' | 'name' | 'namespace
 export const objectKey = ({ apiVersion, kind, namespace, name }: ObjectName): string =>
   [apiVersion.replace(/[^/]+$/, ''), kind, namespace, name].join(' ');
 
-export const findObject = <T extends ObjectName>(
-  from: { readonly objects: readonly T[] } | undefined,
-  wanted: ObjectName,
-): T | undefined => from?.objects.find((one) => objectKey(one) === objectKey(wanted));
-
 /** Bundles are sealed with KMS, and all zones share them. */
 export const BUNDLES_FOLDER = 'secrets/manifests/';
 export const bundleKey = (digest: string): string => `${BUNDLES_FOLDER}${digest}.sealed`;
 export const MAX_BUNDLE_BYTES = 8 * 2 ** 20;
 
-/** The id under which a border receives the bundles of a service. It is not a valid service name. */
+/** The id under which a border receives a bundle. It is not a valid service name. */
 export const bundlesDeliveryId = (service: string): string => `manifests_${service}`;
 
 /** What is expected of a volume claim with this spec, if two generations cannot mount it at once. */

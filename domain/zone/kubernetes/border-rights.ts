@@ -84,16 +84,6 @@ export const BORDER_RULES: readonly BorderRule[] = [
   },
 ];
 
-/** The permissions that a roll needs, and grants the border in the namespace of a service from Kubernetes manifests. */
-export const SERVICE_NAMESPACE_RULES: readonly BorderRule[] = [
-  { group: '', resource: 'pods', verbs: ['watch', 'patch'] },
-  ...BORDER_RULES.filter(
-    ({ namespace, resource }) =>
-      namespace === SERVICES &&
-      ['events', 'pods/log', 'statefulsets', 'horizontalpodautoscalers'].includes(resource),
-  ),
-];
-
 export const rbacPolicyRule = ({ group, resource, verbs, names }: BorderRule): object => ({
   apiGroups: [group],
   resources: [resource],
@@ -134,8 +124,6 @@ export const ADMIN_ACTIVITIES: readonly string[] = [
   'cluster.released',
   'deployments.restart',
   'ingress.preview',
-  'manifests.check',
-  'manifests.settle',
   'objects.apply',
   'objects.ofUsers',
   'objects.plan',
@@ -148,8 +136,6 @@ export const ADMIN_ACTIVITIES: readonly string[] = [
   'resources.ready',
   'secrets.probe',
   'secrets.rewrite',
-  'service-objects.create',
-  'service-objects.delete',
 ];
 
 /** The type of the failure with which such an activity asks its workflow for that certificate. */

@@ -5,12 +5,13 @@ import {
   ADMIN_CERTIFICATE_NEEDED,
   type InputWithAdminCertificates,
 } from '../../../domain/zone/kubernetes/border-rights.ts';
+import { serializeServicesSpec } from '../../../domain/services/spec/spec.ts';
 import { DEFAULT_REPLY, fails, inSequence } from './cloud.ts';
 import { decisionTable } from './decisions.ts';
 import type { Run } from './run.ts';
 import { activeZone } from './zones.ts';
-import { application, readAsStatefulSets } from '../../services/manifest-fixtures.ts';
-import { withServices } from './running-services.ts';
+import { deployment, read } from '../../services/manifest-fixtures.ts';
+import { withSent } from './running-services.ts';
 
 function askForCertificate(): never {
   throw ApplicationFailure.nonRetryable('it needs a certificate', ADMIN_CERTIFICATE_NEEDED);
@@ -86,42 +87,39 @@ decisionTable(
   ],
 );
 
-const [{ web: spec }, running] = await Promise.all(
-  ['two', 'one'].map((version) => readAsStatefulSets(application('web', { labels: { version } }))),
-);
+const services = await read([deployment('web')]);
 const hardened = {
   [GRANT]: ['first'],
   ...Object.fromEntries(
-    ['manifests.check', 'manifests.settle', 'service-objects.create', 'service-objects.delete'].map(
-      (name) => [name, needs('first')],
-    ),
+    [
+      'application.plan',
+      'application.start',
+      'application.settle',
+      'application-release.create',
+      'application-release.delete',
+    ].map((name) => [name, needs('first')]),
   ),
 };
 
 decisionTable(
   {
-    type: 'RollingServiceUpdate',
-    world: withServices(activeZone(), running),
-    input: { service: 'web', spec },
+    type: 'ApplyServices',
+    world: withSent(activeZone(), services),
+    input: { services: serializeServicesSpec(services).digest },
   },
   [
     {
-      when: 'manifests are rolled in a hardened zone',
+      when: 'manifests are released in a hardened zone',
       answers: hardened,
       then: 'done',
-      gone: ['services/web/g1'],
-      left: ['services/web/g2'],
+      left: ['services/web/definition'],
     },
-    ...[
-      'service-objects.create services/web/objects/start',
-      'service-objects.create services/web/objects/traffic',
-      'service.watch',
-    ].map((aborted) => ({
-      when: `that roll is aborted during ${aborted}`,
+    {
+      when: 'that release is aborted, and its undo needs the certificate',
       answers: hardened,
-      aborted,
+      aborted: 'application.ready',
       then: 'Aborted',
       message: /everything was undone/,
-    })),
+    },
   ],
 );

@@ -36,9 +36,6 @@ export const serviceResponses: Pick<
   'services.look': ({ services }, world) =>
     Object.fromEntries(services.map((service) => [service, describeService(world, service)])),
   'manifests.deliver': nothing,
-  'manifests.check': nothing,
-  'manifests.checkPods': () => [],
-  'manifests.settle': ({ service }, world) => world.forget('service-objects', service),
   'services.projected': nothing,
   'services.routed': nothing,
   'service.instances': () => [],

@@ -4,7 +4,7 @@ import { rollOptionsSchema } from '../../../domain/services/spec/roll-options.ts
 import { HollowZone } from '../../../sandbox/hollow-zone/zone.ts';
 import { ServiceHarness } from '../../services/harness.ts';
 import { HollowService } from '../../services/hollow-service.ts';
-import { application, readAsStatefulSets, deployment, hook, job } from '../../services/manifest-fixtures.ts';
+import { application, deployment, hook, job } from '../../services/manifest-fixtures.ts';
 import { control, waitForQuestion } from '../toy-runtime.ts';
 import { recordHistory } from './histories.ts';
 import { published, TestApplication } from '../../services/applications.ts';
@@ -18,7 +18,6 @@ export async function recordServices(): Promise<void> {
     await web.deploy('1');
     await rollBadRelease(web);
     await rollCanary(web);
-    await rollManifests(lab);
     await releaseApplication(lab);
   } finally {
     await lab.close();
@@ -40,16 +39,6 @@ async function rollCanary(web) {
   }
   await handle.result();
   console.log(await recordHistory('RollingServiceUpdate-canary', handle));
-}
-
-async function rollManifests(lab) {
-  const shopIn = (colour) => readAsStatefulSets(application('shop', { colour }), { texts: lab.bundles });
-  const applied = await lab.apply(await shopIn('blue'), options, false, ['shop']);
-  await applied.result();
-  console.log(await recordHistory('ApplyServices-manifests', applied));
-  const rolled = await lab.change({ service: 'shop', spec: (await shopIn('green')).shop, options });
-  await rolled.result();
-  console.log(await recordHistory('RollingServiceUpdate-manifests', rolled));
 }
 
 async function releaseApplication(lab) {
