@@ -64,16 +64,13 @@ export const accessRequestSchema = z.strictObject({
   publicKey: z.string().max(2_000),
   /**
    * A signed STS request, whose signature covers the zone and the public key so that it cannot be reused for another
-   * key. It is encrypted for the pki workers, except by clients of 0.2.0 and for workers that have no key.
+   * key. It is encrypted for the pki workers, unless they have no key.
    */
   proof: z.union([sealedProofSchema, signedHeadersSchema]),
 });
 export type AccessRequest = z.output<typeof accessRequestSchema>;
 
-/**
- * The input with which `LetIn` describes an ARN and grants nothing. It has the shape of an access request, because
- * workers of 0.2.0 refuse that at once, and would let any other input or workflow type time out.
- */
+/** The input with which `LetIn` describes an ARN and grants nothing. */
 export const describeActorRequest = (aws: string, zone = 'zone00'): AccessRequest => ({
   zone,
   publicKey: '',

@@ -116,10 +116,6 @@ export function previewRetentionAfterNextBackup(
   return planDeletions(assessment, rules, [next]);
 }
 
-/** A worker of release 0.5.0 reports only a loss of content. */
-const problemTexts = ({ problems, contentLoss }: OperationResult<'EtcdBackupRestore'>): string[] =>
-  problems?.map(({ text }) => text) ?? (contentLoss === undefined ? [] : [contentLoss]);
-
 function backedUpText(result: OperationResult<'EtcdBackupRestore'>): string {
   const { backup, verdict, notCompared, snapshot, removed, notRemoved } = result;
   const { secretNotRead, missingFromRecoverySet = [] } = result;
@@ -130,7 +126,9 @@ function backedUpText(result: OperationResult<'EtcdBackupRestore'>): string {
     ...missingFromRecoverySet.map((key) => `warning: the recovery set lacks "${key}"`),
     ...(result.replica === undefined ? [] : [`copied to the replica "${result.replica}"`]),
     ...removed.map((one) => `removed ${one}`),
-    ...[...problemTexts(result), ...(result.warnings ?? [])].map((text) => `warning: ${text}`),
+    ...[...(result.problems ?? []).map(({ text }) => text), ...(result.warnings ?? [])].map(
+      (text) => `warning: ${text}`,
+    ),
     ...(result.notPinged === undefined ? [] : [`warning: ${result.notPinged}`]),
     ...(result.locked === undefined ? [] : [`Object Lock still protects ${result.locked} expired backups`]),
     ...(notRemoved === undefined ? [] : [`old backups were not removed: ${notRemoved}`]),

@@ -62,20 +62,6 @@ function* yamlTexts(checkout: string): Generator<readonly [name: string, text: s
         block.replaceAll(new RegExp(`^${indent}`, 'gm'), ''),
       ];
   }
-  // After 0.2.0, docker-compose.yml holds no context.
-  const compose = read('docker-compose.yml');
-  if (parseAllDocuments(compose)[0]?.hasIn(['configs', 'context']))
-    yield ['docker-compose', composeContext(compose, read('.env.example'))];
-}
-
-/** The context that `docker-compose.yml` gives its workers, with the values of `.env.example`. */
-function composeContext(compose: string, env: string): string {
-  const text = String(parseAllDocuments(compose)[0]?.getIn(['configs', 'context', 'content']));
-  return text.replaceAll(
-    /\$\{(\w+)(?::-([^}]*))?\}/g,
-    (_, name: string, fallback?: string) =>
-      new RegExp(`^${name}=(.+)$`, 'm').exec(env)?.[1] ?? fallback ?? '',
-  );
 }
 
 export interface OutputSample {

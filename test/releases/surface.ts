@@ -3,7 +3,6 @@
  * lacks is a break. Each function loads the code of the checkout that it is given, so it can describe an older release too.
  */
 import type { Argument, Command, Option } from 'commander';
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
@@ -55,9 +54,11 @@ function describeParameter(name: string, parameter: Argument | Option, isRequire
 
 /** Workflow types, and the updates, signals and queries that they define. */
 export async function workflowLines(checkout: string): Promise<string[]> {
-  const messagesPath = MESSAGES.find((path) => existsSync(join(checkout, path))) ?? MESSAGES[0];
   const workflows = await load<object>(checkout, 'workflows/index.ts');
-  const messages = await load<Record<string, { type: string; name: string }>>(checkout, messagesPath);
+  const messages = await load<Record<string, { type: string; name: string }>>(
+    checkout,
+    'workflows/runtime/messages.ts',
+  );
   return sorted([
     ...Object.keys(workflows).map((type) => `workflow ${type}`),
     ...Object.values(messages)
@@ -65,8 +66,6 @@ export async function workflowLines(checkout: string): Promise<string[]> {
       .map(({ type, name }) => `${type} ${name}`),
   ]);
 }
-/** Where the messages are defined today, and up to 0.2.0. */
-const MESSAGES = ['workflows/runtime/messages.ts', 'workflows/frame/messages.ts'] as const;
 
 /** Names of the activities that the Temporal worker on a border registers. No connection is opened. */
 export async function borderActivityLines(checkout: string): Promise<string[]> {

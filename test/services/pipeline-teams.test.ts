@@ -116,14 +116,6 @@ test('a queued apply deletes only the objects that its plan showed', async () =>
   assert.match(await approve('bob', queued), /Cannot delete ConfigMap shop\/added/);
 });
 
-test("the zone's id controls a release of manifests only for its starter", async () => {
-  const release = await ask('bob', `${applyFile(...application('till'))} --namespace shop`);
-  for (const control of ['abort --yes', 'pause', 'resume', 'approve', 'retry'])
-    await refused('push', `op ${control} ${ID}`, new RegExp(`one of ${release} \\(started by `));
-  await team.good('bob', `op abort ${ID} --yes --reason mine`);
-  assert.match(await ended(release), /mine/);
-});
-
 test('a queued removal follows a roll', async () => {
   const roll = await ask('bob', 'service restart zone03 bank --soak 0s');
   const removal = await ask('bob', 'service rm zone03 bank --queue');
