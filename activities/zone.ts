@@ -4,7 +4,7 @@ import { withAdminAccess } from './zone/admin-access.ts';
 import { etcdReconcileMutations } from './zone/catch-up-mutations.ts';
 import { clusterResourceMutations } from './zone/cluster-resource-mutations.ts';
 import { etcdHealthMutations, etcdMemberMutations } from './etcd/member-mutations.ts';
-import { initialResourceMutations, storedResourceMutations } from './zone/initial-resource-mutations.ts';
+import { storedResourceMutations } from './zone/initial-resource-mutations.ts';
 import { drainMutations } from './node/drain-mutations.ts';
 import { probePodMutations } from './node/probe-pod-mutations.ts';
 import { restartMutations } from './node/restart-mutations.ts';
@@ -138,7 +138,6 @@ export const createZoneMutations = ({
   ...etcdHealthMutations(etcd),
   ...etcdMemberMutations(etcdAccessLookup({ kubernetes: etcd, discovery })),
   ...etcdUpkeepMutations(etcdAccessLookup({ kubernetes: etcd, discovery })),
-  ...initialResourceMutations(kubernetes),
   ...drainMutations({ kubernetes, discovery }),
   ...objectRestoreMutations(kubernetes, backups),
   ...probePodMutations(kubernetes),

@@ -1,9 +1,8 @@
 import type { S3Client } from '@aws-sdk/client-s3';
 import { Context } from '@temporalio/activity';
-import { gunzipSync } from 'node:zlib';
 import { NotYet } from '../../domain/errors.ts';
 import { parseExactJson } from '../../domain/input/exact-json.ts';
-import type { KubernetesObject, ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
+import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
 import {
   replacementsFor,
   secretValuesOf,
@@ -11,7 +10,6 @@ import {
   type KeptValues,
   type ValueReplacement,
 } from '../../domain/zone/kubernetes/kept-values.ts';
-import { hasReadinessCheck } from '../../domain/zone/kubernetes/readiness.ts';
 import type { KubernetesAccess } from '../cloud/kubernetes/client.ts';
 import { undefinedIf404 } from '../cloud/kubernetes/errors.ts';
 import {
@@ -25,13 +23,6 @@ import {
 import { asActivity } from '../runtime/failures.ts';
 import type { ZoneConnectionSettings } from '../zone-access.ts';
 import { installObjects } from '../cloud/kubernetes/installer.ts';
-
-export interface ApplyObjectsInput {
-  /** Default namespace for objects that specify none. */
-  readonly namespace: string;
-  /** Each object as gzipped JSON in Base64, as returned by `resources.page`. */
-  readonly objects: readonly string[];
-}
 
 /** Returns the Secrets among the initial resources. @throws {NotYet} until a pki worker has delivered them */
 async function sealedObjects(
@@ -98,22 +89,6 @@ export const storedResourceMutations = (
         action === 'delete' ? objects.map((one) => ({ ...one, namespace })) : whole,
       );
       return { awaited: awaited.length };
-    },
-  ),
-});
-
-export const initialResourceMutations = (access: KubernetesAccess) => ({
-  /** Applies objects in order, for plans without stages. Idempotent. Returns the objects that must become ready. */
-  'objects.apply': asActivity(
-    'apply objects',
-    async ({ namespace, objects }: ApplyObjectsInput): Promise<readonly ObjectRef[]> => {
-      const api = createKubernetesObjectClient(access, Context.current().cancellationSignal);
-      const refs: ObjectRef[] = [];
-      for (const packed of objects) {
-        const object = JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString()) as KubernetesObject;
-        refs.push(await api.apply(object, namespace));
-      }
-      return refs.filter(hasReadinessCheck);
     },
   ),
 });

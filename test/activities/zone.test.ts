@@ -4,9 +4,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, before, suite, test } from 'node:test';
-import { gzipSync } from 'node:zlib';
 import { etcdHealthMutations } from '../../activities/etcd/member-mutations.ts';
-import { initialResourceMutations } from '../../activities/zone/initial-resource-mutations.ts';
 import { kubernetesObjectQueries } from '../../activities/zone/initial-resource-queries.ts';
 import { controlPlaneQueries } from '../../activities/node/control-plane-queries.ts';
 import { probePodMutations } from '../../activities/node/probe-pod-mutations.ts';
@@ -215,8 +213,8 @@ suite("activities of a zone's Temporal worker", () => {
     }
   });
 
-  test('applies objects of any kind idempotently and waits until they are ready', async () => {
-    const mutations = initialResourceMutations(plane.access.kubernetes);
+  test('waits until objects of any kind are ready', async () => {
+    const client = createKubernetesObjectClient(plane.access.kubernetes, new AbortController().signal);
     const queries = kubernetesObjectQueries(plane.access.kubernetes);
     const names = { plural: 'widgets', singular: 'widget', kind: 'Widget', listKind: 'WidgetList' };
     const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
@@ -231,25 +229,17 @@ suite("activities of a zone's Temporal worker", () => {
         metadata: { name: 'widgets.example.com' },
         spec: { group: 'example.com', scope: 'Cluster', names, versions },
       },
-      { apiVersion: 'example.com/v1', kind: 'Widget', metadata: { name: 'first' }, size: 3 },
       { apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name: 'a' }, spec: { selector, template } },
-    ].map((object) => gzipSync(JSON.stringify(object)).toString('base64'));
-    const apply = () => inActivity(() => mutations['objects.apply']({ namespace: 'default', objects }));
-    // A CRD is served shortly after it is created.
-    const awaited = await retryActivity(apply);
-    assert.deepEqual(await apply(), awaited);
-    assert.deepEqual(
-      awaited.map(({ kind }) => kind),
-      ['CustomResourceDefinition', 'Deployment'],
-    );
+    ];
+    const awaited = await Promise.all(objects.map((object) => client.apply(object, 'default')));
     const ready = () => inActivity(() => queries['objects.ready']({ objects: awaited }));
-    await assert.rejects(ready(), /waiting for Deployment a: no controller has seen it yet/);
+    await assert.rejects(ready(), /Deployment a: no controller has seen it yet/);
     const report = (status: object) =>
       api().apps.patchNamespacedDeploymentStatus({ name: 'a', namespace: 'default', body: { status } });
     await report({ observedGeneration: 1, replicas: 1, updatedReplicas: 1 });
-    await assert.rejects(ready(), /waiting for Deployment a: 0 of 1 pods are available/);
+    await assert.rejects(ready(), /Deployment a: 0 of 1 pods are available/);
     await report({ availableReplicas: 1, readyReplicas: 1 });
-    assert.deepEqual(await ready(), { ready: 2 });
+    assert.deepEqual(await retryActivity(ready), { ready: 2 });
     const checkMissing = (apiVersion: string, kind: string) =>
       inActivity(() => queries['objects.ready']({ objects: [{ apiVersion, kind, name: 'gone' }] }));
     // A finished Job may have been deleted automatically.

@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
 import { connect } from 'node:tls';
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { gunzipSync } from 'node:zlib';
 import { Agent, fetch } from 'undici';
 import { createZoneLockCheckCache } from '../../activities/cloud/fences.ts';
 import type { KubernetesAccess } from '../../activities/cloud/kubernetes/client.ts';
@@ -225,15 +225,12 @@ function insideNamespace(): void {
       metadata: { name: 'mine' },
       data: { a: 'b' },
     });
-    const namespace = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'applied' } };
-    const objects = [gzipSync(JSON.stringify(namespace)).toString('base64')];
-    const apply = (more: object) =>
-      inActivity(() =>
-        activities['objects.apply']({ lease: { none: 'test' }, namespace: 'default', objects, ...more }),
-      );
-    await assert.rejects(apply({}), needed);
-    await apply({ adminCertificates: [await certify(group, HOUR)] });
-    assert.equal((await send(admin(), '/api/v1/namespaces/applied')).status, 200);
+    const restarts = { deployments: ['default/absent'], at: new Date().toISOString() };
+    const restart = (more: object) =>
+      inActivity(() => activities['deployments.restart']({ lease: { none: 'test' }, ...restarts, ...more }));
+    await assert.rejects(restart({}), needed);
+    const restarted = await restart({ adminCertificates: [await certify(group, HOUR)] });
+    assert.deepEqual(restarted, { ...restarts, deployments: [] });
     const ofOtherBorder = await certify(group, HOUR, '/other');
     await assert.rejects(list(), needed);
     await assert.rejects(list(ofOtherBorder, await certify(group, 5 * MINUTE)), needed);

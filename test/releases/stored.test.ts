@@ -19,7 +19,7 @@ import { readServicesSpecOrThrow, readActiveZoneState } from '../../activities/c
 import { collectRecoverySet } from '../../activities/etcd/recovery-set-mutations.ts';
 import { machineCertificatesHandler } from '../../activities/pki/machine-certificates-handler.ts';
 import type { HandlerContext } from '../../activities/runtime/handler-types.ts';
-import { renderedResourceQueries } from '../../activities/zone/rendered-resource-queries.ts';
+import { readRenderedResources } from '../../activities/cloud/store/rendered-resources.ts';
 import { listImages } from '../../planning/images/catalog.ts';
 import { readServices } from '../../planning/services/read-services.ts';
 import { canonicalArchiveListing, type ArchiveEntry } from '../../domain/image/archive.ts';
@@ -221,15 +221,10 @@ for (const release of releases) {
           const services = await readServicesSpecOrThrow(clients.s3, { bucket, services: digest }, signal);
           assert.deepEqual(lostIn(services, JSON.parse(text)), []);
         } else if (path.startsWith('store/resources/') && !path.endsWith('.receipt')) {
-          const page = await new MockActivityEnvironment().run(
-            renderedResourceQueries(clients)['resources.page'],
-            {
-              bucket,
-              digest,
-              from: 0,
-            },
-          );
-          assert.partialDeepStrictEqual(page, { namespace: 'tools' });
+          const read = () => readRenderedResources(clients.s3, bucket, digest);
+          const { namespace, objects, stages } = await new MockActivityEnvironment().run(read);
+          const applied = new Set(stages.flatMap((stage) => stage.objects));
+          assert.deepEqual([namespace, applied.size], ['tools', objects.length]);
         } else if (path.endsWith('.tar.gz')) {
           assert.equal(await digestOfArchive(join(folderOf(release), path)), digest);
         }

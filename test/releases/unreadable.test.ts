@@ -173,10 +173,9 @@ test('a newer format in the metadata of an object is refused by name, by each re
     [
       /^resources\//,
       (key) =>
-        new MockActivityEnvironment().run(renderedResourceQueries(clients)['resources.page'], {
+        new MockActivityEnvironment().run(renderedResourceQueries(clients)['resources.lasting'], {
           bucket,
-          digest: digestIn(key),
-          from: 0,
+          digests: [digestIn(key)],
         }),
     ],
     [/^recipes\//, (key) => readStoredArchiveChecksum(s3, bucket, key)],

@@ -124,7 +124,6 @@ export const ADMIN_ACTIVITIES: readonly string[] = [
   'cluster.released',
   'deployments.restart',
   'ingress.preview',
-  'objects.apply',
   'objects.ofUsers',
   'objects.plan',
   'objects.restore',

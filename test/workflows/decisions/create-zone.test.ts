@@ -119,8 +119,8 @@ decisionTable({ type: 'CreateZone', world: new World(), input }, [
   },
   {
     when: 'an initial resource never becomes ready and the user keeps the zone',
-    input: { facts: zoneFacts({ resources: [metrics] }) },
-    answers: { 'objects.ready': fails('NotYet', 'waiting for Deployment metrics') },
+    input: { facts: zoneFacts({ resources: [{ ...metrics, stages: 2 }] }) },
+    answers: { 'resources.ready': fails('NotYet', 'waiting for Deployment metrics') },
     asks: { 'failure-1': 'keep' },
     then: 'GaveUp',
     message: /metrics to be ready/,

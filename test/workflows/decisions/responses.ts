@@ -104,17 +104,10 @@ export const defaultResponses: Responses = {
   'nodes.look': () => [],
   'pod.answers': ({ name, node = 'a node' }) => ({ pod: name, node, address: '10.64.0.2' }),
   'pod.remove': nothing,
-  'objects.apply': () => [{ apiVersion: 'apps/v1', kind: 'Deployment', name: 'metrics' }],
   'objects.ready': ({ objects }) => ({ ready: objects.length }),
   'resources.apply': ({ stage }) => ({ awaited: stage % 2 }),
   'resources.ready': () => ({ ready: 1 }),
   'resources.lasting': () => [{ apiVersion: 'apps/v1', kind: 'Deployment', name: 'metrics' }],
-  // Returns two pages.
-  'resources.page': ({ from }) => ({
-    namespace: 'default',
-    objects: [''],
-    ...(from === 0 ? { next: 1 } : {}),
-  }),
   'discovery.loaded': () => ({ routers: ['border-0'], silent: [] }),
   'discovery.look': () => ({
     services: {},
