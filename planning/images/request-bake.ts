@@ -1,5 +1,7 @@
+import { z } from 'zod';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
-import { InvalidInput } from '../../domain/errors.ts';
+import { InvalidInput, ZonewrightError } from '../../domain/errors.ts';
+import { recipeArchiveKey } from '../../domain/image/archive.ts';
 import { bakeId, bakeWorkflowId, withSecurityUpdates, type BakeInputs } from '../../domain/image/bake.ts';
 import type { ZonewrightContext } from '../../connections/contexts.ts';
 import {
@@ -16,7 +18,7 @@ import { assertWithinQuotas } from '../account/quotas.ts';
 import { chooseAvailabilityZones } from '../account/offers.ts';
 import type { ToolResolver } from '../recipes/sources.ts';
 import { packRecipe, type PackedRecipe } from '../recipes/pack.ts';
-import { uploadRecipe } from '../recipes/upload.ts';
+import { readStoredArchiveChecksum, uploadRecipe } from '../recipes/upload.ts';
 import { listVerifiedImages, type BakedImage } from './catalog.ts';
 import { debianImagePattern, findSourceImage, type SourceImage } from './source-image.ts';
 import type { BakeNetwork } from '../../domain/zone/spec/bake-network.ts';
@@ -117,12 +119,22 @@ export async function prepareBakeRequest(
     sourceImage,
     input: {
       environment: environment.name,
-      content,
+      content: baked ? content : await withStoredArchive(context, content),
       bucket: store.bucket,
       availabilityZone,
       ...(network && { network }),
     },
   };
+}
+
+/** The builder downloads the archive that is already stored, which another build of Node may have compressed. */
+async function withStoredArchive(context: ZonewrightContext, content: BakeInputs): Promise<BakeInputs> {
+  const { recipe } = content;
+  const stored = await withAws(context, ({ s3 }) =>
+    readStoredArchiveChecksum(s3, context.store.bucket, recipeArchiveKey(recipe.digest)),
+  );
+  const { data: archiveSha256 = recipe.archiveSha256 } = z.hash('sha256').safeParse(stored);
+  return { ...content, recipe: { ...recipe, archiveSha256 } };
 }
 
 function testedVersions(
@@ -172,12 +184,19 @@ async function resolveInAws(
 /** Uploads a bake's recipe to the zone store for the builder. Must be called before the bake starts. */
 export async function uploadBakeRecipe(
   context: ZonewrightContext,
-  { packed }: Pick<BakeRequest, 'packed'>,
+  { packed, baked, input }: BakeRequest,
   onProgress: (what: string) => void = () => undefined,
 ): Promise<void> {
   onProgress(`uploading the recipe (${Math.ceil(packed.bytes / 1_000_000)} MB)`);
   const onBytes = progressBar('uploading the recipe', onProgress);
-  await withAws(context, ({ s3 }) => uploadRecipe(s3, context.store.bucket, packed, { onBytes }));
+  const stored = await withAws(context, ({ s3 }) =>
+    uploadRecipe(s3, context.store.bucket, packed, { onBytes }),
+  );
+  if (baked === undefined && stored !== input.content.recipe.archiveSha256)
+    throw new ZonewrightError(
+      'Conflict',
+      `Cannot bake recipe "${packed.digest}": another client has uploaded it since the plan was made; run the command again`,
+    );
 }
 
 /**
