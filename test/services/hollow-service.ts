@@ -57,12 +57,12 @@ export class HollowService {
   }
 
   /** Sends requests one by one, and counts the answers by image tag. */
-  async answers(requests: number): Promise<Record<string, number>> {
+  async answers(requests: number, path = ''): Promise<Record<string, number>> {
     const counts: Record<string, number> = {};
     for (let sent = 0; sent < requests; sent++) {
       // After a reload, the old process would serve one more request on a kept-alive connection.
       const options = { headers: { connection: 'close' }, signal: AbortSignal.timeout(deadlineMs(10)) };
-      const tag = (await (await fetch(this.url, options)).text()).trim().replace('web:', '');
+      const tag = (await (await fetch(this.url + path, options)).text()).trim().replace('web:', '');
       counts[tag] = (counts[tag] ?? 0) + 1;
     }
     return counts;

@@ -1,7 +1,8 @@
 /** Compares the table that the CLI draws during a roll with what a client of the real HAProxy saw. */
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
-import { stripVTControlCharacters } from 'node:util';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual, stripVTControlCharacters } from 'node:util';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { zonewright } from '../clients/cli/cli.ts';
 import { deadlineMs, untilValue } from '../waiting.ts';
@@ -18,6 +19,8 @@ before(async () => {
 });
 after(() => lab.close());
 
+/** Longer than a request needs to get from a router's counters to the terminal. */
+const REPORT_MS = deadlineMs(5);
 const strategy = { canary: { traffic_percent: [25] } };
 
 function follow(t, { workflowId }) {
@@ -28,7 +31,22 @@ function follow(t, { workflowId }) {
       .replaceAll(/ +/g, ' ')
       .match(/^\w+ (old|new) \d.*/gm) ?? [];
   const shows = (...expected) => untilValue(rows, (found) => found.join() === expected.join());
-  return { env: terminal.env, shows };
+  const counts = async () =>
+    (await rows()).map((row) => {
+      const [, failed = 0, requests = 0] = /\((\d+) of (\d+)\)/.exec(row) ?? [];
+      return { requests: Number(requests), failed: Number(failed) };
+    });
+  return { env: terminal.env, shows, counts };
+}
+
+/** The counts once the routers have reported every request so far. */
+async function settled(counts) {
+  let found = await untilValue(counts, ([, next]) => next?.requests > 0);
+  for (let last; !isDeepStrictEqual(found, last); found = await counts()) {
+    last = found;
+    await sleep(REPORT_MS);
+  }
+  return found;
 }
 
 /** The canary fails every request, but gets too few to be stopped. */
@@ -59,14 +77,34 @@ suite('the terminal', { concurrency: true, timeout: deadlineMs(300) }, () => {
     await compareWithClient(t, service, await service.roll('errors', { with: { strategy } }));
   });
 
-  test('shows the requests and errors of an application', async (t) => {
+  test('shows the requests and errors of an application without synthetic requests', async (t) => {
     const app = new TestApplication(lab, 'shop');
     await app.apply([deployment('shop')], { more: published('shop') });
     const handle = await app.start([deployment('shop', { tag: 'errors' })], {
-      // The route guard's own requests would be counted too, and would stop the release.
       more: published('shop', { strategy: { ...strategy, synthetic_requests: false } }),
     });
     await compareWithClient(t, new HollowService(lab, 'shop'), handle);
+  });
+
+  test("adds a client's requests and errors to the synthetic requests of an application", async (t) => {
+    const app = new TestApplication(lab, 'till');
+    await app.apply([deployment('till')], { more: published('till') });
+    // This canary answers the synthetic requests, and fails those of the client.
+    const handle = await app.start([deployment('till', { tag: 'api-errors' })], {
+      more: published('till', { strategy }),
+    });
+    await waitForQuestion({ handle });
+    const { counts } = follow(t, handle);
+    // Only the route guard has sent requests so far, and it sends none while the canary waits.
+    const [old, next] = await settled(counts);
+    assert.deepEqual([old.failed, next.failed], [0, 0]);
+    const { 1: good, 'api-errors': bad } = await new HollowService(lab, 'till').answers(25, 'api');
+    const expected = [
+      { requests: old.requests + good, failed: 0 },
+      { requests: next.requests + bad, failed: bad },
+    ];
+    await untilValue(counts, (found) => isDeepStrictEqual(found, expected));
+    await abort(handle);
   });
 
   test('shows instances and weights while the pods of a rollback start', async (t) => {
