@@ -11,6 +11,7 @@
  * - `outputs/`: real `--json` output and exit codes of commands that need no server
  * - `stored/`: stored documents, which must be read without loss
  * - `attached-cluster/`: since 0.4.0, the bucket of an attached cluster with a real, encrypted backup
+ * - `zone/`: the zone store of a zone that ran on machines, with its backup
  */
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,6 +19,7 @@ import { dirname, join, relative } from 'node:path';
 import { FILE_SCHEMAS } from '../../schema/schemas.ts';
 import { recordAttachedBucket } from './record-attached.ts';
 import { recordStoredSamples } from './record-stored.ts';
+import { recordZone } from './record-zone.ts';
 import { fileSamples, inputSamples, outputSamples, type Samples } from './samples.ts';
 import { SECTIONS } from './sections.ts';
 import { ROOT } from './surface.ts';
@@ -50,6 +52,7 @@ export async function recordRelease(folder: string, histories: string): Promise<
   try {
     await recordStoredSamples(join(draft, 'stored'), histories);
     await recordAttachedBucket(join(draft, 'attached-cluster'));
+    await recordZone(join(draft, 'zone'));
     writeSamples(draft, samples);
     cpSync(draft, folder, { recursive: true });
   } finally {

@@ -56,7 +56,7 @@ export const SCHEMAS: Readonly<Record<string, readonly [path: RegExp, schema: z.
   retention: [/\/retention\.json$/, retentionRecordSchema],
   services: [/\/services\.json$/, servicesRecordSchema],
   revisions: [/\/revisions\//, revisionsSchema],
-  secret: [/^store\/secrets\//, storedSecretSchema],
+  secret: [/^store\/secrets\/[^/]+\.json$/, storedSecretSchema],
   schedule: [/\/schedules\//, storedScheduleSchema],
   environment: [/^store\/environment\.json$/, environmentRecordSchema],
   watch: [/^store\/watches\//, storedZoneWatchInputSchema],
@@ -123,3 +123,12 @@ export const documentsAmong = (samples: ReadonlyMap<string, string>): StoredDocu
       .filter(([path]) => pattern.test(path))
       .map(([path, text]) => ({ format, path, text, schema })),
   );
+
+/** Paths of the values that `read` lacks or has changed. */
+export function lostIn(read: unknown, stored: unknown, path = ''): string[] {
+  if (typeof stored !== 'object' || stored === null) return read === stored ? [] : [path];
+  if (typeof read !== 'object' || read === null) return [path];
+  return Object.entries(stored).flatMap(([key, value]) =>
+    lostIn(Reflect.get(read, key), value, `${path}.${key}`),
+  );
+}

@@ -44,7 +44,7 @@ import { requireProvenSnapshot } from '../../domain/plans/etcd/restore.ts';
 import { signCertificateRenewalRequests } from '../../workers/renewals.ts';
 import { memoryCloud, withSnapshotObjects, type MemoryCloud } from './memory-cloud.ts';
 import { recordStoredSamples } from './record-stored.ts';
-import { documentsAmong, readSamples, SCHEMAS } from './stored-documents.ts';
+import { documentsAmong, lostIn, readSamples, SCHEMAS } from './stored-documents.ts';
 
 type Samples = ReadonlyMap<string, string>;
 
@@ -72,15 +72,6 @@ function cloudWith(samples: Samples): MemoryCloud {
   for (const [path, text] of [...samples].toSorted(([a], [b]) => isAnswer(a) - isAnswer(b)))
     if (path.startsWith('store/')) cloud.put(path.slice('store/'.length), text, { 'zonewright-zone': zone });
   return cloud;
-}
-
-/** Paths of the values that `read` lacks or has changed. */
-function lostIn(read: unknown, stored: unknown, path = ''): string[] {
-  if (typeof stored !== 'object' || stored === null) return read === stored ? [] : [path];
-  if (typeof read !== 'object' || read === null) return [path];
-  return Object.entries(stored).flatMap(([key, value]) =>
-    lostIn(Reflect.get(read, key), value, `${path}.${key}`),
-  );
 }
 
 test('both early releases have samples, and 0.2.0 has one of every format', () => {

@@ -221,6 +221,7 @@ export const GATE_FILES = {
     'test/system/demo-on-cluster.test.ts': 7.3,
     'test/system/compose.test.ts': 6.1,
     'test/zone/recovery.test.ts': 14,
+    'test/system/zone-samples-on-machines.test.ts': 6,
     'test/zone/disturbed-parents.test.ts': 9,
     'test/system/installed-package.test.ts': 7,
     'test/system/upgrade-from-0.1.0.test.ts': 10.6,
