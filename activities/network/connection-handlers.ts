@@ -27,28 +27,6 @@ import type { ResourceHandler } from '../runtime/handler-types.ts';
 /** EC2 keeps listing connections in these states for hours, and refuses to delete them. */
 const hasEnded = (state = ''): boolean => ['deleted', 'failed', 'rejected', 'expired'].includes(state);
 
-/**
- * Ignores a denied listing. A sweep lists every resource kind, but the IAM policy of 0.3.0 can neither list nor create
- * connections.
- */
-function toleratingOldPolicy<Plan, Ref>({
-  describe,
-  leftovers,
-}: Pick<ResourceHandler<Plan, Ref>, 'describe' | 'leftovers'>): Pick<
-  ResourceHandler<Plan, Ref>,
-  'describe' | 'leftovers'
-> {
-  if (typeof leftovers === 'string') return { describe, leftovers };
-  return {
-    describe,
-    leftovers: (scope, context) =>
-      leftovers(scope, context).catch((error: unknown) => {
-        if (cloudErrorCode(error) !== 'UnauthorizedOperation') throw error;
-        return [];
-      }),
-  };
-}
-
 const listAttachments = (
   client: EC2Client,
   Filters: Filter[],
@@ -76,18 +54,16 @@ export const transitAttachmentHandler = ({
   PlanOf<'transit-attachment'>,
   RefOf<'transit-attachment'>
 > => ({
-  ...toleratingOldPolicy(
-    tagLookupMethods({
-      list: async (filters, signal) =>
-        (await listAttachments(ec2, filters, signal)).filter(({ State }) => !hasEnded(State)),
-      refOf: attachmentRef,
-      compare: (found: TransitGatewayVpcAttachment, plan: PlanOf<'transit-attachment'>) => ({
-        VPC: [found.VpcId, plan.vpcId],
-        'transit gateway': [found.TransitGatewayId, plan.transitGatewayId],
-      }),
-      isLeaving: ({ State }: TransitGatewayVpcAttachment) => State === 'deleting',
+  ...tagLookupMethods({
+    list: async (filters, signal) =>
+      (await listAttachments(ec2, filters, signal)).filter(({ State }) => !hasEnded(State)),
+    refOf: attachmentRef,
+    compare: (found: TransitGatewayVpcAttachment, plan: PlanOf<'transit-attachment'>) => ({
+      VPC: [found.VpcId, plan.vpcId],
+      'transit gateway': [found.TransitGatewayId, plan.transitGatewayId],
     }),
-  ),
+    isLeaving: ({ State }: TransitGatewayVpcAttachment) => State === 'deleting',
+  }),
 
   async create(plan, { tags, signal }) {
     const command = new CreateTransitGatewayVpcAttachmentCommand({
@@ -140,24 +116,22 @@ const peeringRef = (peering?: VpcPeeringConnection): RefOf<'vpc-peering'> => ({
 export const vpcPeeringHandler = ({
   ec2,
 }: Pick<WorkerAwsClients, 'ec2'>): ResourceHandler<PlanOf<'vpc-peering'>, RefOf<'vpc-peering'>> => ({
-  ...toleratingOldPolicy(
-    tagLookupMethods({
-      list: async (filters, signal) =>
-        (await listPeerings(ec2, filters, signal)).filter(({ Status }) => !hasEnded(Status?.Code)),
-      // Asked to peer two VPCs again, EC2 returns their existing connection, which may be another owner's.
-      name: ({ vpcId, peerVpcId }) =>
-        ['requester', 'accepter'].map((side) => ({
-          Name: `${side}-vpc-info.vpc-id`,
-          Values: [vpcId, peerVpcId],
-        })),
-      refOf: peeringRef,
-      compare: (found: VpcPeeringConnection, plan: PlanOf<'vpc-peering'>) => ({
-        VPC: [found.RequesterVpcInfo?.VpcId, plan.vpcId],
-        'peer VPC': [found.AccepterVpcInfo?.VpcId, plan.peerVpcId],
-      }),
-      isLeaving: ({ Status }: VpcPeeringConnection) => Status?.Code === 'deleting',
+  ...tagLookupMethods({
+    list: async (filters, signal) =>
+      (await listPeerings(ec2, filters, signal)).filter(({ Status }) => !hasEnded(Status?.Code)),
+    // Asked to peer two VPCs again, EC2 returns their existing connection, which may be another owner's.
+    name: ({ vpcId, peerVpcId }) =>
+      ['requester', 'accepter'].map((side) => ({
+        Name: `${side}-vpc-info.vpc-id`,
+        Values: [vpcId, peerVpcId],
+      })),
+    refOf: peeringRef,
+    compare: (found: VpcPeeringConnection, plan: PlanOf<'vpc-peering'>) => ({
+      VPC: [found.RequesterVpcInfo?.VpcId, plan.vpcId],
+      'peer VPC': [found.AccepterVpcInfo?.VpcId, plan.peerVpcId],
     }),
-  ),
+    isLeaving: ({ Status }: VpcPeeringConnection) => Status?.Code === 'deleting',
+  }),
 
   async create(plan, { tags, signal }) {
     const command = new CreateVpcPeeringConnectionCommand({

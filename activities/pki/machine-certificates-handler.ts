@@ -48,7 +48,7 @@ export const machineCertificatesHandler = (
     const planned = machineCertificateProfiles(plan).map(({ id }) => id);
     // Ignore service certificates in the same document, which are added and removed over time.
     const own = Object.keys(document.certificates).filter((id) => planned.includes(id));
-    // A machine with an older image requests fewer certificates.
+    // A machine of the previous release may request fewer certificates.
     const requested = own.length < planned.length ? await readExistingCsrs(clients, plan, [], signal) : [];
     const expected = requested.length > 0 ? requested.map(({ profile }) => profile.id) : planned;
     return [

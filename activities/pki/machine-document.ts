@@ -52,7 +52,7 @@ export const readInitialCsrs = (
 
 /**
  * Reads the CSRs that a machine has uploaded so far for the profiles of its role and its services, and ignores others.
- * None is required, because a machine with an older image knows fewer profiles than this release.
+ * None is required, because a machine of the previous release may know fewer profiles.
  */
 export const readExistingCsrs = (
   { s3 }: Pick<WorkerAwsClients, 's3'>,

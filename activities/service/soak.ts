@@ -57,7 +57,6 @@ export interface ReleaseWatch extends ServiceInstanceRange {
   readonly seconds?: number;
 }
 
-/** Borders return it since 0.6.0. */
 export interface WatchResult {
   /** How many requests to the new version the error guard has judged. */
   readonly requests?: number;

@@ -1320,9 +1320,9 @@ export interface OperationResults {
     readonly left: readonly string[];
     /** The result of each check that the plan lists, up to 100. Absent if there are none. */
     readonly checks?: readonly {
-      /** How many requests the check has judged. Borders report it since 0.6.0. */
+      /** How many requests the check has judged. */
       readonly requests?: number;
-      /** How many of them have failed. Borders report it since 0.7.0. */
+      /** How many of them have failed. */
       readonly failed?: number;
       /** How many of them the border has sent itself. */
       readonly synthetic?: number;
@@ -1362,9 +1362,9 @@ export interface OperationResults {
     readonly cut: readonly string[];
     /** The result of each check that the plan lists. */
     readonly checks?: readonly {
-      /** How many requests the check has judged. Borders report it since 0.6.0. */
+      /** How many requests the check has judged. */
       readonly requests?: number;
-      /** How many of them have failed. Borders report it since 0.7.0. */
+      /** How many of them have failed. */
       readonly failed?: number;
       /** How many of them the border has sent itself. */
       readonly synthetic?: number;

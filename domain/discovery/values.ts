@@ -101,7 +101,7 @@ export type InstanceRegistration = z.infer<typeof instanceRegistrationSchema>;
 
 /**
  * Replaces the registration of an instance with static endpoints while it fails its health check. It has no `address`,
- * so borders of earlier releases skip it instead of taking the instance for healthy.
+ * so it cannot be mistaken for the registration of a healthy instance.
  */
 export const unreadyRegistrationSchema = z.object({
   unreadyAddress: ipAndPortSchema,

@@ -113,7 +113,7 @@ export const snapshotRecordSchema = z.object({
   readOnly: z.literal(true).optional(),
   /** A marker key written just before the snapshot; absent if an etcd alarm blocked the write. */
   nonce: z.object({ key: z.string(), value: z.string(), revision: z.string() }).optional(),
-  /** The canary Secret, written just before the nonce. Borders of 0.1.0 and 0.2.0 write none. */
+  /** The canary Secret, written just before the nonce. Absent if the backup has none. */
   canary: canarySchema.optional(),
   /** Why the API server did not accept the canary Secret. */
   noCanary: z.string().optional(),

@@ -28,7 +28,7 @@ const BEARER_TOKEN = /\b(Bearer )[\w.~+/=-]{16,}/g;
 export const redactBootLog = (text: string): string =>
   redactUrls(text.replace(PRIVATE_KEY, '*** private key ***').replace(BEARER_TOKEN, '$1***'));
 
-/** Parses a line of the join log: a timestamp, a space and the text. Older agents wrote continuation lines without a time. */
+/** Parses a line of the join log: a timestamp, a space and the text. A line without a timestamp has the time of the line before it. */
 export function parseJoinLog(lines: readonly string[]): LogLine[] {
   let at = '';
   return lines.map((line) => {

@@ -376,7 +376,7 @@ suite('a drill', () => {
     const source = await sourceIn(documentsOf({}, { monitoring: true }));
     const temporal = { address: 'moved.example.com:7234', namespace: 'moved' };
     const spec = zoneSpec({ kubernetes: { ...zoneSpec().kubernetes, version: '1.36.9' } });
-    const zones = [known(3, { imageId: 'ami-0b', spec, facts: { ...zoneFacts(), temporal } })];
+    const zones = [known(3, { imageId: 'ami-0000000b', spec, facts: { ...zoneFacts(), temporal } })];
     const currentImage = { [RELEASE_TAG]: ZONEWRIGHT_VERSION };
     const bootedWith = (image) => {
       const { outline } = planDrill({ source, zones, image, currentImage }, { bucket }, nodeUserData);
@@ -387,7 +387,13 @@ suite('a drill', () => {
       return [named.id, facts.imageId, kubernetes.version, Boolean(monitoring), facts.temporal.address];
     };
     for (const image of [{ [RELEASE_TAG]: '0.3.0' }, { [RELEASE_TAG]: PREVIOUS_RELEASE }, {}, undefined])
-      assert.deepEqual(bootedWith(image), ['ami-0b', 'ami-0b', '1.36.9', false, temporal.address]);
+      assert.deepEqual(bootedWith(image), [
+        'ami-0000000b',
+        'ami-0000000b',
+        '1.36.9',
+        false,
+        temporal.address,
+      ]);
     const { imageId, spec: backedUp, facts } = source.manifest;
     assert.deepEqual(bootedWith(currentImage), [
       imageId,
@@ -403,7 +409,10 @@ suite('a drill', () => {
     const drillOf = (zone, currentImage) => () =>
       planDrill({ source, zones: [zone], image: undefined, currentImage }, { bucket }, nodeUserData);
     const previous = { [RELEASE_TAG]: PREVIOUS_RELEASE };
-    assert.throws(drillOf(known(3, { imageId: 'ami-0b' }), previous), /run "zonewright migrate zone03"/);
+    assert.throws(
+      drillOf(known(3, { imageId: 'ami-0000000b' }), previous),
+      /run "zonewright migrate zone03"/,
+    );
     assert.throws(drillOf(known(3, { state: 'destroyed' })), /zone create FILE --from-backup/);
   });
 

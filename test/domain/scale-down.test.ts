@@ -71,7 +71,8 @@ test("each node waits for its own pool's delay, and the watch wakes for the firs
     unneededSince: { 'i-0': 0, 'i-1': 0 },
     failedJoins: { 0: { until: 100 } },
   };
-  const decide = (now) => decideScaling(pools, { unneeded: idle, wanted: [] }, memory, now);
+  const decide = (now) =>
+    decideScaling(pools, { unneeded: idle, wanted: [], refusals: {}, liveNodes: {} }, memory, now);
   assert.equal(decide(100), 600);
   assert.equal(decide(600).instanceId, 'i-1');
 });

@@ -105,15 +105,14 @@ test('an interrupted update continues with the directors that lack the key, then
   assert.equal(update({ ...encrypted, secretsEncryption: 'finished' }).encryption, undefined);
 });
 
-test('a restore encrypts Secrets only where a backup may hold unencrypted ones, and the borders can', () => {
+test('a restore encrypts Secrets only where a backup may hold unencrypted ones', () => {
   const started = { ...zoneWith(true), secretsEncryption: 'started' } as const;
   const finished = { ...started, secretsEncryption: 'finished' } as const;
-  const withOldBorder = { ...started, imageId: 'ami-0fedcba9876543210' };
-  const zones = [zoneWith(), zoneWith(true), withOldBorder, started, finished];
-  assert.deepEqual(zones.map(restoreEncryptsSecrets), [false, false, false, true, true]);
+  const zones = [zoneWith(), zoneWith(true), started, finished];
+  assert.deepEqual(zones.map(restoreEncryptsSecrets), [false, false, true, true]);
   assert.deepEqual(
     zones.map((zone) => secretsEncryptionWarnings(zone).length),
-    [0, 0, 1, 1, 0],
+    [0, 0, 1, 0],
   );
 });
 

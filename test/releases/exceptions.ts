@@ -47,9 +47,4 @@ export const EXCEPTIONS: readonly Exception[] = [
     lines: /^plan of MigrateZone \.bootstrap\b/,
     reason: 'It described a step that only zones of 0.1.0 needed.',
   },
-  {
-    section: 'border-activities',
-    lines: /^cluster\.bootstrap$/,
-    reason: 'Only the migration of a zone of 0.1.0 called it.',
-  },
 ];

@@ -43,7 +43,8 @@ test('every release with a release date has samples', () => {
 });
 
 suite(`programs for ${PREVIOUS_RELEASE}`, () => {
-  for (const section of Object.keys(SECTIONS) as Section[])
+  // No program calls a border's activities. `border-activities.test.ts` reads that section.
+  for (const section of (Object.keys(SECTIONS) as Section[]).filter((one) => one !== 'border-activities'))
     test(`every line of its ${section}.txt is still supported`, async () => {
       const released = read(`${PREVIOUS_RELEASE}/${section}.txt`).trimEnd().split('\n');
       const breaks = breaksBetween(released, await SECTIONS[section](ROOT));

@@ -116,7 +116,7 @@ suite('the zone watch', () => {
       taskQueue: zoneQueue(zone),
       activities: {
         'cluster.watch': cluster(reported),
-        'node.look': async () => ({ stored: reported.stored }),
+        'node.look': async () => ({ data: reported.stored?.map((what) => ({ what })) }),
       },
     });
     const options = {

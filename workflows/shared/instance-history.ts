@@ -12,7 +12,7 @@ interface ServiceInZone {
   readonly service: string;
 }
 
-/** Compares a service's instances from one poll to the next. It works with the borders of every release since 0.2.0. */
+/** Compares a service's instances from one poll to the next. */
 export class InstanceHistory {
   readonly #target: ServiceInZone;
   readonly #range: Pick<Generation, 'first' | 'count'> | undefined;

@@ -58,17 +58,9 @@ export const directorsWithCertificates = (made: readonly ManifestEntry[]): Direc
 export const directorsWithoutSecretsKey = (made: readonly ManifestEntry[]): string[] =>
   directorsWithCertificates(made).flatMap(({ machine, plan }) => (plan.encryptSecrets ? [] : [machine]));
 
-/**
- * Whether a restore ends by encrypting the restored Secrets. That is needless in a zone that has always encrypted them.
- * If an interrupted update has left borders on an older image, they may be unable to, and the next update does it.
- */
-export function restoreEncryptsSecrets({ spec, secretsEncryption, made, imageId }: ZoneManifest): boolean {
-  if (spec.kubernetes.encryptSecrets !== true || secretsEncryption === undefined) return false;
-  const borders = made.filter(({ step }) => /^machines\/border-\d+\/instance$/.test(step));
-  return (
-    secretsEncryption === 'finished' ||
-    borders.every(({ plan }) => (plan as PlanOf<'instance'>).imageId === imageId)
-  );
+/** Whether a restore ends by encrypting the restored Secrets. That is needless in a zone that has always encrypted them. */
+export function restoreEncryptsSecrets({ spec, secretsEncryption }: ZoneManifest): boolean {
+  return spec.kubernetes.encryptSecrets === true && secretsEncryption !== undefined;
 }
 
 export const secretsEncryptionWarnings = ({ secretsEncryption }: ZoneManifest): string[] =>

@@ -12,9 +12,9 @@ export interface PlannedCheck {
 
 /** A check that is not `skipped` has passed. */
 export interface CheckResult extends PlannedCheck {
-  /** How many requests the check has judged. Borders report it since 0.6.0. */
+  /** How many requests the check has judged. */
   readonly requests?: number;
-  /** How many of them have failed. Borders report it since 0.7.0. */
+  /** How many of them have failed. */
   readonly failed?: number;
   /** How many of them the border has sent itself. */
   readonly synthetic?: number;

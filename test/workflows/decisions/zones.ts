@@ -12,6 +12,7 @@ import { nodeUserData } from '../../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../../domain/zone-fixtures.ts';
 import { World, type HandlerArguments, type Ref } from './world.ts';
 import { planJoin, type JoinPlan } from '../../../domain/plans/node/join.ts';
+import { ZONEWRIGHT_VERSION } from '../../../domain/release.ts';
 
 const AT = '2026-01-01T00:00:00.000Z';
 
@@ -24,7 +25,15 @@ export function activeZone(changes: Partial<ZoneSpecInput> = {}, known: Partial<
   let manifest = newManifest(plan, spec, AT, facts);
   for (const { step, kind, name, ...planned } of dependencyLayers(plan.steps).flat()) {
     const { environment, zone } = plan;
-    const owner = { environment, zone, operation: 'creation', step, incarnation: 1, name };
+    const owner = {
+      environment,
+      zone,
+      operation: 'creation',
+      step,
+      incarnation: 1,
+      name,
+      version: ZONEWRIGHT_VERSION,
+    };
     const resolved = resolveOutputs(planned.plan, refs) as HandlerArguments['plan'];
     const ref = world.create(kind, { owner, plan: resolved });
     refs.set(step, ref);
@@ -63,7 +72,15 @@ export function withWorkers(count: number): Partial<ZoneSpecInput> {
 export function applyJoin(world: World, { environment, zone, steps, uses }: JoinPlan): void {
   const refs = new Map<string, Ref>(Object.entries(uses));
   for (const { step, kind, name, plan: planned } of dependencyLayers(steps, new Set(refs.keys())).flat()) {
-    const owner = { environment, zone, operation: 'join', step, incarnation: 1, name };
+    const owner = {
+      environment,
+      zone,
+      operation: 'join',
+      step,
+      incarnation: 1,
+      name,
+      version: ZONEWRIGHT_VERSION,
+    };
     const plan = resolveOutputs(planned, refs) as HandlerArguments['plan'];
     const ref = world.create(kind, { owner, plan });
     refs.set(step, ref);

@@ -181,7 +181,9 @@ export class Cluster {
       'node.ready': (input, usual) => (until(ec2.works(instance(input)), 'the node'), usual()),
       'node.look': async (input, usual) => ({
         ...(await usual()),
-        ...(instance(input)?.holdsData && { stored: ['host path /srv/registry of default/registry-0'] }),
+        ...(instance(input)?.holdsData && {
+          data: [{ what: 'host path /srv/registry of default/registry-0' }],
+        }),
       }),
       'node.drain': evicting,
       'node-out-of-service.create': evicting,
