@@ -51,9 +51,7 @@ export class OutboundAgent extends BaseAgent {
     // Tunnel "Expect: 100-continue" requests (large S3 uploads): the plain HTTP proxy agent would send their headers twice.
     const tunnels = secureEndpoint || request.hasHeader('expect');
     const key = `${scheme} ${tunnels} ${proxy}`;
-    const agent = this.#agents.get(key) ?? this.#create(secureEndpoint, tunnels, proxy);
-    this.#agents.set(key, agent);
-    return agent;
+    return this.#agents.getOrInsertComputed(key, () => this.#create(secureEndpoint, tunnels, proxy));
   }
 
   async #create(isSecure: boolean, tunnels: boolean, proxy: string | undefined): Promise<HttpAgent> {

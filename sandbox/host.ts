@@ -1,5 +1,5 @@
 /** Installs the packages and loads the kernel modules that sandbox machines need, and tries out what they will use. */
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync, mkdtempDisposableSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { obtainToolByName, ToolUnavailableError, type ObtainOptions } from '../toolchain/index.ts';
 import { SandboxError } from './errors.ts';
@@ -43,17 +43,13 @@ export async function prepareHost(home: string, options: ObtainOptions): Promise
       : error;
   });
   await loadModules();
-  const folder = mkdtempSync(join(home, 'probe-'));
-  try {
-    for (const [expected, script] of PROBES)
-      await runHostCommand('unshare', ['--net', '--mount', `--wd=${folder}`, 'sh', '-ec', script]).catch(
-        (error: unknown) => {
-          throw unsuitable(expected, error);
-        },
-      );
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  using folder = mkdtempDisposableSync(join(home, 'probe-'));
+  for (const [expected, script] of PROBES)
+    await runHostCommand('unshare', ['--net', '--mount', `--wd=${folder.path}`, 'sh', '-ec', script]).catch(
+      (error: unknown) => {
+        throw unsuitable(expected, error);
+      },
+    );
 }
 
 async function loadModules(): Promise<void> {

@@ -5,8 +5,7 @@ export class KeyedMutex {
   readonly #locks = new Map<string, LimitFunction>();
 
   run<T>(key: string, task: () => Promise<T>): Promise<T> {
-    const lock = this.#locks.get(key) ?? pLimit(1);
-    this.#locks.set(key, lock);
+    const lock = this.#locks.getOrInsertComputed(key, () => pLimit(1));
     return lock(task);
   }
 }

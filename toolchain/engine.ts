@@ -100,9 +100,9 @@ async function make(tool: Tool, context: BuildContext, options: ObtainOptions): 
   const { source } = tool;
   const names = source.kind === 'apt' ? source.packages : source.packages.map(({ name }) => name);
   const key = JSON.stringify([names, tool.version, context.platform]);
-  const folder =
-    inProgress.get(key) ?? tryEachSource(tool, context, options).finally(() => inProgress.delete(key));
-  inProgress.set(key, folder);
+  const folder = inProgress.getOrInsertComputed(key, () =>
+    tryEachSource(tool, context, options).finally(() => inProgress.delete(key)),
+  );
   return join(await folder, source.file);
 }
 

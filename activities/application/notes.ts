@@ -97,10 +97,9 @@ export function listerOf(cluster: ApplicationCluster, bundle: readonly BundledOb
   return (apiVersion, kind) => {
     const written = (): KubernetesObject[] =>
       bundle.map(({ content }) => content).filter((one) => one.kind === kind);
-    const found =
-      known.get(kind) ?? cluster.list({ apiVersion, kind }).then((live) => [...live, ...written()]);
-    known.set(kind, found);
-    return found;
+    return known.getOrInsertComputed(kind, () =>
+      cluster.list({ apiVersion, kind }).then((live) => [...live, ...written()]),
+    );
   };
 }
 

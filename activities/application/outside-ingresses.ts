@@ -43,8 +43,9 @@ export class OutsideIngresses {
   }
 
   async #in(namespace: string): Promise<LiveObject[]> {
-    const listed = this.#byNamespace.get(namespace) ?? this.#cluster.list({ ...INGRESSES, namespace });
-    this.#byNamespace.set(namespace, listed);
+    const listed = this.#byNamespace.getOrInsertComputed(namespace, () =>
+      this.#cluster.list({ ...INGRESSES, namespace }),
+    );
     return (await listed).filter(
       ({ metadata: { name } }) => !this.#own.has(objectKey({ ...INGRESSES, namespace, name })),
     );

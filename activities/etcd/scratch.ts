@@ -46,12 +46,8 @@ export async function withScratchFolder<T>(
 
 /** Calls `body` with a short path to the same directory, which this user's other processes can use too. */
 async function withShortPath<T>(folder: string, body: (path: string) => Promise<T>): Promise<T> {
-  const handle = await open(folder);
-  try {
-    return await body(`/proc/${process.pid}/fd/${handle.fd}`);
-  } finally {
-    await handle.close();
-  }
+  await using handle = await open(folder);
+  return await body(`/proc/${process.pid}/fd/${handle.fd}`);
 }
 
 /** Deletes the scratch directories of dead processes. A directory's name has its process's id and start time. */

@@ -156,11 +156,7 @@ function prepareDeregistration(
 
 function oncePerService<T>(run: (service: string) => Promise<T>): (service: string) => Promise<T> {
   const results = new Map<string, Promise<T>>();
-  return (service) => {
-    const result = results.get(service) ?? run(service);
-    results.set(service, result);
-    return result;
-  };
+  return (service) => results.getOrInsertComputed(service, run);
 }
 
 /** Deregisters as many of a service's pods as its budget allows. Returns each pod's step, by uid. */

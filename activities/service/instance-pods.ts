@@ -69,8 +69,7 @@ const namespaces = new WeakMap<AbortSignal, Map<string, string>>();
 
 /** Looks up the namespace of a service's pods. */
 export async function namespaceOf(connection: ApiServerConnection, service: string): Promise<string> {
-  const known = namespaces.get(connection.signal) ?? new Map<string, string>();
-  namespaces.set(connection.signal, known);
+  const known = namespaces.getOrInsertComputed(connection.signal, () => new Map<string, string>());
   const namespace = known.get(service) ?? markedNamespace(await readNamespaceMarker(connection, service));
   known.set(service, namespace);
   return namespace;

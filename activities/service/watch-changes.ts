@@ -85,8 +85,7 @@ async function withChangeEvents<T>(
   run: (changes: ChangeCounter) => Promise<T>,
 ): Promise<T> {
   const name = JSON.stringify([access.kubernetes, access.discovery, watched]);
-  const one = watches.get(name) ?? listen(access, watched);
-  watches.set(name, one);
+  const one = watches.getOrInsertComputed(name, () => listen(access, watched));
   one.users += 1;
   clearTimeout(one.end);
   try {

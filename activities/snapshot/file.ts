@@ -52,12 +52,8 @@ export async function prepareSnapshotFile(
 
 /** Reads the beginning of a file, padded with zeros. */
 async function readHead(path: string): Promise<Buffer> {
-  const handle = await open(path);
-  try {
-    return (await handle.read({ buffer: Buffer.alloc(HEAD_BYTES), position: 0 })).buffer;
-  } finally {
-    await handle.close();
-  }
+  await using handle = await open(path);
+  return (await handle.read({ buffer: Buffer.alloc(HEAD_BYTES), position: 0 })).buffer;
 }
 
 /** Offsets in the two meta pages at the start of a bbolt database. */

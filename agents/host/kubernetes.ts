@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { Agent, request } from 'node:https';
 import type { IncomingMessage } from 'node:http';
+import { text as readText } from 'node:stream/consumers';
 import { parse } from 'yaml';
 import { z } from 'zod';
 
@@ -57,24 +58,24 @@ export class KubernetesApi {
   }
 
   async get(path: string, signal: AbortSignal): Promise<unknown> {
-    return JSON.parse(await textOf(await this.#send('GET', path, { signal, timeout: REQUEST_TIMEOUT_MS })));
+    return JSON.parse(await readText(await this.#send('GET', path, { signal, timeout: REQUEST_TIMEOUT_MS })));
   }
 
   /** Sends a strategic merge patch, which merges lists of conditions by their type. */
   async patch(path: string, body: unknown, signal: AbortSignal): Promise<void> {
     const options = { signal, timeout: REQUEST_TIMEOUT_MS, body: JSON.stringify(body) };
-    await textOf(await this.#send('PATCH', path, options));
+    await readText(await this.#send('PATCH', path, options));
   }
 
   async create(path: string, body: unknown, signal: AbortSignal): Promise<void> {
     const options = { signal, timeout: REQUEST_TIMEOUT_MS, body: JSON.stringify(body) };
-    await textOf(await this.#send('POST', path, options));
+    await readText(await this.#send('POST', path, options));
   }
 
   /** @param body the `DeleteOptions` */
   async delete(path: string, body: unknown, signal: AbortSignal): Promise<void> {
     const options = { signal, timeout: REQUEST_TIMEOUT_MS, body: JSON.stringify(body) };
-    await textOf(await this.#send('DELETE', path, options));
+    await readText(await this.#send('DELETE', path, options));
   }
 
   /** Yields the events of a watch until the server ends it. */
@@ -131,7 +132,7 @@ export class KubernetesApi {
       const { signal, timeout } = options;
       const call = request(new URL(path, server), { method, headers, agent, signal, timeout }, (response) => {
         if (response.statusCode !== undefined && response.statusCode < 300) return resolve(response);
-        textOf(response).then(
+        readText(response).then(
           (text) => reject(new ApiServerError(`${method} ${path}`, response.statusCode ?? 0, text)),
           reject,
         );
@@ -141,10 +142,4 @@ export class KubernetesApi {
       call.end(options.body);
     });
   }
-}
-
-async function textOf(response: IncomingMessage): Promise<string> {
-  const parts: Buffer[] = [];
-  for await (const part of response as AsyncIterable<Buffer>) parts.push(part);
-  return Buffer.concat(parts).toString('utf8');
 }

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { createHash, createPublicKey, generateKeyPairSync } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync, mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -48,16 +48,16 @@ export interface CertificateOrder {
  */
 export async function orderCertificate(order: CertificateOrder): Promise<string> {
   const { host, contact, directory, authority, accountKey, program, signal, region = '' } = order;
-  const folder = mkdtempSync(join(tmpdir(), 'zonewright-order-'));
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'zonewright-order-'));
   try {
     // lego needs only the account key, and looks up the rest of the account.
-    const keys = join(folder, 'accounts', new URL(directory).host.replace(':', '_'), contact, 'keys');
+    const keys = join(folder.path, 'accounts', new URL(directory).host.replace(':', '_'), contact, 'keys');
     mkdirSync(keys, { recursive: true });
     writeFileSync(join(keys, `${contact}.key`), accountKey, { mode: 0o600 });
-    const ca = join(folder, 'authority.pem');
+    const ca = join(folder.path, 'authority.pem');
     if (authority !== undefined) writeFileSync(ca, authority);
     // lego writes the token here, but nothing serves it: routers compute the challenge response themselves.
-    const webroot = join(folder, 'unused');
+    const webroot = join(folder.path, 'unused');
     mkdirSync(webroot);
     // Skip lego's propagation check. Route 53 reports when all of its servers have the record.
     const challengeArgs =
@@ -71,7 +71,7 @@ export async function orderCertificate(order: CertificateOrder): Promise<string>
       '--email',
       contact,
       '--path',
-      folder,
+      folder.path,
       ...challengeArgs,
       '--domains',
       host,
@@ -84,11 +84,9 @@ export async function orderCertificate(order: CertificateOrder): Promise<string>
       ...(authority === undefined ? {} : { LEGO_CA_CERTIFICATES: ca }),
     };
     await run(program, args, { env, signal, timeout: ORDER_MS });
-    return readFileSync(join(folder, 'certificates', `${host.replace('*', '_')}.pem`), 'utf8');
+    return readFileSync(join(folder.path, 'certificates', `${host.replace('*', '_')}.pem`), 'utf8');
   } catch (cause) {
     throw new Error(reasonOf(cause as Failure), { cause });
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
   }
 }
 

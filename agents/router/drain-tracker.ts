@@ -82,8 +82,6 @@ export class DrainTracker {
 
   /** Returns an HAProxy process's routing state. Its revision counts as 0 if it predates this run of the agent. */
   #stateOf(pid: string): ProcessState {
-    const known = this.#known.get(pid) ?? { until: 0, out: new Map<string, number>() };
-    this.#known.set(pid, known);
-    return known;
+    return this.#known.getOrInsertComputed(pid, () => ({ until: 0, out: new Map<string, number>() }));
   }
 }

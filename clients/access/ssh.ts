@@ -1,5 +1,5 @@
 /** Configures OpenSSH for a zone. User and host certificates authenticate both sides, so there is no host key prompt. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync, mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { join as shellJoin } from 'shlex';
@@ -58,18 +58,20 @@ export async function withSsh<T>(
   const machines = await withAws(context, (aws) => describeMachineStates(aws, listZoneMachines(manifest)));
   const border = firstRunning(machines.filter(({ role }) => role === 'border'));
   const machine = name === undefined ? border : firstRunning(machines.filter((one) => one.machine === name));
-  const folder = mkdtempSync(join(tmpdir(), 'zonewright-ssh-'));
-  try {
-    const write = (file: string, text: string) => writeFileSync(join(folder, file), text, { mode: 0o600 });
-    write('key', entry.privateKey);
-    write('key-cert.pub', `${entry.sshCertificate}\n`);
-    const hostCas = [entry.sshAuthority, entry.otherSshAuthority ?? []].flat();
-    write('known_hosts', hostCas.map((ca) => `@cert-authority * ${ca}\n`).join(''));
-    write('config', configOf(folder, machines, border.machine));
-    return await body({ manifest, entry, machine, folder, sshArgs: ['-F', join(folder, 'config')] });
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'zonewright-ssh-'));
+  const write = (file: string, text: string) => writeFileSync(join(folder.path, file), text, { mode: 0o600 });
+  write('key', entry.privateKey);
+  write('key-cert.pub', `${entry.sshCertificate}\n`);
+  const hostCas = [entry.sshAuthority, entry.otherSshAuthority ?? []].flat();
+  write('known_hosts', hostCas.map((ca) => `@cert-authority * ${ca}\n`).join(''));
+  write('config', configOf(folder.path, machines, border.machine));
+  return await body({
+    manifest,
+    entry,
+    machine,
+    folder: folder.path,
+    sshArgs: ['-F', join(folder.path, 'config')],
+  });
 }
 
 /** Returns the first running machine. @throws {ClientError} if none is running */

@@ -31,8 +31,7 @@ export class ZoneChecks {
   async latest(zone: string): Promise<ZoneCheck | undefined> {
     const known = this.#latest.get(zone);
     if (known !== undefined && Date.now() - Date.parse(known.at) < MAX_AGE_MS) return known;
-    const running = this.#running.get(zone) ?? this.#check(zone);
-    this.#running.set(zone, running);
+    const running = this.#running.getOrInsertComputed(zone, () => this.#check(zone));
     await Promise.race([running, sleep(WAIT_MS, undefined, { ref: false })]);
     return this.#latest.get(zone);
   }

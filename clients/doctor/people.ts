@@ -13,7 +13,7 @@ export function sharedRolesOf({ people = {} }: Pick<ContextFile, 'people'>): Map
   const names = new Map<string, string[]>();
   for (const [name, { aws }] of Object.entries(people)) {
     const role = roleWithChosenSessionNames(aws);
-    if (role) names.set(role, [...(names.get(role) ?? []), name]);
+    if (role) names.getOrInsert(role, []).push(name);
   }
   return new Map([...names].filter(([, some]) => some.length > 1));
 }

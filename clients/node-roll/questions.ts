@@ -70,7 +70,7 @@ export class RollQuestions {
 }
 
 async function prompt(choices: readonly string[], fallback: string, signal: AbortSignal): Promise<string> {
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  using terminal = createInterface({ input: process.stdin, output: process.stderr });
   try {
     for (;;) {
       const answer = (await terminal.question(`Type one of ${choices.join(', ')}: `, { signal })).trim();
@@ -80,7 +80,5 @@ async function prompt(choices: readonly string[], fallback: string, signal: Abor
     if (signal.aborted) throw error;
     // Ctrl-C or Ctrl-D.
     return fallback;
-  } finally {
-    terminal.close();
   }
 }

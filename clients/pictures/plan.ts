@@ -17,7 +17,7 @@ const CHANGE_CHIPS = {
 export function drawPlan(spec: ZoneSpec, changes: readonly MachineChange[]): string {
   const [domain, nats] = [zoneDomain(spec), natGatewayAzLetters({ spec })];
   const cards = new Map<string, Card[]>();
-  const add = (subnet: string, card: Card) => cards.set(subnet, [...(cards.get(subnet) ?? []), card]);
+  const add = (subnet: string, card: Card) => cards.getOrInsert(subnet, []).push(card);
   for (const [{ name, subnet, privateIp, instanceType }, change] of changes)
     add(subnet, { title: name, about: `${privateIp}  ${instanceType}`, is: CHANGE_CHIPS[change], chips: [] });
   for (const letter of nats)

@@ -152,7 +152,7 @@ function trafficOf(
 /** Builds each subnet's cards: its machines with their services, and its NAT gateway. */
 function cardsIn(addresses: ZoneAddresses, overview: ZoneOverview): Map<SubnetName, Card[]> {
   const cards = new Map<SubnetName, Card[]>();
-  const add = (subnet: SubnetName, card: Card) => cards.set(subnet, [...(cards.get(subnet) ?? []), card]);
+  const add = (subnet: SubnetName, card: Card) => cards.getOrInsert(subnet, []).push(card);
   for (const machine of overview.machines) {
     const named = parseMachineName(machine.machine);
     if (named === undefined) continue;

@@ -36,15 +36,11 @@ export async function listenOn(server: Server, address: ListenAddress): Promise<
 
 /** Binds all addresses at once and releases them, which also finds two settings with the same port. */
 export async function assertAddressesFree(addresses: readonly ListenAddress[]): Promise<void> {
-  const servers: Server[] = [];
-  try {
-    for (const address of addresses) {
-      const server = createServer((socket) => socket.destroy());
-      await listenOn(server, address);
-      servers.push(server);
-    }
-  } finally {
-    await Promise.all(servers.map((server) => once(server.close(), 'close')));
+  await using servers = new AsyncDisposableStack();
+  for (const address of addresses) {
+    const server = createServer((socket) => socket.destroy());
+    await listenOn(server, address);
+    servers.use(server);
   }
 }
 

@@ -1,5 +1,5 @@
 /** Compares the schema of the embedded Temporal's database with the schema that a Temporal program expects. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ClientError } from '../../connections/errors.ts';
@@ -21,17 +21,13 @@ const MAX_NAMED = 3;
 export async function readSchema(file: string): Promise<Schema> {
   const { DatabaseSync } = await import('node:sqlite');
   try {
-    const database = new DatabaseSync(file, { readOnly: true });
-    try {
-      return new Set(
-        database
-          .prepare(COLUMNS)
-          .all()
-          .map(({ name }) => String(name)),
-      );
-    } finally {
-      database.close();
-    }
+    using database = new DatabaseSync(file, { readOnly: true });
+    return new Set(
+      database
+        .prepare(COLUMNS)
+        .all()
+        .map(({ name }) => String(name)),
+    );
   } catch (cause) {
     throw new ClientError('refused', `Cannot read Temporal's database "${file}"`, {
       cause,
@@ -43,8 +39,8 @@ export async function readSchema(file: string): Promise<Schema> {
 /** Lets the program create an empty database, which takes a few seconds. Returns undefined if it cannot. */
 export async function schemaOfProgram(program: string): Promise<Schema | undefined> {
   const address = { host: '127.0.0.1', port: await findFreeLocalPort() };
-  const folder = mkdtempSync(join(tmpdir(), 'zonewright-schema-'));
-  const file = join(folder, 'temporal.db');
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'zonewright-schema-'));
+  const file = join(folder.path, 'temporal.db');
   const flags = ['--headless', `--ip=${address.host}`, `--port=${address.port}`, `--db-filename=${file}`];
   const server = new SupervisedProcess(
     {
@@ -60,8 +56,6 @@ export async function schemaOfProgram(program: string): Promise<Schema | undefin
     return await readSchema(file);
   } catch {
     return undefined;
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
   }
 }
 

@@ -145,9 +145,7 @@ export class OperationBoard {
   }
 
   #stateOf({ operation }: TrackedOperation): MessageState {
-    const state = this.#shown.get(operation) ?? { polledAt: 0 };
-    this.#shown.set(operation, state);
-    return state;
+    return this.#shown.getOrInsert(operation, { polledAt: 0 });
   }
 
   async #postedMessages(): Promise<Map<string, PostedMessage>> {

@@ -55,7 +55,7 @@ function groupsOf(steps: readonly StepView[]): Group[] {
   const groups = new Map<string, StepView[]>();
   for (const step of steps) {
     const [name = ''] = step.step.split('/');
-    groups.set(name, [...(groups.get(name) ?? []), step]);
+    groups.getOrInsert(name, []).push(step);
   }
   return [...groups].map(([name, members]) => ({ name, steps: members }));
 }

@@ -169,8 +169,10 @@ class VersionedCopies {
   nameFor(namespace: string, kind: string, name: string): string {
     const original = this.#originals.get(`${namespace} ${kind} ${name}`);
     if (original === undefined) return name;
-    const copy = this.#copies.get(original) ?? { ...original, object: this.#digests.copyOf(original.object) };
-    this.#copies.set(original, copy);
+    const copy = this.#copies.getOrInsertComputed(original, () => ({
+      ...original,
+      object: this.#digests.copyOf(original.object),
+    }));
     return copy.object.metadata.name;
   }
 

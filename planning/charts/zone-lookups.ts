@@ -41,8 +41,7 @@ export class ZoneLookups {
   async find(lookup: Lookup): Promise<KubernetesObject | undefined> {
     const { apiVersion, kind, namespace, name } = lookup;
     const text = [apiVersion, kind, namespace, name].map((part) => JSON.stringify(part)).join(' ');
-    const answer = this.#answers.get(text) ?? this.#ask<LookupAnswer>(lookup);
-    this.#answers.set(text, answer);
+    const answer = this.#answers.getOrInsertComputed(text, () => this.#ask<LookupAnswer>(lookup));
     const { found, refusal } = await answer;
     if (refusal === undefined) return found;
     throw new ClientError('refused', `Cannot run the chart's lookup ${printable(text)}: ${refusal}`, {

@@ -81,8 +81,7 @@ export const MANIFEST_FILE_NAME = /\.(ya?ml|json)$/;
 /** Resolves a path to a file, or to the manifests directly in a folder. A nonexistent path is tried as a glob. */
 async function filesAt(path: string, folder: string): Promise<string[]> {
   const exists = await stat(resolve(folder, path)).then(Boolean, () => false);
-  const matches = exists ? [path] : [];
-  if (!exists) for await (const match of glob(path, { cwd: folder })) matches.push(match);
+  const matches = exists ? [path] : await Array.fromAsync(glob(path, { cwd: folder }));
   if (matches.length === 0) {
     const issue = { path: 'path', value: resolve(folder, path), expected: 'a file or a folder that exists' };
     throw new InvalidInput(path, [issue]);

@@ -105,11 +105,7 @@ export async function assertUnixScripts(sources: readonly ArchiveSource[], where
 }
 
 async function firstLine(file: string): Promise<string> {
-  const handle = await open(file);
-  try {
-    const { buffer, bytesRead } = await handle.read(Buffer.alloc(256), 0, 256, 0);
-    return buffer.toString('utf8', 0, bytesRead).split('\n')[0] ?? '';
-  } finally {
-    await handle.close();
-  }
+  await using handle = await open(file);
+  const { buffer, bytesRead } = await handle.read(Buffer.alloc(256), 0, 256, 0);
+  return buffer.toString('utf8', 0, bytesRead).split('\n')[0] ?? '';
 }

@@ -1,7 +1,7 @@
 /** A read-only API server on loopback for Helm's `lookup` and `.Capabilities`. */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { writeFile, mkdtempDisposable } from 'node:fs/promises';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -53,16 +53,15 @@ export async function withLookupServer<T>(
         response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body)),
       );
   });
-  const folder = await mkdtemp(join(tmpdir(), 'zonewright-lookup-'));
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'zonewright-lookup-'));
   try {
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}${prefix}`;
-    return await use(await environmentFor(url, folder));
+    return await use(await environmentFor(url, folder.path));
   } catch (error) {
     throw failures[0] ?? error;
   } finally {
     server.close();
-    await rm(folder, { recursive: true, force: true });
   }
 }
 

@@ -1,5 +1,5 @@
 /** Downloads charts whose URLs contain credentials, which would show in the process list if passed to Helm. */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { writeFile, mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { InvalidInput } from '../../domain/errors.ts';
@@ -24,17 +24,13 @@ export async function withDownloadedPrivateCharts<T>(
   use: (sources: readonly InitialResourceSource[]) => Promise<T>,
 ): Promise<T> {
   if (!sources.some(isPrivate)) return use(sources);
-  const folder = await mkdtemp(join(tmpdir(), 'zonewright-charts-'));
-  try {
-    const local: InitialResourceSource[] = [];
-    for (const source of sources)
-      local.push(
-        isPrivate(source) ? { ...source, chart: await downloadPrivateChart(source, folder) } : source,
-      );
-    return await use(local);
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'zonewright-charts-'));
+  const local: InitialResourceSource[] = [];
+  for (const source of sources)
+    local.push(
+      isPrivate(source) ? { ...source, chart: await downloadPrivateChart(source, folder.path) } : source,
+    );
+  return await use(local);
 }
 
 /** Returns the path of the archive. */

@@ -1,7 +1,17 @@
 /** Builds the layer of the sandbox's source AMI from Debian's base system. */
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
-import { chmod, mkdir, mkdtemp, readFile, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
+import {
+  chmod,
+  mkdir,
+  readFile,
+  readdir,
+  rename,
+  rm,
+  symlink,
+  writeFile,
+  mkdtempDisposable,
+} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { runHostCommand } from '../network/commands.ts';
@@ -32,15 +42,13 @@ export async function obtainSourceImage(
   const folder = join(parent, await sourceImageHash(options));
   if (existsSync(folder)) return folder;
   await mkdir(parent, { recursive: true });
-  const fresh = await mkdtemp(join(parent, '.building-'));
+  await using fresh = await mkdtempDisposable(join(parent, '.building-'));
   try {
-    await buildSourceImage({ ...options, folder: join(fresh, 'root') });
-    await rename(join(fresh, 'root'), folder);
+    await buildSourceImage({ ...options, folder: join(fresh.path, 'root') });
+    await rename(join(fresh.path, 'root'), folder);
   } catch (error) {
     // A concurrent build finished first and produced the same image.
     if (!existsSync(folder)) throw error;
-  } finally {
-    await rm(fresh, { recursive: true, force: true });
   }
   return folder;
 }

@@ -1,6 +1,6 @@
 /** Fetches a committed list of jars with the user's Maven settings, and verifies each by its SHA-256. */
 import { createHash } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync, mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
@@ -35,22 +35,14 @@ export const parseJarList = (text: string): JarList => jars.parse(JSON.parse(tex
 /** Downloads the listed jars into `folder`. @throws {ChecksumError} if a checksum does not match */
 export async function fetchJars(list: JarList, folder: string, context: BuildContext): Promise<void> {
   const mvn = await context.obtainDependency('maven');
-  const work = mkdtempSync(join(tmpdir(), 'zonewright-maven-'));
-  try {
-    writeFileSync(join(work, 'pom.xml'), projectOf(list));
-    const settings = { 'maven.repo.local': join(work, 'repository'), outputDirectory: folder };
-    const given = Object.entries(settings).map(([name, value]) => `-D${name}=${value}`);
-    await context.run(
-      mvn,
-      ['--batch-mode', '--no-transfer-progress', '-DexcludeTransitive', ...given, COPY],
-      {
-        cwd: work,
-        message: `fetching ${list.length} jars with Maven`,
-      },
-    );
-  } finally {
-    rmSync(work, { recursive: true });
-  }
+  using work = mkdtempDisposableSync(join(tmpdir(), 'zonewright-maven-'));
+  writeFileSync(join(work.path, 'pom.xml'), projectOf(list));
+  const settings = { 'maven.repo.local': join(work.path, 'repository'), outputDirectory: folder };
+  const given = Object.entries(settings).map(([name, value]) => `-D${name}=${value}`);
+  await context.run(mvn, ['--batch-mode', '--no-transfer-progress', '-DexcludeTransitive', ...given, COPY], {
+    cwd: work.path,
+    message: `fetching ${list.length} jars with Maven`,
+  });
   for (const { path, sha256 } of list) {
     const actual = createHash('sha256')
       .update(readFileSync(join(folder, basename(path))))

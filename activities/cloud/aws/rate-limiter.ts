@@ -85,11 +85,8 @@ export function withRateLimit<C extends SdkClient>(
   bucketOf: (request: string) => string = () => '',
 ): C {
   const limiters = new Map<string, AwsRateLimiter>();
-  const limiterOf = (request: string) => {
-    const limiter = limiters.get(bucketOf(request)) ?? new AwsRateLimiter();
-    limiters.set(bucketOf(request), limiter);
-    return limiter;
-  };
+  const limiterOf = (request: string) =>
+    limiters.getOrInsertComputed(bucketOf(request), () => new AwsRateLimiter());
   client.middlewareStack.add(
     (next, { commandName = '' }) =>
       async (args) => {

@@ -137,11 +137,8 @@ export function createCollectionClient(access: KubernetesAccess, signal: AbortSi
       next = page.metadata.continue ?? '';
     } while (next !== '');
   }
-  async function listAll(type: ResourceType, namespace?: string): Promise<ClusterObject[]> {
-    const all: ClusterObject[] = [];
-    for await (const object of list(type, namespace)) all.push(object);
-    return all;
-  }
+  const listAll = (type: ResourceType, namespace?: string): Promise<ClusterObject[]> =>
+    Array.fromAsync(list(type, namespace));
   const options = (dryRun: boolean): string => (dryRun ? `${WRITER}&dryRun=All` : WRITER);
   return {
     list,

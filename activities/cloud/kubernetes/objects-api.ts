@@ -91,8 +91,7 @@ export function createKubernetesObjectClient(
     const path = apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
     const stable = stableGroups.get(apiVersion);
     if (stable) return stable;
-    const known = groups.get(apiVersion) ?? (send('GET', path) as Promise<ApiResourceList>);
-    groups.set(apiVersion, known);
+    const known = groups.getOrInsertComputed(apiVersion, () => send('GET', path) as Promise<ApiResourceList>);
     if (STABLE_GROUPS.includes(apiVersion)) stableGroups.set(apiVersion, await known);
     return known;
   };

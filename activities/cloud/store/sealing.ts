@@ -111,10 +111,9 @@ export async function sealCreatingFirstKey<T>(
   } catch (error) {
     if (!(error instanceof ZonewrightError) || !isNotFound(error.cause)) throw error;
   }
-  const pending =
-    pendingKeys.get(kms) ??
-    createKeyIfNeverUsed({ s3, kms }, bucket, signal).finally(() => pendingKeys.delete(kms));
-  pendingKeys.set(kms, pending);
+  const pending = pendingKeys.getOrInsertComputed(kms, () =>
+    createKeyIfNeverUsed({ s3, kms }, bucket, signal).finally(() => pendingKeys.delete(kms)),
+  );
   await pending;
   // Without a new key this fails again, unless another Temporal worker has created the first key in the meantime.
   return seal();

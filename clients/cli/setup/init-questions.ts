@@ -14,7 +14,7 @@ const QUESTIONS = {
 
 /** Asks for the region, the domain and the zone's size, unless a flag gives them. @throws {ClientError} if cancelled */
 export async function askForOptions(output: Output, given: Partial<ProjectOptions>): Promise<ProjectOptions> {
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  using terminal = createInterface({ input: process.stdin, output: process.stderr });
   // Unlike question(), the iterator keeps lines that were pasted ahead, and ends on Ctrl-C and Ctrl-D.
   const lines = terminal[Symbol.asyncIterator]();
   let isOpen = true;
@@ -33,16 +33,12 @@ export async function askForOptions(output: Output, given: Partial<ProjectOption
     }
   }
 
-  try {
-    const region = given.region ?? (await ask('region'));
-    const domain = given.domain ?? (await ask('domain'));
-    const options: ProjectOptions = { ...given, region, domain: domain !== 'none' && domain };
-    if (given.small !== undefined) return options;
-    for (const line of await sizeLines(options)) output.progress(line);
-    return { ...options, small: !/^n/i.test(await ask('small')) };
-  } finally {
-    terminal.close();
-  }
+  const region = given.region ?? (await ask('region'));
+  const domain = given.domain ?? (await ask('domain'));
+  const options: ProjectOptions = { ...given, region, domain: domain !== 'none' && domain };
+  if (given.small !== undefined) return options;
+  for (const line of await sizeLines(options)) output.progress(line);
+  return { ...options, small: !/^n/i.test(await ask('small')) };
 }
 
 /** Returns the "expected" text for an invalid answer. */

@@ -54,8 +54,7 @@ export function cloudFormationEmulation(account: Account): AwsBehaviorMiddleware
     actions: ['cloudformation:*'],
     async apply(call) {
       const { region = account.region } = call;
-      const service = regions.get(region) ?? new CloudFormation({ ...account, region });
-      regions.set(region, service);
+      const service = regions.getOrInsertComputed(region, () => new CloudFormation({ ...account, region }));
       const result = await service.answer(call);
       const fields = { [`${call.action}Result`]: result };
       return { status: 200, headers: {}, document: { name: `${call.action}Response`, fields } };

@@ -1,6 +1,7 @@
 /** Client for the S3 server behind the proxy. Re-signs requests with the server's key and streams them through. */
 import { Agent, request, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import pLimit from 'p-limit';
 import { formatAmzTime, sha256, computeSignature, UNSIGNED_PAYLOAD } from '../iam/signature.ts';
@@ -87,9 +88,7 @@ export class S3Server {
     incoming: S3Request,
   ): Promise<{ status: number; headers: IncomingHttpHeaders; body: Buffer }> {
     const response = await this.send(incoming);
-    const chunks: Buffer[] = [];
-    for await (const chunk of response) chunks.push(chunk as Buffer);
-    return { status: response.statusCode ?? 502, headers: response.headers, body: Buffer.concat(chunks) };
+    return { status: response.statusCode ?? 502, headers: response.headers, body: await buffer(response) };
   }
 
   close(): void {
