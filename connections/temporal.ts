@@ -9,7 +9,6 @@ import { defaultPayloadConverter } from '@temporalio/common';
 import { cancelIfConnectionClosed, retryUntilCancelled } from './closed-calls.ts';
 import type { ZonewrightContext } from './contexts.ts';
 import { ClientError } from './errors.ts';
-import { repeatUnansweredQueries } from './lost-queries.ts';
 import type { EncryptionCodec } from './payloads/codec.ts';
 import { failureConverter } from './payloads/failure-converter.ts';
 import { loadPayloadCodec } from './payloads/keys.ts';
@@ -24,7 +23,6 @@ const FIRST_CALL_TIMEOUT_MS = 20_000;
 
 /** gRPC interceptors that retry calls until the connection is closed. */
 export const GRPC_INTERCEPTORS: Interceptor[] = [
-  repeatUnansweredQueries,
   retryUntilCancelled(defaultGrpcRetryOptions()),
   cancelIfConnectionClosed,
 ];

@@ -11,7 +11,6 @@ import {
 } from '../domain/users/protocol.ts';
 import { areCredentialsBad, asClientError } from './aws.ts';
 import { cancelIfConnectionClosed, retryUntilCancelled } from './closed-calls.ts';
-import { repeatUnansweredQueries } from './lost-queries.ts';
 import type { ZonewrightContext } from './contexts.ts';
 import { signStsRequest } from './proofs.ts';
 import { awsConnectionOf, withReloadedCredentials } from './roles.ts';
@@ -109,11 +108,7 @@ export async function connectAsUser(
     address,
     credentials: credentials.createSsl(ca, null, null, { checkServerIdentity: checkAgainst(host) }),
     callCredentials: [tokens.callCredentials],
-    interceptors: [
-      repeatUnansweredQueries,
-      retryUntilCancelled(retryOptions(tokens, () => isLoggedIn)),
-      cancelIfConnectionClosed,
-    ],
+    interceptors: [retryUntilCancelled(retryOptions(tokens, () => isLoggedIn)), cancelIfConnectionClosed],
     channelArgs: {
       ...CHANNEL_ARGS,
       'grpc.ssl_target_name_override': ipAddressOf(host) ? PLACEHOLDER_SERVER_NAME : host,

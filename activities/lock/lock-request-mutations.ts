@@ -20,7 +20,6 @@ import { FRONT_LENGTH, queueCheckSlowdown } from '../../domain/lock/waiting-list
 import { TASK_QUEUES } from '../../domain/queues.ts';
 import type { WorkerAwsClients } from '../cloud/aws/clients.ts';
 import { readLockRecord } from '../cloud/store/locks.ts';
-import { terminateIfFromFirstRelease } from '../compat/old-lock-manager.ts';
 import { asActivity } from '../runtime/failures.ts';
 import { lastHeartbeatDetails, sendHeartbeat } from '../runtime/heartbeat.ts';
 import { staleOperationDetector } from './temporal-namespace.ts';
@@ -149,14 +148,8 @@ async function queryRequestStatus(
   const handle = temporal.workflow.getHandle(lockManagerWorkflowId(zone));
   try {
     // Check the status first, because a terminated workflow still answers queries.
-    const { status, runId, raw } = await handle.describe();
+    const { status } = await handle.describe();
     if (status.name !== 'RUNNING') return undefined;
-    const isFailing = (raw.pendingWorkflowTask?.attempt ?? 0) > 1;
-    if (
-      isFailing &&
-      (await terminateIfFromFirstRelease(temporal.workflow.getHandle(lockManagerWorkflowId(zone), runId)))
-    )
-      return undefined;
     return await handle.query<QueuePosition, [string, LockRequest]>(
       LOCK_MANAGER_MESSAGES.standing,
       operation,

@@ -2,7 +2,7 @@
 import { generateKeyPair } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { STSClient } from '@aws-sdk/client-sts';
-import { ActivityFailure, ApplicationFailure, WorkflowFailedError, type Client } from '@temporalio/client';
+import { WorkflowFailedError, type Client } from '@temporalio/client';
 import { withAws } from '../../connections/aws.ts';
 import { ClientError } from '../../connections/errors.ts';
 import { noPollerError } from '../../connections/pollers.ts';
@@ -78,14 +78,9 @@ export const signIdentityProof = (
 /**
  * Asks the pki workers what an ARN may do, and for their public key.
  *
- * @returns undefined if the workers run 0.2.0, which cannot tell
  * @throws {ClientError} if no worker responds
  */
-export async function describeActor(
-  client: Client,
-  aws: string,
-  zone?: string,
-): Promise<ActorDescription | undefined> {
+export async function describeActor(client: Client, aws: string, zone?: string): Promise<ActorDescription> {
   try {
     const description = await runQueryWorkflow<ActorDescription>(
       client,
@@ -95,21 +90,17 @@ export async function describeActor(
     if (description === undefined) throw noPollerError(TASK_QUEUES.pki);
     return description;
   } catch (error) {
-    if (!(error instanceof WorkflowFailedError)) throw error;
-    const failure = error.cause instanceof ActivityFailure ? error.cause.cause : error.cause;
-    if (failure instanceof ApplicationFailure && failure.type === 'GateFailed') return undefined;
-    throw accessDeniedError(error);
+    throw error instanceof WorkflowFailedError ? accessDeniedError(error) : error;
   }
 }
 
-/** Encrypts the headers for the pki workers. Workers that have no key yet, as during an upgrade, get them as they are. */
+/** Encrypts the headers for the pki workers. Workers that have no key yet get them as they are. */
 async function sealIfPossible(
   client: Client,
   zone: string,
   headers: SignedHeaders,
 ): Promise<AccessRequest['proof']> {
-  const { publicKey, keyProblem = 'The Temporal workers run an older version of zonewright' } =
-    (await describeActor(client, '', zone)) ?? {};
+  const { publicKey, keyProblem = '' } = await describeActor(client, '', zone);
   if (publicKey !== undefined) return sealHeaders(publicKey, headers);
   process.stderr.write(
     `warning: your signed AWS request goes to Temporal unencrypted. ${printable(keyProblem)}\n`,

@@ -90,8 +90,7 @@ function runSsoLogin(name: string, profile: string | undefined): void {
 async function askPkiWorkers(context: ZonewrightContext, aws: string): Promise<ActorDescription | string> {
   try {
     const client = await connectTemporal(context);
-    const description = await describeActor(client, aws).finally(() => client.connection.close());
-    return description ?? 'the Temporal workers run an older version of zonewright';
+    return await describeActor(client, aws).finally(() => client.connection.close());
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     return error.message;

@@ -1,7 +1,10 @@
 import { resolve } from 'node:path';
+import type { Client } from '@temporalio/client';
 import { withAws, type AwsClients } from '../../connections/aws.ts';
 import { borderTemporalEndpoint } from '../../connections/contexts.ts';
 import { ClientError } from '../../connections/errors.ts';
+import { readObjectText } from '../../connections/zone-store.ts';
+import { scheduleKey } from '../../domain/schedules.ts';
 import type { ParsedShortInput } from '../../domain/operations.ts';
 import { BUILTIN_RECIPE } from '../../domain/recipe.ts';
 import { isOlderRelease, ZONEWRIGHT_VERSION } from '../../domain/release.ts';
@@ -23,21 +26,9 @@ import { machineDestructionLines } from './node-remove.ts';
 import type { OperationRequest, OperationSpecificInput } from '../request.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { sameAddressReplacementText } from '../updates/update-plan.ts';
-import {
-  operationLines,
-  type UnversionedOperation,
-  listUnversionedOperations,
-  hasOldKeeper,
-  oldSchedules,
-} from '../compat/unversioned-workflows.ts';
+import { getScheduleDetails, listSchedules } from '../runs/read-schedules.ts';
 import { AMI_ID } from '../../domain/aws/identifiers.ts';
 import { computePlan } from '../compute-plan.ts';
-
-/** Workflows that 0.1.0 left running for the zone. They are shown with the plan but are not part of its hash. */
-interface Findings {
-  readonly oldKeeper: boolean;
-  readonly oldOperations: readonly UnversionedOperation[];
-}
 
 /**
  * Plans the migration of a zone to this release.
@@ -52,10 +43,6 @@ export async function prepare(
   const manifest = await findActiveZone(name, context);
   const { zone, environment } = manifest;
   const client = await sources.temporal();
-  const findings = {
-    oldKeeper: await hasOldKeeper(client, zone),
-    oldOperations: await listUnversionedOperations(client, zone),
-  };
   await assertTemporalTlsTrusted(context);
   return withAws(context, async (aws) => {
     const image = await chooseImage(sources, aws, manifest, options.image);
@@ -68,7 +55,7 @@ export async function prepare(
     const planWith = async (imageId: string) => {
       const input = { environment, zone, bucket: context.store.bucket, ...wanted, imageId };
       const migration = await computePlan(context, 'MigrateZone', input, { manifest: async () => manifest });
-      return { migration, request: requestOf(manifest, input, migration, findings, provide) };
+      return { migration, request: requestOf(manifest, input, migration, provide) };
     };
     const imageId = image === undefined ? manifest.imageId : (image.imageId ?? UNBAKED_IMAGE_ID);
     const { migration, request: initial } = await planWith(imageId);
@@ -84,6 +71,21 @@ export async function prepare(
       needs: { bake, then: async (baked) => (await planWith(baked.imageId)).request },
     };
   });
+}
+
+/** Lists the ids of the zone's schedules in the old format: with a `retention` input, or no copy in the zone store. */
+async function oldSchedules(
+  client: Client,
+  aws: Pick<AwsClients, 's3'>,
+  { bucket, zone }: { readonly bucket: string; readonly zone: string },
+): Promise<string[]> {
+  const found: string[] = [];
+  for (const { id } of (await listSchedules(client)).filter((schedule) => schedule.zone === zone)) {
+    const { input } = await getScheduleDetails(client, id);
+    const hasRetention = input instanceof Object && 'retention' in input;
+    if (hasRetention || (await readObjectText(aws, bucket, scheduleKey(id))) === undefined) found.push(id);
+  }
+  return found;
 }
 
 /** Chooses the image for the zone's new borders. Returns `undefined` if the zone keeps its current image. */
@@ -134,13 +136,12 @@ function requestOf(
   manifest: ZoneManifest,
   input: OperationSpecificInput<'MigrateZone'> & MigrateRequest,
   { fallback: _fallback, ...plan }: MigratePlan,
-  findings: Findings,
   provide: () => Promise<void>,
 ): OperationRequest<'MigrateZone'> {
   const { zone, domain } = manifest;
   const { imageId, temporal, schedules, directorsDown }: MigrateRequest = input;
   const wanted = { temporal, schedules, directorsDown, imageId };
-  const changes = changeLines(manifest, wanted, plan, findings);
+  const changes = changeLines(manifest, wanted, plan);
   const summary =
     changes.length === 0
       ? [`${domain} needs no migration`]
@@ -149,9 +150,9 @@ function requestOf(
     type: 'MigrateZone',
     id: `migrate-${zone}`,
     question: `Migrate ${domain}?`,
-    plan: [...summary, ...operationLines(findings.oldOperations)].join('\n'),
+    plan: summary.join('\n'),
     destroys: plan.borders.flatMap(({ remove }) => machineDestructionLines(manifest, remove)),
-    document: { ...wanted, ...plan, ...findings },
+    document: { ...wanted, ...plan },
     hash: plan.hash,
     input,
     provide,
@@ -171,10 +172,8 @@ function changeLines(
   { zone, imageId, facts, spec, made }: ZoneManifest,
   wanted: MigrateRequest,
   { authorities, rules, borders, register }: MigratePlan,
-  { oldKeeper }: Findings,
 ): string[] {
   const lines: string[] = [];
-  if (oldKeeper) lines.push("replace the zone's lock manager (ZoneKeeper), which zonewright 0.1.0 started");
   if (authorities.length > 0)
     lines.push(`create certificate authorities: ${authorities.map(({ step }) => step).join(', ')}`);
   for (const id of wanted.schedules)

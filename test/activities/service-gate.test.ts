@@ -8,7 +8,7 @@ import { after, before, suite, test, type TestContext } from 'node:test';
 import { asReadOnlyActivities } from '../../activities/runtime/wrappers.ts';
 import { metricGateQueries } from '../../activities/service/metric-gate-queries.ts';
 import { findFreeLocalPort } from '../../connections/free-port.ts';
-import { queriesWithoutNaN, type MetricGate } from '../../domain/services/spec/strategy.ts';
+import { type MetricGate } from '../../domain/services/spec/strategy.ts';
 import { TestPrometheus } from '../services/prometheus.ts';
 import { inActivity, retryActivity } from './run-handler.ts';
 
@@ -91,18 +91,6 @@ suite('a metric gate', () => {
       type: 'GateFailed',
       message: / is -Infinity/,
     });
-  });
-
-  test('drops NaN and keeps every other value in the queries for a 0.2.0 border', async () => {
-    const empty = { type: 'NotYet', message: /-Inf$/ };
-    await assert.rejects(evaluate({ query: queriesWithoutNaN('vector(0) / 0 # ratio').ofVector }), empty);
-    await assert.rejects(
-      evaluate({ query: queriesWithoutNaN('0 / 0').ofVector }),
-      /Prometheus cannot evaluate/,
-    );
-    await assert.rejects(evaluate({ query: queriesWithoutNaN('0 / 0').ofScalar }), empty);
-    await assert.rejects(evaluate({ query: queriesWithoutNaN(series('NaN', '3')).ofVector }), / is 3, /);
-    await assert.rejects(evaluate({ query: queriesWithoutNaN('1 + 2').ofScalar }), / is 3, /);
   });
 
   test('fails with the reason if the query returns no numbers', async () => {

@@ -44,7 +44,7 @@ export const EXCEPTIONS: readonly Exception[] = [
   },
   {
     section: 'json-fields',
-    lines: /^plan of MigrateZone \.bootstrap\b/,
-    reason: 'It described a step that only zones of 0.1.0 needed.',
+    lines: /^plan of MigrateZone \.(bootstrap|oldKeeper|oldOperations)\b/,
+    reason: 'They described steps that only zones of 0.1.0 needed.',
   },
 ];

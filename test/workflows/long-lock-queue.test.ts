@@ -190,8 +190,6 @@ test('a request for which there is no room is repeated once there is, and keeps 
   assert.equal((await standing(keeper, earlier)).position, 499);
   assert.equal((await standing(keeper, later)).by?.atLeast, true);
   assert.deepEqual(await standing(keeper, { ...later, wait: false }), { inLine: false });
-  // The `keeper.ask` of 0.2.0 passes only the operation id, and repeats its request if it is not in line.
-  assert.deepEqual(await keeper.query(LOCK_MANAGER_MESSAGES.standing, later.operation), { inLine: false });
 });
 
 test('a check behind the front reads no S3 object and does not signal its operation', async () => {

@@ -1,14 +1,9 @@
 /** Controls as signals: their payloads, what Current Details shows, and that a late signal answers no later question. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { RawValue } from '@temporalio/common';
-import protos from '@temporalio/proto';
-import { Worker } from '@temporalio/worker';
 import { startQueryWorkflow } from '../../planning/zones/inspect.ts';
-import { QUERY_GUARD_INTERCEPTOR_PATH, SIGNAL_GUARD_INTERCEPTOR_PATH } from '../../workers/bundle.ts';
-import { toyBundle } from './toy-bundle.ts';
+import { SIGNAL_GUARD_INTERCEPTOR_PATH } from '../../workers/bundle.ts';
 import {
   explain,
   failureOf,
@@ -216,17 +211,4 @@ suite('signals that wait for a Temporal worker', () => {
     await waitForDetails(run, /meant for an earlier question[^]*- `retry`: try again/);
     assert.deepEqual(await answers(run), ['failure-1 retry']);
   });
-});
-
-test('a history in which 0.2.0 ignored signals replays', async () => {
-  const file = join(import.meta.dirname, '../fixtures/signals-ignored-by-0.2.0.json');
-  const history = protos.temporal.api.history.v1.History.fromObject(
-    JSON.parse(readFileSync(file, 'utf8')) as object,
-  );
-  const signals = history.events.flatMap(
-    (one) => one.workflowExecutionSignaledEventAttributes?.signalName ?? [],
-  );
-  assert.deepEqual(signals, ['abort', 'pause', 'roll-back', 'unknown', 'keep']);
-  const workflowBundle = await toyBundle(ENTRY, [QUERY_GUARD_INTERCEPTOR_PATH, ...GUARDS]);
-  await Worker.runReplayHistory({ workflowBundle }, history, 'ToyZone-1');
 });

@@ -1,4 +1,4 @@
-/** Resets toy operations on a real server, as the Temporal UI does. They take the patch guards-resets. */
+/** Resets toy operations on a real server, as the Temporal UI does. */
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';

@@ -21,7 +21,7 @@ export const NodeRemove = (raw: unknown): Promise<string> =>
     },
   });
 
-/** Starts a child as the parents of 0.5.0 and 0.6.0 do, and closes at once. */
+/** Starts a child, and closes at once. */
 export async function UpdateZone(input: object, memo: Record<string, unknown>): Promise<void> {
   const workflowId = `${workflowInfo().workflowId}-child`;
   await startChild('NodeRemove', {

@@ -1,4 +1,4 @@
-/** The zone watch on a Temporal server, with the patch watch-follows-state. `zone-days.test.ts` tests its rules. */
+/** The zone watch on a Temporal server. `zone-days.test.ts` tests its rules. */
 import { Context } from '@temporalio/activity';
 import type { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';

@@ -8,7 +8,7 @@ import { inspectEtcdUsage } from './inspect-usage.ts';
 
 /**
  * After a scheduled backup, starts MaintainEtcd if that is due, and does not wait for it. The check comes first so that
- * most backups never touch the zone lock. It never fails the backup: an older border lacks the activity.
+ * most backups never touch the zone lock. It never fails the backup.
  */
 export async function defragmentEtcdWhenDue({
   actor,

@@ -69,12 +69,10 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
     const { problems } = retained;
     const concern =
       problems?.map(({ text }) => text).join('\n') ??
-      retained.contentLoss ??
       (verdict === 'proven' ? undefined : `Backup "${backup}" is only ${verdict}: ${notCompared}`);
     if (input.strict && concern !== undefined) throw ApplicationFailure.nonRetryable(concern, 'GateFailed');
     const pinged = verdict === 'proven' ? await pingMonitor(operation, zone, problems) : {};
     const { key, versionId, bytes, sha256, keys, lastRevision } = snapshot;
-    const warnings = [...(retained.warnings ?? []), ...(attached ? [] : uncountedKindsWarnings(zone, proof))];
     return {
       backup,
       verdict,
@@ -83,18 +81,10 @@ export const etcdBackupRestore = (raw: unknown): Promise<EtcdBackupResult> =>
       ...(missing.length === 0 ? {} : { missingFromRecoverySet: missing }),
       snapshot: { key, versionId, bytes, sha256, keys, lastRevision },
       ...retained,
-      ...(warnings.length > 0 && { warnings }),
       ...copied,
       ...pinged,
     };
   });
-
-const uncountedKindsWarnings = (zone: string, { contents }: ProofRecord): string[] =>
-  contents?.kinds === undefined
-    ? [
-        `the border has a version before 0.6.0 and does not count objects by kind, so the loss of one kind can go unnoticed. Run "zonewright migrate ${zone}"`,
-      ]
-    : [];
 
 /**
  * Proves the new backup. If the proof finds damage, the user can retry it, or roll back, which deletes the backup. If

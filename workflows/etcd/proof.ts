@@ -85,9 +85,6 @@ export async function verifyBackupByRestoring(
     { bucket, folder, proof },
     'recording the result of proving the backup',
   );
-  // A border that runs release 0.1.0 reports "proven" even if it skipped some checks.
-  if (proof.verdict === 'proven' && proof.checks.some(({ outcome }) => outcome === 'not compared'))
-    return { ...proof, verdict: 'partly proven' };
   if (proof.verdict !== 'not proven') return proof;
   throw ApplicationFailure.nonRetryable(
     `Backup "${backup}" is not proven: ${failedChecksText(proof.checks) || 'none of the checks of the restored data could run'}`,

@@ -73,7 +73,7 @@ async function resumeRouting(
       { revision: 0 },
       { what: 'routers to respond', zone },
     );
-    // In the next step, a border of a release before 0.4.0 would wait for a dead border.
+    // A dead border must not hold up the restore.
     const isPartial = found.silent.length > 0 && found.silent.length < found.routers.length;
     if (isPartial) return;
   }

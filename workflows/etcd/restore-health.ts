@@ -165,7 +165,7 @@ async function register(
       await operation.waitOrThrow['nodes.ready'](nodes, { ...options, giveUpMs, then });
       return all;
     } catch (error) {
-      // The borders of all releases name the late instances only in the message.
+      // The border names the late instances only in the message.
       const ready = all.filter(({ instanceId }) => !reasonOf(error).includes(`${instanceId}:`));
       if (failureType(error) !== 'GaveUp' || ready.length === 0 || ready.length === all.length) throw error;
       return ready;

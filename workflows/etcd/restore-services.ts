@@ -2,7 +2,6 @@
 import type { BackupName } from '../../activities/cloud/store/backups.ts';
 import { chunksOf } from '../../domain/pagination.ts';
 import { generationsOf, type RecordedService } from '../../domain/services/state/record.ts';
-import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 import type { PlannedStep } from '../../domain/plan.ts';
 import { committedVersionOf } from '../../domain/services/state/committed.ts';
 import { splitForCommittedVersion } from '../../domain/services/state/restored.ts';
@@ -26,8 +25,8 @@ export async function routeToCommittedVersions(operation: Operation, source: Bac
   const found = await readServicesInBatches(names, (services) =>
     operation.read['services.look']({ services }, 'describing the restored services', zone),
   );
-  for (const [service, { generations, known }] of Object.entries(found)) {
-    if (generations.length < 2 || !known?.includes(SPLITS_TRAFFIC)) continue;
+  for (const [service, { generations }] of Object.entries(found)) {
+    if (generations.length < 2) continue;
     const { [service]: recorded } = await operation.read['recovery.serviceRecords'](
       { ...source, running: { [service]: generationsOf(generations) } },
       `reading ${service} from the backup`,

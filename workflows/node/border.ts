@@ -70,7 +70,7 @@ export async function removeBorderFromTraffic(
 /** HAProxy's `timeout http-keep-alive`, and time for the reload. */
 const KEEP_ALIVE_MS = 12_000;
 
-/** Makes the border's HTTP clients connect again. Skipped if the borders are too old for that, or etcd is down. */
+/** Makes the border's HTTP clients connect again. Skipped if no border answers, or etcd is down. */
 async function closeKeepAliveConnections(
   operation: Operation,
   { zone, machine }: BorderIdentity,

@@ -1,7 +1,5 @@
 /** Protects the cluster's workloads while an update replaces worker nodes: taints the old nodes, and checks health. */
-import { ActivityFailure, ApplicationFailure } from '@temporalio/workflow';
 import { MINUTE } from '../../domain/durations.ts';
-import { UNREGISTERED_ACTIVITY } from '../../domain/failures/failure.ts';
 import type { InputOf } from '../../domain/operations.ts';
 import type { WorkloadBaseline } from '../../domain/zone/kubernetes/workload-baseline.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
@@ -10,40 +8,20 @@ import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
 import { steadily, waitForSteadyWorkloads } from '../shared/steady-workloads.ts';
 import { unlessFailing } from './drain.ts';
 
-/** Notes which workloads are healthy. Returns `undefined` if the zone's border is too old for that. */
-export async function readWorkloadBaseline(
-  operation: Operation,
-  zone: string,
-): Promise<WorkloadBaseline | undefined> {
+/** Notes which workloads are healthy. */
+export async function readWorkloadBaseline(operation: Operation, zone: string): Promise<WorkloadBaseline> {
   const summary = 'noting which workloads are healthy';
-  const retry = { ...SHORT_ACTIVITY_OPTIONS.retry, nonRetryableErrorTypes: [UNREGISTERED_ACTIVITY] };
   await operation.waitIfPaused();
-  const baseline = await operation.askOnFailure(summary, async () => {
-    try {
-      return await scheduleReadOnlyActivity['workloads.look'](
-        {},
-        { ...SHORT_ACTIVITY_OPTIONS, retry, summary },
-        zone,
-      );
-    } catch (error) {
-      if (isUnregistered(error)) return undefined;
-      throw error;
-    }
-  });
-  if (baseline?.unhealthyText !== '')
+  const baseline = await operation.askOnFailure(summary, () =>
+    scheduleReadOnlyActivity['workloads.look']({}, { ...SHORT_ACTIVITY_OPTIONS, summary }, zone),
+  );
+  if (baseline.unhealthyText !== '')
     operation.status.step('unchecked workloads', {
       state: 'done',
-      summary: baseline
-        ? `already unhealthy: ${baseline.unhealthyText}`
-        : 'no workload is checked, because a border is older than 0.4.0',
+      summary: `already unhealthy: ${baseline.unhealthyText}`,
     });
   return baseline;
 }
-
-const isUnregistered = (error: unknown): boolean =>
-  error instanceof ActivityFailure &&
-  error.cause instanceof ApplicationFailure &&
-  error.cause.type === UNREGISTERED_ACTIVITY;
 
 const HEALTH_TIMEOUT_MS = 10 * MINUTE;
 /** Most pods are ready within this time. */

@@ -265,7 +265,7 @@ class Slot {
     );
   }
 
-  /** Any answer will do, even that a border of an earlier release lacks the activity. */
+  /** Any answer will do, even a failure. */
   async #waitForTemporalWorker(giveUpMs: number): Promise<void> {
     const { zone, machine } = this.#place;
     const what = `the Temporal worker of ${machine} to connect`;

@@ -8,8 +8,7 @@ import type { ReleaseReach, ReleaseScope } from '../../domain/approvals/scope.ts
 import { scheduleReadOnlyActivity } from './activities.ts';
 import { CHECK_ACTIVITY_OPTIONS, identifyStarter, readApprovalPolicy } from './proofs.ts';
 import { createDeclinedFailure } from './questions.ts';
-import { zoneMigrationCommandLine } from '../../domain/zone/state/border-needs.ts';
-import { type ClusterClaims, CHECKS_CLAIMS } from '../../domain/approvals/confined-objects.ts';
+import type { ClusterClaims } from '../../domain/approvals/confined-objects.ts';
 
 /**
  * @param comparesObjects false to check only that the release's manifests are meant for its zone
@@ -24,24 +23,21 @@ export async function findReleaseScope(input: ReleaseInput, comparesObjects: boo
     const use = { ...place, bundle, ...(comparesObjects && { replaces }) };
     const { claims, ...ofObjects } = await scheduleReadOnlyActivity['manifests.inspect'](use, options);
     reaches.push(ofObjects);
-    if (claims) reaches.push(await checkClaims(place, replaces?.application ?? '', claims));
+    if (claims)
+      reaches.push(await checkClaims(input.zone, { application: replaces?.application ?? '', ...claims }));
   }
   return { services, ...widestReach(reaches) };
 }
 
-async function checkClaims(
-  { zone, services: [service = ''] }: { readonly zone: string; readonly services: readonly string[] },
-  application: string,
-  claims: ClusterClaims,
-): Promise<ReleaseReach> {
-  const options = { ...CHECK_ACTIVITY_OPTIONS, summary: 'checking the release against the cluster' };
-  const { known } = await scheduleReadOnlyActivity['service.look']({ service }, options, zone);
-  if (known?.includes(CHECKS_CLAIMS))
-    return scheduleReadOnlyActivity['application.claims']({ application, ...claims }, options, zone);
-  return {
-    beyondService: `adds objects or pod labels, which the borders can check only after "${zoneMigrationCommandLine(zone)}"`,
-  };
-}
+const checkClaims = (
+  zone: string,
+  claims: ClusterClaims & { readonly application: string },
+): Promise<ReleaseReach> =>
+  scheduleReadOnlyActivity['application.claims'](
+    claims,
+    { ...CHECK_ACTIVITY_OPTIONS, summary: 'checking the release against the cluster' },
+    zone,
+  );
 
 /** Refuses add-ons that were uploaded for another zone than those of the operation. */
 export async function checkResourcesInInput(zones: readonly string[], input: object): Promise<void> {

@@ -1,5 +1,4 @@
 import { formatMetricGateThreshold, type MetricGate } from '../../domain/services/spec/strategy.ts';
-import { askIgnoringNaN } from '../compat/nan-gates.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { serviceWaitOptions, type ServiceWaitParams } from './waits.ts';
 
@@ -12,6 +11,4 @@ export const waitForMetricGate = (
   plan: ServiceWaitParams,
   gate: MetricGate,
 ): Promise<void> =>
-  askIgnoringNaN(gate, (query) =>
-    operation.waitOrThrow['service.gate']({ ...gate, query }, serviceWaitOptions(plan, metricGateText(gate))),
-  );
+  operation.waitOrThrow['service.gate'](gate, serviceWaitOptions(plan, metricGateText(gate)));

@@ -264,7 +264,7 @@ async function replaceWorkerNodes(
 ): Promise<Checkpoint> {
   const { waves = [], moves, hash } = outline;
   const baseline = wave?.baseline ?? (await baselineOfWave(operation, input, { outline, done }));
-  if (baseline && !isTainted(operation)) {
+  if (!isTainted(operation)) {
     taintedInThisRun = true;
     await taintOutdatedNodes(
       operation,
@@ -273,11 +273,10 @@ async function replaceWorkerNodes(
     );
   }
   const index = waves.findIndex(({ from }) => from === done);
-  // A border that cannot check workloads gets one node at a time.
-  const size = baseline && waves[index] ? waves[index].to - done : 1;
+  const size = waves[index] ? waves[index].to - done : 1;
   const joined = moves.slice(done, done + size).flatMap(({ join = [] }) => join);
-  if (baseline && !wave) await recordUncheckedWave(operation, input, { joined, baseline });
-  if (baseline && size > 1)
+  if (!wave) await recordUncheckedWave(operation, input, { joined, baseline });
+  if (size > 1)
     await replaceWave(operation, input, { index, size, hash }, wave, (progress, events) =>
       checkpoint(operation, { outline, done, wave: { ...progress, baseline } }, events),
     );
@@ -285,11 +284,10 @@ async function replaceWorkerNodes(
   // A node that keeps its data volume joins last, and must stay if the check fails.
   if (moves[done]?.join === moves[done]?.remove) operation.commit(`${moves[done]?.join} has joined`);
   const next = { outline, done: done + size };
-  if (baseline && hasScalingPool(input.spec)) {
-    if (!(await areWorkloadsHealthySoon(operation, input, baseline)))
-      return { ...next, outline: await waitForWorkloadsWithoutLock(operation, input, next, baseline) };
-  } else if (baseline) await waitForWorkloads(operation, input, baseline);
-  if (baseline) await recordUncheckedWave(operation, input);
+  if (!hasScalingPool(input.spec)) await waitForWorkloads(operation, input, baseline);
+  else if (!(await areWorkloadsHealthySoon(operation, input, baseline)))
+    return { ...next, outline: await waitForWorkloadsWithoutLock(operation, input, next, baseline) };
+  await recordUncheckedWave(operation, input);
   return next;
 }
 
@@ -310,7 +308,7 @@ const waitForWorkloadsWithoutLock = (
 /** Notes which workloads are healthy. Before the first wave, the workloads that stopped an earlier update must have recovered. */
 async function baselineOfWave(operation: Update, input: Input, { outline, done }: Checkpoint) {
   const baseline = await readWorkloadBaseline(operation, input.zone);
-  if (!baseline || !outline.checksEarlierWave || done !== outline.waves?.[0]?.from) return baseline;
+  if (!outline.checksEarlierWave || done !== outline.waves?.[0]?.from) return baseline;
   await checkEarlierWave(operation, input);
   return readWorkloadBaseline(operation, input.zone);
 }

@@ -58,11 +58,10 @@ export function assumptionsOfUpdate(
   );
 }
 
-/** Compares only what both workers know, which may be of different releases. */
 export const changedAssumptions = (
   before: Readonly<Record<string, string>>,
   now: Readonly<Record<string, string>>,
-): string[] => Object.keys(before).filter((what) => what in now && before[what] !== now[what]);
+): string[] => Object.keys(before).filter((what) => before[what] !== now[what]);
 
 export const describeChangedAssumptions = (changed: readonly string[]): string =>
   changed.includes(RESTORES) ? 'etcd was restored from a backup' : `${changed.join(' and ')} changed`;

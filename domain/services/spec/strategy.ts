@@ -81,13 +81,6 @@ export function metricGateUrlProblem({ prometheus, auth }: Partial<MetricGate> =
     : undefined;
 }
 
-/** Wraps a PromQL query so that it drops NaN values. Returns one variant for a vector query and one for a scalar. */
-export function queriesWithoutNaN(query: string): { readonly ofVector: string; readonly ofScalar: string } {
-  // A comment runs to the end of its line.
-  const ofVector = `(${query}${query.includes('#') ? '\n' : ''}) >= -Inf`;
-  return { ofVector, ofScalar: `vector${ofVector}` };
-}
-
 /** Formats a gate's bound: `below 0.5`. */
 export const formatMetricGateThreshold = ({ below, above }: Pick<MetricGate, 'below' | 'above'>): string =>
   below === undefined ? `above ${above}` : `below ${below}`;

@@ -1,7 +1,4 @@
-/**
- * Operations that replace the only border, or a missing one, with a machine that may not come up. They take the patches
- * border-falls-back and replacement-falls-back.
- */
+/** Operations that replace the only border, or a missing one, with a machine that may not come up. */
 import assert from 'node:assert/strict';
 import { planMachineReplacement } from '../../../domain/plans/node/replace.ts';
 import { planUpdate } from '../../../domain/plans/zone/update.ts';

@@ -43,7 +43,6 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
       ),
   },
   {
-    // Takes the patch restored-run-keeps-changes.
     when: 'a scheduled backup fails after a restore of the database',
     input: { actor: 'schedule:backup-zone03' },
     restored: 'etcd.snapshot',
@@ -90,18 +89,13 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
       assert.ok(!cloud.calls.includes('backup.retain') && !cloud.calls.includes('backup.ping')),
   },
   {
-    when: 'a worker of 0.5.0 reports a loss, and the outside monitor is down',
+    when: 'the outside monitor is down',
     answers: {
-      'backup.retain': { contentLoss: 'much is lost' },
       'backup.ping': fails('CloudRefused', 'HTTP 404'),
     },
     then: 'done',
     left: [BACKUP],
-    check: async (run) =>
-      assert.match(
-        JSON.stringify((await run.end()).result),
-        /"contentLoss":"much is lost".*"notPinged":".*HTTP 404/,
-      ),
+    check: async (run) => assert.match(JSON.stringify((await run.end()).result), /"notPinged":".*HTTP 404/),
   },
   {
     when: 'the backups have an open problem',
@@ -141,7 +135,7 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
     left: [BACKUP],
   },
   {
-    when: 'a border of 0.2.0 writes no canary, so that no key is needed',
+    when: 'the snapshot has no canary, so that no key is needed',
     answers: { 'etcd.snapshot': { canary: undefined }, 'backup.deliverKey': fails('CloudRefused') },
     then: 'done',
     left: [BACKUP],
@@ -162,17 +156,6 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
         missingFromRecoverySet: ['secrets/a.json'],
       }),
   },
-  ...[undefined, {}].map((kinds) => ({
-    when: `the border counts ${kinds ? 'the' : 'no'} kinds`,
-    answers: { 'etcd.prove': { contents: { objects: 9, applicationObjects: 3, namespaces: [], kinds } } },
-    then: 'done' as const,
-    left: [BACKUP],
-    check: async (run) =>
-      assert.equal(
-        JSON.stringify((await run.end()).result).includes('does not count objects by kind'),
-        !kinds,
-      ),
-  })),
   {
     when: 'the recovery set cannot be stored',
     answers: { 'backup.collect': fails('CloudRefused') },
@@ -215,14 +198,6 @@ decisionTable({ type: 'EtcdBackupRestore', world, input: {} }, [
     then: 'done',
     left: [BACKUP],
     check: ({ cloud }) => assert.ok(!cloud.calls.includes('backup.ping')),
-  },
-  {
-    when: 'a border of 0.1.0 reports the backup as proven without comparing everything',
-    answers: { 'etcd.prove': { ...IN_PART, verdict: 'proven' } },
-    then: 'done',
-    left: [BACKUP],
-    check: async (run) =>
-      assert.partialDeepStrictEqual((await run.end()).result, { verdict: 'partly proven' }),
   },
   {
     when: 'the proof fails and the question times out',

@@ -177,7 +177,7 @@ decisionTable({ type: 'EtcdRestore', world: serving, input: { backup: 'nightly' 
   {
     when: 'the backup holds a rejected version, which gets no traffic before it is aborted',
     answers: {
-      'services.look': { web: { ...midRoll, known: ['traffic splits'] } },
+      'services.look': { web: midRoll },
       'recovery.serviceRecords': { web: { ...serving.services.web, ...midRoll } },
     },
     aborted: 'discovery.loaded',

@@ -96,7 +96,6 @@ table({}, [
   { when: 'it is aborted during the handover', aborted: 'application.handOver', then: 'Aborted' },
 ]);
 
-// The patch guards-routes.
 const route = { name: 'web.zone.local/', to: { service: 'web' }, backends: ['service_web'] };
 const guarded = (change, more) => planning(change, { guard: { routes: [route], outages: [], ...more } });
 const routeStepsOf = ({ cloud }) =>
@@ -181,17 +180,6 @@ table({ canary: { traffic_percent: [10, 50] }, gate }, [
     ...done,
     check: async (run) =>
       assert.match(JSON.stringify(await checksOf(run)), /"canary","skipped":"[^"]*Recreate/),
-  },
-  {
-    when: 'an older border ends the trial of a canary',
-    answers: { 'application.ready': () => ({ web: undefined }) },
-    ...failure,
-  },
-  {
-    when: 'an older border shrinks the trial of a canary',
-    answers: { 'application.ready': () => ({ jobs: 4, web: 1 }) },
-    ...failure,
-    asks: { 'canary-10': 'continue', 'failure-1': NO_ANSWER },
   },
   {
     when: "a Deployment's last metric gate fails",

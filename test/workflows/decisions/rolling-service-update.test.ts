@@ -75,7 +75,6 @@ decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', sp
     changes: [],
   },
   {
-    // The wait gets late, which reaches the patch 'watches-the-cause'.
     when: 'the new instances do not start and the question times out',
     answers: { 'service.grow': fails('NotYet') },
     asks: { 'failure-1': NO_ANSWER },
@@ -319,20 +318,6 @@ decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', ..
     then: 'GateFailed',
     left: ['services/web/g2', 'services/web/traffic'],
     check: ({ cloud }) => assert.deepEqual(cloud.world.services.web.committed?.spec, same),
-  },
-  {
-    when: 'a border of 0.2.0 fails on NaN and gets a query that filters it out',
-    answers: {
-      'service.gate': ({ query }) => {
-        if (query === 'errors') return fails('GateFailed', 'errors is NaN, expected below 1');
-        return query === 'vector(errors) >= -Inf'
-          ? DEFAULT_REPLY
-          : fails('GateFailed', 'Prometheus cannot answer');
-      },
-    },
-    asks: { canary: 'continue' },
-    then: 'done',
-    ...rolled,
   },
   {
     when: 'it is aborted while Prometheus is queried',

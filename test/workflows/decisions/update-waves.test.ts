@@ -1,9 +1,6 @@
-import { ApplicationFailure } from '@temporalio/client';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { UNREGISTERED_ACTIVITY } from '../../../domain/failures/failure.ts';
 import { workerNodeNames } from '../../../domain/zone/layout/pools.ts';
-import { changedAssumptions, RESTORES } from '../../../domain/plans/zone/update-assumptions.ts';
 import { planMachineReplacement } from '../../../domain/plans/node/replace.ts';
 import { nodeUserData } from '../../../machine/node-user-data.ts';
 import { zoneFacts, zoneSpec } from '../../domain/zone-fixtures.ts';
@@ -149,16 +146,6 @@ test('keeps and uncordons the old nodes of a wave whose drain fails', async () =
   assert.deepEqual([type, order, tainted], ['CloudRefused', '+-?++', [3, 0]]);
 });
 
-test('replaces one node at a time if the border cannot check workloads', async () => {
-  const { type, order, tainted } = await update(3, 2, {
-    answers: {
-      'workloads.look': () =>
-        Promise.reject(ApplicationFailure.retryable('not registered', UNREGISTERED_ACTIVITY)),
-    },
-  });
-  assert.deepEqual([type, order, tainted], ['done', '+-+-+-', []]);
-});
-
 const window = 'Sat 02:00-06:00';
 
 /** Does to the world what NodeReplace does: the new node takes the lowest free slot, with the zone's recorded settings. */
@@ -193,7 +180,6 @@ const editInstance = (machine, edit) => (world) => {
   world.manifest = { ...world.manifest, made };
 };
 
-// Takes the patch first-window-checks-restores.
 test('changes nothing before its window, and then checks its plan again', async () => {
   const { type, run } = await updateInWindows(1);
   assert.equal(type, 'done');
@@ -280,14 +266,6 @@ for (const [closedAt, before] of [
     });
     assert.deepEqual([type, order], ['Declined', before]);
     assert.match(message, /etcd was restored from a backup while it waited/);
-  });
-
-for (const olderCall of [1, 2])
-  test(`continues if a worker of an earlier release answers read ${olderCall} of its assumptions`, () => {
-    const ofEarlier = { 'the number of machines': 'a' };
-    const ofThis = { ...ofEarlier, [RESTORES]: 'b' };
-    const [before, now] = olderCall === 1 ? [ofEarlier, ofThis] : [ofThis, ofEarlier];
-    assert.deepEqual(changedAssumptions(before, now), []);
   });
 
 for (const [closedAt, what, meanwhile, size] of [

@@ -1,4 +1,3 @@
-// Every child operation takes the new branch of the patch checks-parent.
 import assert from 'node:assert/strict';
 import { zoneFacts, zoneSpec } from '../../domain/zone-fixtures.ts';
 import { fails, inSequence, DEFAULT_REPLY } from './cloud.ts';

@@ -17,7 +17,6 @@ import {
 import {
   changesCluster,
   isIncomplete,
-  RELEASES_APPLICATIONS,
   startsNewPods,
   type LivePlan,
   type Release,
@@ -26,7 +25,6 @@ import { DEFAULT_DRAIN_SECONDS } from '../../../domain/discovery/values.ts';
 import { MINUTE } from '../../../domain/durations.ts';
 import type { PlannedStep } from '../../../domain/plan.ts';
 import { formatServiceInstanceRange } from '../../../domain/services/state/instances.ts';
-import { zoneMigrationCommandLine } from '../../../domain/zone/state/border-needs.ts';
 import { readRecordedServices } from '../../shared/services.ts';
 import { scheduleMutation, scheduleReadOnlyActivity } from '../../runtime/activities.ts';
 import type { Operation } from '../../runtime/operation.ts';
@@ -60,17 +58,10 @@ export interface ReleaseResult {
 /** Changes nothing in the cluster, and so needs no approval. */
 export async function compareWithCluster(operation: Operation, plan: ReleasePlan): Promise<LivePlan> {
   const [{ zone, options }, request] = [plan, requestForBorder(plan)];
-  const { application, bundle, deployments, removed } = request;
+  const { application, bundle } = request;
   if (operation.input.applications?.includes(application) === false)
     throw ApplicationFailure.nonRetryable(
       `Cannot release ${application}: the operation has not locked it; review the plan again`,
-      'Conflict',
-    );
-  const { service = application } = deployments[0] ?? removed[0] ?? {};
-  const { known } = await operation.read['service.look']({ service }, `describing ${service}`, zone);
-  if (!known?.includes(RELEASES_APPLICATIONS))
-    throw ApplicationFailure.nonRetryable(
-      `Cannot release ${application}: the machines of ${zone} have an older image. Run "${zoneMigrationCommandLine(zone)}" first`,
       'Conflict',
     );
   const summary = `delivering the manifests of ${application}`;

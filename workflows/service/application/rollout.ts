@@ -1,5 +1,5 @@
 /** Takes all Deployments of a release to their new version together, and all back if one of them fails. */
-import { ApplicationFailure, isCancellation, TemporalFailure } from '@temporalio/workflow';
+import { isCancellation, TemporalFailure } from '@temporalio/workflow';
 import type { TrialSizes } from '../../../activities/application/running-release.ts';
 import type { LivePlan, Release } from '../../../domain/applications/release.ts';
 import { blockOfTemplate, WHOLE_DEPLOYMENT } from '../../../domain/discovery/deployment-pods.ts';
@@ -270,13 +270,6 @@ export class DeploymentRollout implements Workload {
       .map(({ service }) => service);
     const trials = await this.#untilReady(sizes, canaries);
     this.#trials = trials;
-    // A border with an older image shrinks a canary's trial instead of failing.
-    for (const service of canaries)
-      if ((trials[service] ?? (this.#hasHandedOver ? Infinity : 0)) < (sizes[service] ?? 0))
-        throw ApplicationFailure.nonRetryable(
-          `The canary of ${service} has no room for ${sizes[service]} new pods beside the old ones`,
-          'GateFailed',
-        );
     const growing = Object.entries(wanted).filter(
       ([service, size]) => trials[service] === sizes[service] && sizes[service] !== size,
     );
