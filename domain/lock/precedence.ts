@@ -31,14 +31,7 @@ const HOLDER_KIND_BY_TYPE: Readonly<Record<string, HolderKind>> = {
 export const holderKindOf = (type: string): HolderKind => HOLDER_KIND_BY_TYPE[type] ?? 'other change';
 
 /** Each level includes the levels before it. A holder has `stopped` if it is paused, asks, or rolls back. */
-export const PREEMPTIONS = [
-  'never',
-  'if stopped',
-  'if blocked',
-  'after ten minutes',
-  'after one minute',
-] as const;
-export type Preemption = (typeof PREEMPTIONS)[number];
+export type Preemption = 'never' | 'if stopped' | 'if blocked' | 'after ten minutes' | 'after one minute';
 
 export interface LockRule {
   /** `shares`: both operations run. `passes`: the request runs while the holder waits, and the holder then continues. */

@@ -10,7 +10,7 @@ import {
   nextLockState,
   withScaleUps,
 } from '../../domain/lock/leases.ts';
-import { LOCK_RULES } from '../../domain/lock/precedence.ts';
+import { LOCK_RULES, lockRule, requestKindOf } from '../../domain/lock/precedence.ts';
 import { requestsToCheck, WaitingList } from '../../domain/lock/waiting-list.ts';
 import { shouldPreempt, urgencyOf, losesLease } from '../../domain/lock/urgency.ts';
 
@@ -168,6 +168,15 @@ test("the lock does what the manual's table says", () => {
         .map((cell) => cell.trim()),
     ),
   );
+});
+
+test('a scale-up shares the lock with every change of machines, and a join of worker nodes only with a roll', () => {
+  const types = ['ApplyServices', 'NodeJoin', 'NodeRemove', 'NodeReplace', 'UpdateZone', 'RotateKeys'];
+  const sharing = (more) =>
+    types.filter((type) => lockRule(requestKindOf({ type: 'NodeJoin', ...more }), type).beside === 'shares');
+  assert.deepEqual(sharing({ isScaleUp: true, part: 'joins' }), types.slice(0, -1));
+  assert.deepEqual(sharing({ part: 'joins' }), ['ApplyServices']);
+  assert.deepEqual(sharing({}), []);
 });
 
 test('`node replace` passes a roll for a dead border or director, and preempts it for a dead worker node', () =>

@@ -251,6 +251,11 @@ export const TARGETS: readonly Target[] = [
     tests: ['domain/restore-recovery', 'domain/etcd-restore', 'domain/removal-refusals'],
   },
   {
+    file: 'workers/cluster-restore/steps.ts',
+    tests: ['workers/cluster-restore-steps'],
+    only: ['restoreOnNode', 'undoOnNode'],
+  },
+  {
     file: 'domain/plans/zone/destroy.ts',
     tests: ['domain/zone-manifest', 'domain/pool-bounds', 'domain/removal-refusals'],
     reasons: {
@@ -322,6 +327,16 @@ export const TARGETS: readonly Target[] = [
         'A repair that holds the lock would need its own agreement to pass, and a request never asks itself.',
       'admitPassingRepair: holding.holders.some → every':
         'A held lock has holders, and either all of them have a turn or none has.',
+    },
+  },
+  {
+    file: 'domain/lock/precedence.ts',
+    tests: ['domain/lock-urgency', 'domain/lock-joins', 'domain/fencing'],
+    reasons: {
+      'HOLDER_KIND_BY_TYPE: without EtcdRestore':
+        'The column of a restore has the same rules as that of any other change.',
+      'TEN_MINUTES: without preempts': 'shouldPreempt waits ten minutes unless a rule says otherwise.',
+      'PASSES_OR_TEN: without preempts': 'shouldPreempt waits ten minutes unless a rule says otherwise.',
     },
   },
   {

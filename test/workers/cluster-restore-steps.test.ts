@@ -136,3 +136,41 @@ test(
     assert.deepEqual(outcomes, new Set(['copy', 'previous', 'restored']));
   },
 );
+
+/** Runs steps on the only node of a cluster, without faults, and lists its calls of the control plane and the data. */
+async function callsOf(run, record) {
+  const story = new Story(1, []);
+  Object.assign(story.record, record);
+  const calls = [];
+  const noting = (methods) =>
+    Object.fromEntries(Object.keys(methods).map((name) => [name, () => void calls.push(name)]));
+  const steps = story.stepsOf(story.nodes[0]);
+  const data = { ...noting(steps.data), isRestoredInPlace: () => false };
+  await run({ ...steps, controlPlane: noting(steps.controlPlane), data }, NEVER);
+  return calls;
+}
+
+test('a restore that has waited for another node for more than an hour stops nothing', async () => {
+  const late = {
+    startedAt: new Date(Date.now() - 3_700_000).toISOString(),
+    members: [{ name: 'cp0' }, { name: 'cp1' }],
+  };
+  const refused = (steps) => assert.rejects(restoreOnNode(steps, AbortSignal.timeout(1_000)), UndoBegun);
+  assert.deepEqual(await callsOf(refused, late), []);
+});
+
+for (const [state, hasServed, calls] of [
+  ['prepared', false, ['usePrevious']],
+  ['stopped', false, ['usePrevious', 'startPrevious']],
+  ['restored', true, ['stopApiServer', 'stopEtcd', 'copyPrevious', 'usePrevious', 'startPrevious']],
+  ['withdrawn', true, ['usePrevious', 'startPrevious']],
+  ['undone', true, []],
+])
+  test(`the undo of a node that is ${state} calls ${calls.join(', ') || 'nothing'}`, async () => {
+    const record = {
+      states: { cp0: state },
+      hasServed,
+      undo: withUndo(new Story(1, []).record, 'aborted', Date.now()).undo,
+    };
+    assert.deepEqual(await callsOf(undoOnNode, record), calls);
+  });
