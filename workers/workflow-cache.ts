@@ -8,7 +8,7 @@ export const HEAP_PER_WORKFLOW_KIB = 780;
  * The heap that cached workflows may take. The rest of a worker's 1 GiB is for the process itself, for the histories
  * that the SDK keeps outside the heap, and for garbage.
  */
-const CACHE_HEAP_MIB = 195;
+const CACHE_HEAP_MIB = 160;
 
 /** The SDK's default depends on the machine's memory, and is over 2,000 on most. */
 export const MAX_CACHED_WORKFLOWS = Math.floor((CACHE_HEAP_MIB * 1024) / HEAP_PER_WORKFLOW_KIB);

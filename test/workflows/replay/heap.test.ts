@@ -6,7 +6,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { workflowBundle } from '../../../workers/bundle.ts';
 import { HEAP_PER_WORKFLOW_KIB } from '../../../workers/workflow-cache.ts';
-import { halfOf, recordedHistories } from './histories.ts';
+import { halfOf, presentHistories } from './histories.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
@@ -18,7 +18,7 @@ function liveHeapKiB(): number {
 
 test('an open operation takes no more heap than the size of the workflow cache assumes', async (t) => {
   Runtime.install({ logger: new DefaultLogger('ERROR') });
-  const product = recordedHistories().filter(({ type }) => !type.startsWith('Toy'));
+  const product = presentHistories().filter(({ type }) => !type.startsWith('Toy'));
   const open = [...new Map(product.map((one) => [one.type, one])).values()].map(halfOf);
   // Keep each workflow's object after its replay, as the cache would. It refers to the workflow's modules and state.
   const dispose = t.mock.method(ReusableVMWorkflow.prototype, 'dispose');

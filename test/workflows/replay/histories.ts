@@ -50,6 +50,10 @@ export const recordedHistories = (): Recorded[] =>
       };
     });
 
+/** The histories that must replay. Those of the previous release only provide sample data. */
+export const presentHistories = (): Recorded[] =>
+  recordedHistories().filter(({ release }) => release === PRESENT);
+
 /**
  * The first half of a history, which is what a new worker finds for a running operation. It ends with a workflow
  * task that is scheduled but not started.

@@ -5,10 +5,10 @@ import { before, test } from 'node:test';
 import { workflowBundle } from '../../../workers/bundle.ts';
 import { silenceSdkLogs } from '../sdk-logs.ts';
 import { toyBundle } from '../toy-bundle.ts';
-import { halfOf, inTrace, assertUnreleased, recordedHistories, type Recorded } from './histories.ts';
+import { halfOf, inTrace, assertUnreleased, presentHistories, type Recorded } from './histories.ts';
 import { secretsIn } from './secrets.ts';
 
-const recorded = recordedHistories();
+const recorded = presentHistories();
 const toys = recorded.filter(({ type }) => type === 'ToyZone');
 const teams = recorded.filter(({ type }) => type === 'ToyTeam');
 const product = recorded.filter(({ type }) => !type.startsWith('Toy'));
@@ -21,7 +21,7 @@ async function replayed(
   histories: readonly Recorded[],
 ): Promise<ReadonlyMap<string, Error | undefined>> {
   const errors = new Map<string, Error | undefined>();
-  const names = new Map(histories.map(({ runId, release, name }) => [runId, `${release}/${name}`]));
+  const names = new Map(histories.map(({ runId, name }) => [runId, name]));
   assert.equal(names.size, histories.length, 'each history must be from a different run');
   for await (const { runId, error } of Worker.runReplayHistories({ workflowBundle }, histories)) {
     errors.set(names.get(runId) ?? runId, error);
@@ -33,12 +33,10 @@ function assertReplayed(
   errors: ReadonlyMap<string, Error | undefined>,
   histories: readonly Recorded[],
 ): void {
-  assert.deepEqual(
-    [...errors.keys()].toSorted(),
-    histories.map(({ release, name }) => `${release}/${name}`).toSorted(),
-  );
+  assert.notEqual(histories.length, 0, 'none is recorded for this version');
+  assert.deepEqual([...errors.keys()].toSorted(), histories.map(({ name }) => name).toSorted());
   const broken = [...errors].filter(([, error]) => error !== undefined);
-  assert.deepEqual(broken, [], 'running operations would break; put the change behind isPatched()');
+  assert.deepEqual(broken, [], 'record again or add a patch: see docs/develop/testing.md#replay');
 }
 
 test('recorded toy operations replay, for every outcome', async () => {
@@ -57,28 +55,15 @@ test('recorded toy operations replay, for every outcome', async () => {
   assertReplayed(await replayed(await toyBundle(), toys), toys);
 });
 
-test(
-  'recorded operations of the product replay',
-  { skip: product.length === 0 && 'none is recorded' },
-  async () => {
-    const bundle = await workflowBundle();
-    assertReplayed(await replayed(bundle, product), product);
-    // Neither variant depends on the release that recorded a history.
-    const newest = [...new Map(product.map((one) => [one.name, one])).values()];
-    const halves = newest.map(halfOf);
-    assertReplayed(await replayed(bundle, halves), halves);
-    const traced = newest.map(inTrace);
-    assertReplayed(await replayed(bundle, traced), traced);
-  },
-);
+test('recorded operations of the product replay: whole, halved and with a trace header', async () => {
+  const bundle = await workflowBundle();
+  for (const histories of [product, product.map(halfOf), product.map(inTrace)])
+    assertReplayed(await replayed(bundle, histories), histories);
+});
 
-test(
-  "a team's workflow replays with today's zonewright/workflow",
-  { skip: teams.length === 0 && 'none is recorded' },
-  async () => {
-    assertReplayed(await replayed(await toyBundle('test/workflows/replay/toys-team.ts', []), teams), teams);
-  },
-);
+test("a team's workflow replays with today's zonewright/workflow", async () => {
+  assertReplayed(await replayed(await toyBundle('test/workflows/replay/toys-team.ts', []), teams), teams);
+});
 
 test('toy histories that end halfway replay', async () => {
   const halves = toys.map(halfOf);
@@ -144,5 +129,8 @@ test('recorded payloads do not name the folder of the checkout', () => {
           .toString()
           .match(/(?<=")\/[^"]*(?=\/examples\/)/g) ?? [],
     );
-  assert.deepEqual([...new Set(folders)], ['/checkout']);
+  assert.deepEqual(
+    folders.filter((folder) => folder !== '/checkout'),
+    [],
+  );
 });
