@@ -50,7 +50,7 @@ decisionTable({ type: 'NodeReplace', world, input }, [
   {
     when: 'a repair finds the machine running again',
     ...reportedUnresponsiveBy(),
-    then: 'Declined',
+    then: 'Aborted',
     message: /no longer needs it/,
     changes: [],
   },
@@ -83,7 +83,7 @@ decisionTable({ type: 'NodeReplace', world, input }, [
   {
     when: 'only one source reports the machine as unresponsive',
     ...reportedUnresponsiveBy('border'),
-    then: 'Declined',
+    then: 'Aborted',
     message: /no longer needs it/,
     changes: [],
   },
@@ -145,7 +145,7 @@ decisionTable({ type: 'NodeReplace', world: slots, input: director }, [
   {
     when: 'a repair finds the director running',
     input: { repair: { afterMs: 60_000 } },
-    then: 'Declined',
+    then: 'Aborted',
     message: /no longer needs it/,
     changes: [],
   },
