@@ -19,7 +19,7 @@ x-control-plane: &control-plane
   file: workers/compose/switch.yml
   service: control-plane${POSTGRES_PASSWORD+-with-settings}
 
-# Each release has its own tag, so building a new one keeps the image that "workers-previous" needs.
+# Each release has its own tag, so building a new one keeps the image that a rollback needs.
 x-image: &image
   image: zonewright-workers:0.8.0
   pull_policy: never
@@ -260,17 +260,6 @@ services:
   workers-workflows:
     <<: *server
     extends: *control-plane
-    command: [workers/main.ts, --host, workflows]
-    volumes: ['config-workflows:/config:ro']
-    healthcheck:
-      <<: *server-health
-      test: [CMD, node, workers/health.ts, workflows]
-
-  # Finishes the operations that began on the previous release. Release 0.2.0 tagged its image "latest".
-  workers-previous:
-    <<: *server
-    profiles: [previous]
-    image: zonewright-workers:${PREVIOUS_RELEASE:-latest}
     command: [workers/main.ts, --host, workflows]
     volumes: ['config-workflows:/config:ro']
     healthcheck:

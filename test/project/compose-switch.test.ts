@@ -83,9 +83,9 @@ suite('a plain "docker compose up"', { skip: await skipWithout('docker-compose')
     'a .env that is not filled in': { files: { '.env': EXAMPLE } },
     '--env-file': { files: { 'prod.env': SETTINGS }, flags: ['--env-file=prod.env'] },
     'settings in the shell': { shell: { POSTGRES_PASSWORD: 'password1', CONTEXT_NAME: 'prod' } },
-    'COMPOSE_PROFILES=previous': {
-      files: { '.env': `${SETTINGS}COMPOSE_PROFILES=previous\n` },
-      also: ['workers-previous'],
+    'COMPOSE_PROFILES=slack': {
+      files: { '.env': `${SETTINGS}COMPOSE_PROFILES=slack\n` },
+      also: ['slack'],
     },
     '--profile slack': { files: { '.env': SETTINGS }, flags: ['--profile=slack'], also: ['slack'] },
     'an override file': {
@@ -105,7 +105,7 @@ suite('a plain "docker compose up"', { skip: await skipWithout('docker-compose')
       ...Object.values(services).flatMap(({ ports = [] }) => ports.map((port) => port.published)),
       ...[...Object.values(volumes), ...Object.values(networks)].map(({ name }) => name),
     ];
-    const shell = { COMPOSE_PROFILES: 'previous,slack,monitoring,sandbox' };
+    const shell = { COMPOSE_PROFILES: 'slack,monitoring,sandbox' };
     const others = resourcesOf(await modelOf(t, { files: { '.env': SETTINGS }, shell }));
     assert.deepEqual(
       resourcesOf(await modelOf(t, {})).filter((resource) => others.includes(resource)),

@@ -168,7 +168,7 @@ test("one service builds the workers' image, and its tag is the release", () => 
   const others = ownServices.filter(([, one]) => one.image !== image);
   assert.deepEqual(
     others.map(([name]) => name),
-    ['workers-previous', 'sandbox'],
+    ['sandbox'],
     `expected the image ${image}`,
   );
   const builders = ownServices.filter(([, one]) => one.image === image && one.build !== undefined);
@@ -184,13 +184,12 @@ test('"configure" gets the AWS key and the volume of each service, and no other 
     for (const part of ['ACCESS_KEY_ID', 'SECRET_ACCESS_KEY', 'SESSION_TOKEN'])
       assert.ok(passedToConfigure.includes(`${VARIABLE_PREFIXES[name]}AWS_${part}`), `${name}: ${part}`);
   }
-  const withoutRole = ['workers-previous', 'temporal-namespace'];
   for (const [name, { environment, volumes }] of ownServices) {
     if (name === 'configure' || name === 'sandbox') continue;
     assert.doesNotMatch(JSON.stringify(environment), /ACCESS_KEY|SESSION_TOKEN/, name);
     assert.deepEqual(
       volumes.flatMap((volume) => /^config-([\w-]+):/.exec(volume)?.[1] ?? []),
-      [withoutRole.includes(name) ? 'workflows' : name.replace('workers-', '')],
+      [name === 'temporal-namespace' ? 'workflows' : name.replace('workers-', '')],
     );
   }
 });
@@ -214,8 +213,7 @@ test('every worker role has a service whose health check covers that role', () =
     assert.equal(healthcheck?.test.at(-1), command[at + 1]);
     return [command[at + 1] ?? ''];
   });
-  // The second workflow worker is the previous release's.
-  assert.deepEqual(hosted.toSorted(), [...WORKER_TASK_QUEUE_KINDS, 'workflows'].toSorted());
+  assert.deepEqual(hosted.toSorted(), WORKER_TASK_QUEUE_KINDS.toSorted());
   for (const host of hosted) assert.ok(host in TASK_QUEUES);
 });
 

@@ -4,17 +4,16 @@
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, afterEach, before, suite, test } from 'node:test';
 import { connect } from 'node:tls';
 import { DescribeVpcsCommand } from '@aws-sdk/client-ec2';
 import { Client, Connection } from '@temporalio/client';
-import { parse, parseDocument, stringify } from 'yaml';
+import { parseDocument } from 'yaml';
 import type { WorkerVersion } from '../../connections/deployments.ts';
 import { WORKER_ROLES, type WorkerRole } from '../../domain/aws/worker-roles.ts';
-import type { ContextFile } from '../../domain/context.ts';
 import type { LoggedCall } from '../../sandbox/aws/proxy/call-log.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { VARIABLE_PREFIXES } from '../../workers/compose/credentials.ts';
@@ -29,8 +28,7 @@ import {
 } from '../sandbox/aws-proxy-fixture.ts';
 import { ContainerEngine, run } from './compose/engine.ts';
 import { buildImage, qualified } from './compose/build-image.ts';
-import { buildPreviousImage, loadStandIns } from './compose/images.ts';
-import { obtainCheckout } from './old-checkout.ts';
+import { loadStandIns } from './compose/images.ts';
 import { Cli } from './old-release.ts';
 import { createStrayVpc } from './stray-vpc.ts';
 import { until } from '../waiting.ts';
@@ -65,10 +63,9 @@ suite('docker-compose.yml', { skip }, () => {
   let engine: ContainerEngine;
   let aws: TestAwsProxy;
   let cli: Cli;
-  let oldCli: Cli;
   let image: string;
   let addresses: Record<'temporal' | 'proxy' | 'ui', string>;
-  let oldVersion: string;
+  let workerVersion: string;
   const keys = new Map<WorkerRole, ReturnType<typeof instanceCredentials>>();
   const variables: Record<string, string> = {};
 
@@ -101,19 +98,14 @@ suite('docker-compose.yml', { skip }, () => {
     (await cli.json<{ versions: WorkerVersion[] }>('workers', 'versions')).versions;
 
   async function buildImages(): Promise<void> {
-    const model = await compose('--profile=previous', 'config', '--format=json');
+    const model = await compose('config', '--format=json');
     const { services } = JSON.parse(model) as ComposeModel;
-    const { configure, 'workers-previous': previous } = services;
-    assert.ok(configure?.build && previous);
+    const { configure } = services;
+    assert.ok(configure?.build);
     image = configure.image;
     const base = /^FROM (\S+)/m.exec(readFileSync(join(ROOT, 'Dockerfile'), 'utf8'))?.[1] ?? '';
     await loadStandIns(engine, [base, ...Object.values(services).map((service) => service.image)]);
     await buildImage(engine, configure.build.target, image);
-    await buildPreviousImage(engine, folder, {
-      checkout: oldCli.root,
-      current: image,
-      image: previous.image,
-    });
   }
 
   /** Leaves the database with the schemas of release 0.2.0. */
@@ -157,13 +149,6 @@ suite('docker-compose.yml', { skip }, () => {
       variables[`${VARIABLE_PREFIXES[role]}AWS_SECRET_ACCESS_KEY`] = key.secretAccessKey;
       variables[`${VARIABLE_PREFIXES[role]}AWS_SESSION_TOKEN`] = key.sessionToken;
     }
-    const { store, environment } = parse(context.toString()) as ContextFile;
-    const temporal = { address: addresses.temporal, namespace: NAMESPACE };
-    mkdirSync(join(folder, 'old/contexts'), { recursive: true });
-    writeFileSync(
-      join(folder, 'old/contexts/prod.yaml'),
-      stringify({ temporal, aws: { region: REGION, endpoint }, store, environment }),
-    );
   }
 
   before(async () => {
@@ -176,7 +161,6 @@ suite('docker-compose.yml', { skip }, () => {
       AWS_SECRET_ACCESS_KEY: ADMIN.secretAccessKey,
     };
     cli = new Cli(ROOT, { ...env, ZONEWRIGHT_HOME: home() });
-    oldCli = new Cli(await obtainCheckout('0.2.0'), { ...env, ZONEWRIGHT_HOME: join(folder, 'old') });
     Object.assign(variables, {
       CONTEXT_HOME: home(),
       POSTGRES_PASSWORD: 'password1',
@@ -191,7 +175,7 @@ suite('docker-compose.yml', { skip }, () => {
   });
 
   afterEach(async (t) => {
-    if ('passed' in t && !t.passed) t.diagnostic(await compose('--profile=previous', 'logs', '--tail=15'));
+    if ('passed' in t && !t.passed) t.diagnostic(await compose('logs', '--tail=15'));
   });
 
   after(async () => {
@@ -248,15 +232,14 @@ suite('docker-compose.yml', { skip }, () => {
     return (await engine.podman('exec', containerOf('postgresql'), 'psql', ...query)).trim();
   }
 
-  test('the stack upgrades the database of release 0.2.0 and starts, with the previous workflow worker', async () => {
+  test('the stack upgrades the database of release 0.2.0 and starts', async () => {
     await createOldDatabase();
     await setUpAccount();
-    variables['COMPOSE_PROFILES'] = 'previous';
     assert.equal(await visibilitySchemaVersion(), '1.9');
-    await up('workers-previous', 'workers-aws', 'workers-pki', 'workers-keeper', 'zone-proxy');
+    await up('workers-workflows', 'workers-aws', 'workers-pki', 'workers-keeper', 'zone-proxy');
     assert.match(await visibilitySchemaVersion(), /^1\.1\d$/);
     const current = async () => (await versions()).find(({ state }) => state === 'current')?.version;
-    oldVersion = await until('a current worker version', 60, current);
+    workerVersion = await until('a current worker version', 60, current);
   });
 
   test('the zone proxy serves a certificate of the CA that "init" created', async () => {
@@ -290,33 +273,22 @@ suite('docker-compose.yml', { skip }, () => {
     return Vpcs.some(({ VpcId }) => VpcId === id);
   }
 
-  test('an operation of the previous release finishes there, while a new one runs on the new release', async () => {
-    const first = await createStrayVpc(aws, { zone: 'zone05', environment: DOMAIN });
-    const second = await createStrayVpc(aws, { zone: 'zone06', environment: DOMAIN });
-    await oldCli.good('zone', 'wipe', 'zone05', '--ask', '--detach');
+  test('an operation waits for its approval, and then runs on the current version', async () => {
+    const vpc = await createStrayVpc(aws, { zone: 'zone05', environment: DOMAIN });
+    await cli.good('zone', 'wipe', 'zone05', '--ask', '--detach');
     await until('the operation to ask for approval', 60, async () => {
-      const { explanation } = await oldCli.json<{ explanation: { question?: object } }>(
+      const { explanation } = await cli.json<{ explanation: { question?: object } }>(
         'op',
         'explain',
         'wipe-zone05',
       );
       return explanation.question ?? undefined;
     });
-
-    await up('workers-workflows');
-    const newVersion = await until('the new version to be current', 60, async () => {
-      const current = (await versions()).find(({ state }) => state === 'current')?.version;
-      return current !== oldVersion && current;
-    });
-    assert.equal((await versions()).find(({ version }) => version === oldVersion)?.state, 'draining');
-    assert.ok(await vpcExists(first.id));
-
-    await cli.good('zone', 'wipe', 'zone06', '--yes', '--on-failure', 'keep', '--detach');
+    assert.ok(await vpcExists(vpc.id));
     await cli.good('op', 'approve', 'wipe-zone05');
-    await Promise.all([waitUntilDone('wipe-zone05'), waitUntilDone('wipe-zone06')]);
-    assert.equal(await versionThatCompleted('wipe-zone05'), oldVersion);
-    assert.equal(await versionThatCompleted('wipe-zone06'), newVersion);
-    assert.deepEqual([await vpcExists(first.id), await vpcExists(second.id)], [false, false]);
+    await waitUntilDone('wipe-zone05');
+    assert.equal(await versionThatCompleted('wipe-zone05'), workerVersion);
+    assert.ok(!(await vpcExists(vpc.id)));
   });
 
   test("each container has only its own AWS key, and only the zone proxy has its CA's key", async () => {
@@ -328,7 +300,6 @@ suite('docker-compose.yml', { skip }, () => {
     ]);
     const expected = {
       'workers-workflows': [],
-      'workers-previous': [],
       'workers-aws': ['aws'],
       'workers-pki': ['pki'],
       'workers-keeper': ['keeper'],
@@ -371,9 +342,7 @@ suite('docker-compose.yml', { skip }, () => {
     );
   });
 
-  test('after the containers are recreated without the previous release, the operations are still there', async () => {
-    await compose('rm', '--stop', '--force', 'workers-previous');
-    delete variables['COMPOSE_PROFILES'];
+  test('after the containers are recreated, the operations are still there', async () => {
     await up(
       '--force-recreate',
       'postgresql',
@@ -383,7 +352,7 @@ suite('docker-compose.yml', { skip }, () => {
       'temporal-namespace',
       'workers-workflows',
     );
-    assert.equal(await versionThatCompleted('wipe-zone05'), oldVersion);
+    assert.equal(await versionThatCompleted('wipe-zone05'), workerVersion);
   });
 
   const running = async (): Promise<string[]> =>

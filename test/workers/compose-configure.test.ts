@@ -18,13 +18,11 @@ import { projectSettings } from '../../clients/project/settings.ts';
 import { renderContextFile } from '../../clients/project/templates.ts';
 import { withWarningsSentTo } from '../../connections/warnings.ts';
 import { contextSchema } from '../../domain/context.ts';
-import { PREVIOUS_RELEASE } from '../../domain/release.ts';
 import { configureServices } from '../../workers/compose/configure.ts';
 import { SERVICES, type Service, type Variables } from '../../workers/compose/credentials.ts';
 
 const HOME = '/home/alice/.config/zonewright';
 process.env['ZONEWRIGHT_HOME'] = HOME;
-const RELEASES = join(import.meta.dirname, '../fixtures/releases');
 const CONTEXT = renderContextFile(projectSettings({ region: 'eu-central-1', domain: 'prod.example.com' }));
 
 const key = (prefix: string, name: string): Variables => ({
@@ -137,30 +135,10 @@ test('payload keys and the price list are copied, and Slack secrets go only to t
   assert.deepEqual(host.servicesWith('text-of-slack-bot-token'), ['slack']);
 });
 
-/** The dotted paths of all keys in a document, as `file-keys.txt` of a release lists them. */
-const keysOf = (value: unknown): string[] =>
-  typeof value !== 'object' || value === null || Array.isArray(value)
-    ? []
-    : Object.entries(value).flatMap(([name, inner]) =>
-        ['', ...keysOf(inner)].map((rest) => `.${name}${rest}`),
-      );
-
-test(`release ${PREVIOUS_RELEASE} knows every key of the context that "workers-previous" reads`, (t) => {
-  const host = createHost(t, {
-    'alerts.email': 'ops@example.com',
-    'environment.publicDomain': false,
-    'store.keepRecordsDays': 90,
-    'zoneProxy.formerNamespaces': ['earlier'],
-    people: { alice: { aws: 'arn:aws:iam::123456789012:user/alice', may: 'view' } },
-  });
+test("the zone proxy's settings reach the services", (t) => {
+  const host = createHost(t, { 'zoneProxy.formerNamespaces': ['earlier'] });
   host.configure(ENV);
-  const known = readFileSync(join(RELEASES, PREVIOUS_RELEASE, 'file-keys.txt'), 'utf8').split('\n');
-  const keys = keysOf(parse(host.read('workflows', 'contexts/compose.yaml')));
-  assert.ok(keys.includes('.zoneProxy.address'));
-  assert.deepEqual(
-    keys.filter((one) => !known.includes(`context ${one}`)),
-    [],
-  );
+  assert.ok(host.contextOf('workflows').zoneProxy?.address);
   assert.equal(host.contextOf('aws').zoneProxy?.checkReachability, true);
   assert.deepEqual(host.contextOf('zone-proxy').zoneProxy?.formerNamespaces, ['earlier']);
 });

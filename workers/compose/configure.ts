@@ -58,24 +58,7 @@ function configurationOf(service: Service, settings: UserSettings): ServiceConfi
     );
     context.payloadEncryption = { ...payloadEncryption, keys };
   }
-  return { context: service === 'workflows' ? workflowsContext(context) : context, files };
-}
-
-/**
- * Keeps only the keys that a worker for workflows needs. The previous release's worker reads this context too, and refuses
- * keys that it does not know.
- */
-function workflowsContext(context: ContextFile): ContextFile {
-  const { temporal, aws, zoneProxy, store, environment, payloadEncryption, approvals, people } = context;
-  return {
-    temporal,
-    aws,
-    store: { bucket: store.bucket },
-    environment: { name: environment.name, domain: environment.domain },
-    ...(zoneProxy && { zoneProxy }),
-    ...(payloadEncryption && { payloadEncryption }),
-    ...(approvals && { approvals, ...(people && { people }) }),
-  };
+  return { context, files };
 }
 
 /** Leaves out the user's own credentials, and the IAM roles of the other services. */

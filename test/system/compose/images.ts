@@ -14,7 +14,7 @@
  * - The image of release 0.2.0 has its code with the current `node_modules`.
  * - The sandbox's AWS enforces the policies of `aws setup`, and a session of each role takes the place of an IAM user.
  */
-import { readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import { readFileSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { cacheFolderOfPackage, ensureCacheFolder } from '../../../toolchain/cache.ts';
 import { obtainAllTools } from '../../../toolchain/index.ts';
@@ -79,26 +79,4 @@ export async function loadStandIns(engine: ContainerEngine, images: readonly str
     if (standIn === undefined) continue;
     await engine.podman('tag', localName(standIn), qualified(image));
   }
-}
-
-/** Builds an image with the code of an earlier release, and the `node_modules` of the current image. */
-export async function buildPreviousImage(
-  engine: ContainerEngine,
-  folder: string,
-  { checkout, current, image }: Readonly<Record<'checkout' | 'current' | 'image', string>>,
-): Promise<void> {
-  const file = join(folder, 'previous.Containerfile');
-  writeFileSync(
-    file,
-    [
-      `FROM ${qualified(current)}`,
-      'USER root',
-      'RUN find /app -mindepth 1 -maxdepth 1 ! -name node_modules -exec rm -r {} +',
-      'COPY . .',
-      'RUN node workers/bundle.ts',
-      'USER node',
-    ].join('\n'),
-  );
-  const flags = ['--network=none', '--layers=false', `--file=${file}`, `--tag=${qualified(image)}`];
-  await engine.podman(...BUILD, ...flags, checkout);
 }
