@@ -3,6 +3,7 @@ import type { WorkflowHandle, WorkflowOptions } from '@temporalio/client';
 import { Worker } from '@temporalio/worker';
 import assert from 'node:assert/strict';
 import { after, test, type TestContext } from 'node:test';
+import { requireLastHealthy } from '../../clients/control-plane/deploy.ts';
 import {
   currentWorkerVersion,
   releaseOfWorkerVersion,
@@ -129,6 +130,9 @@ test('a version names its release, and the fixes of a release belong to it', () 
 });
 
 test('an upgrade may not skip a release', async () => {
+  const planFor = (release: string) => () => requireLastHealthy({ lastHealthy: { release } }, 'upgrade');
+  assert.throws(planFor('0.6.0'), /it runs zonewright 0\.6\.0/);
+  assert.doesNotThrow(planFor(PREVIOUS_RELEASE));
   assert.match(
     (await upgradeRefusal({ from: '0.6.0', to: ZONEWRIGHT_VERSION })) ?? '',
     /one release at a time/,
