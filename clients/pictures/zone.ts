@@ -7,7 +7,7 @@ import {
   type ZoneAddresses,
 } from '../../domain/zone/layout/addresses.ts';
 import { zoneAddressesFromSpec } from '../../domain/zone/layout/layout.ts';
-import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
+import { parseMachineName, roleOfMachine } from '../../domain/zone/layout/machine-names.ts';
 import type { ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { chooseNatGatewayAzLetter, type AzLetter } from '../../domain/zone/steps/network-steps.ts';
 import type { ZoneOverview } from '../overview/zone.ts';
@@ -138,7 +138,7 @@ function trafficOf(
     return last === undefined ? [] : [[letter, last] as const];
   });
   return {
-    borders: cards.filter(({ card }) => card.title.startsWith('border-')),
+    borders: cards.filter(({ card }) => roleOfMachine(card.title) === 'border'),
     ports: `TCP ${spec.border.publicPorts.join(', ')}`,
     gateways: Object.fromEntries(gateways) as Partial<Record<AzLetter, PositionedCard>>,
     leaving: privateRow.map(({ x, y }, at) => ({

@@ -17,6 +17,7 @@ import { readServiceLeftovers } from './services.ts';
 import { queryClusterState } from '../zones/inspect.ts';
 import { describeMachineStates, listZoneMachines } from '../zones/machines.ts';
 import { listZoneManifests } from '../zones/zone-manifests.ts';
+import { roleOfMachine } from '../../domain/zone/layout/machine-names.ts';
 
 /** Something that is half done, and the operation that ends it. */
 export interface UnfinishedWork {
@@ -92,7 +93,7 @@ async function noteAbandonedMachines(
     if (await isBeingChanged(session, manifest))
       found.warnings.push(`${what}, and an operation that is running may be changing it`);
     // It may hold a restored etcd, or be the last director that does.
-    else if (machine.startsWith('director-'))
+    else if (roleOfMachine(machine) === 'director')
       found.warnings.push(
         `${what}; if a restore launched it, run "zonewright etcd restore" again, and otherwise remove or replace it`,
       );
@@ -121,7 +122,7 @@ async function noteGoneMachines(
     if (!GONE_STATES.includes(state) || unfinished.includes(machine)) continue;
     const command = `zonewright node remove ${zone} ${machine}`;
     const keepsNothing =
-      machine.startsWith('worker-') &&
+      roleOfMachine(machine) === 'worker' &&
       !made.some(({ step, kind }) => kind === 'data-volume' && step.startsWith(`machines/${machine}/`));
     if (
       keepsNothing &&

@@ -28,6 +28,7 @@ import type { OperationRequest } from '../request.ts';
 import type { RequestDependencies, PlanningOptions } from '../sources.ts';
 import { indexOfPool } from '../../domain/plans/node/join-slot.ts';
 import { computePlan } from '../compute-plan.ts';
+import { roleOfMachine } from '../../domain/zone/layout/machine-names.ts';
 
 /**
  * Plans the replacement of a machine: a join and a removal in one operation.
@@ -45,9 +46,13 @@ export async function prepare(
   const found = findMachine(manifest, name);
   const { machine, instanceId } = found;
   await assertSupportedZone(context, manifest, 'NodeReplace');
-  const together = machine.startsWith('director-')
-    ? directorsNeededForQuorum(await withAws(context, (aws) => describeControlPlane(aws, manifest)), machine)
-    : [];
+  const together =
+    roleOfMachine(machine) === 'director'
+      ? directorsNeededForQuorum(
+          await withAws(context, (aws) => describeControlPlane(aws, manifest)),
+          machine,
+        )
+      : [];
   const wanted = {
     environment: manifest.environment,
     zone: manifest.zone,

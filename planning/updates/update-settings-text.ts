@@ -5,7 +5,7 @@ import { MACHINE_ROLES } from '../../domain/pki/facts.ts';
 import type { ZoneState } from '../../domain/services/state/zone-state.ts';
 import type { ZoneFacts } from '../../domain/zone/layout/facts.ts';
 import { outdatedConfigKeys } from '../../domain/zone/layout/former-settings.ts';
-import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
+import { roleOfMachine } from '../../domain/zone/layout/machine-names.ts';
 import {
   describeUpdatedResource,
   ruleDiffLines,
@@ -144,7 +144,7 @@ export function settingsPlanLines(
 function outdatedMachineLines(next: ZoneManifest): string[] {
   const outdated = next.made.flatMap(({ step, ref }) => {
     const machine = /^machines\/(.+)\/instance$/.exec(step)?.[1] ?? '';
-    const role = parseMachineName(machine)?.role;
+    const role = roleOfMachine(machine);
     const keys = role === undefined ? [] : outdatedConfigKeys(next, role, ref?.id);
     return keys.length === 0 ? [] : [{ machine, role, keys, isHost: isExternalHostId(ref?.id) }];
   });

@@ -7,7 +7,7 @@ import type { NodeState } from '../../domain/cluster.ts';
 import { isExternalHostId, EXTERNAL_HOST_PLACEHOLDERS } from '../../domain/hosts.ts';
 import { nodeName } from '../../domain/pki/facts.ts';
 import { requireOutput } from '../../domain/plan.ts';
-import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
+import { roleOfMachine } from '../../domain/zone/layout/machine-names.ts';
 import {
   machineNames,
   resourceRefsByStep,
@@ -31,7 +31,7 @@ export interface ZoneMachine {
 export function listZoneMachines(manifest: ZoneManifest): ZoneMachine[] {
   const refs = resourceRefsByStep(manifest.made);
   return machineNames(manifest).map((machine) => {
-    const role = parseMachineName(machine)?.role;
+    const role = roleOfMachine(machine);
     const instanceId = refs.get(instanceStep(machine))?.id;
     return {
       machine,

@@ -9,6 +9,7 @@ import { readRecordedServices } from '../shared/services.ts';
 import { runChildOperationOnce } from '../runtime/child-operations.ts';
 import type { Operation } from '../runtime/operation.ts';
 import type { Remains } from '../../domain/operations/etcd.ts';
+import { roleOfMachine } from '../../domain/zone/layout/machine-names.ts';
 
 async function failureOf(work: Promise<unknown>): Promise<string | undefined> {
   try {
@@ -55,9 +56,10 @@ async function addOptionalMachines(
 ): Promise<void> {
   for (const { machine, instanceId } of recovery?.optional ?? []) {
     const [id, place] = [`restore-${machine}-${zone}`, { zone, bucket, machine }];
-    const child: ChildOperation = machine.startsWith('director-')
-      ? { type: 'NodeJoin', id, what: `join ${machine}`, input: { ...place, role: 'director' } }
-      : { type: 'NodeReplace', id, what: `replace ${machine}`, input: { ...place, instanceId } };
+    const child: ChildOperation =
+      roleOfMachine(machine) === 'director'
+        ? { type: 'NodeJoin', id, what: `join ${machine}`, input: { ...place, role: 'director' } }
+        : { type: 'NodeReplace', id, what: `replace ${machine}`, input: { ...place, instanceId } };
     const failure = await failureOf(runChildOperationOnce(operation, child));
     report(failure ? 'down' : child.type === 'NodeJoin' ? 'joined' : 'borders', machine);
     if (failure) report('problems', `cannot ${child.what}: ${failure}`);

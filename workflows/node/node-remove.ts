@@ -24,6 +24,7 @@ import type { RemovePlan } from '../../domain/plans/node/remove.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
 import { deleteMachineFilesFromStore } from '../shared/resources.ts';
+import { roleOfMachine } from '../../domain/zone/layout/machine-names.ts';
 import { allowingScaleUps, allowingScaleUpsWhileAsking, SLOW_DRAIN } from './allow-scale-ups.ts';
 import { removeBorderFromTraffic } from './border.ts';
 import { deleteMachineResources } from './delete-machine.ts';
@@ -56,7 +57,7 @@ export async function removeMachine(
   const { parts, alive, seen } = state;
   const manifest = createManifestEditor(operation, input);
   // If the director that is to follow does not join, the zone watch sees that one is missing.
-  await manifest.hold(successor?.startsWith('director-') ? { vacantDirector: successor } : undefined);
+  await manifest.hold(roleOfMachine(successor) === 'director' ? { vacantDirector: successor } : undefined);
   const empty = input.scaleDown ? emptyUnderusedMachine : emptyMachine;
   const drain = () => empty(operation, input, plan, state);
   const missingCapacity = await (plan.role === 'worker'

@@ -27,6 +27,7 @@ import { withdrawnFailure } from '../runtime/admission.ts';
 import type { Operation } from '../runtime/operation.ts';
 import { createDeclinedFailure } from '../runtime/questions.ts';
 import { createManifestEditor } from '../shared/zone-manifest.ts';
+import { roleOfMachine } from '../../domain/zone/layout/machine-names.ts';
 import { addBorderToTraffic, deferBorderRegistration, registerDeferredBorders } from './border.ts';
 import { checkQuorumDuringOutage } from './director.ts';
 import { readMachineStates, readHealthUnlessSilent, stopMachine } from './down-machine.ts';
@@ -91,7 +92,7 @@ async function isStillNeeded(operation: Operation, input: RepairInput): Promise<
   const seen = await readMachineStates(operation, input);
   const isIt = (one: { readonly instanceId: string }): boolean => one.instanceId === instanceId;
   if (repair.isRetirement) return seen.retiring?.some(isIt) === true;
-  if (seen.off.some(isIt) && !machine.startsWith('director-')) return true;
+  if (seen.off.some(isIt) && roleOfMachine(machine) !== 'director') return true;
   const health = await readHealthUnlessSilent(input, seen);
   const found = findSuspects(seen, health, repair.wasRestarted ? [instanceId] : []).find(isIt);
   if (found === undefined || !isDown(found) || found.state === SUPERSEDED_STATE) return false;

@@ -27,6 +27,7 @@ import { isStartedByZoneWatch } from '../../domain/operations/definition.ts';
 import { WITHDRAWAL_REASON } from '../../domain/automatic-repair.ts';
 import { hasEnded } from '../../domain/operations/states.ts';
 import { truncate } from '../../domain/text/truncate.ts';
+import { roleOfMachine } from '../../domain/zone/layout/machine-names.ts';
 
 const MONTH_MS = 30 * 24 * 3_600_000;
 
@@ -207,8 +208,8 @@ function letRepairPass(operation: Operation, repair: PassingRepair | undefined):
   if ([own, repairs.machineInHand, ...together.map(({ machine }) => machine)].includes(repair.machine))
     return;
   // These repairs would wait for the API server or etcd, which this operation is about to bring back.
-  if (keepsLock && !repair.machine.startsWith('border-')) return;
-  if (stops.isMidReplacement && repair.machine.startsWith('worker-')) return;
+  if (keepsLock && roleOfMachine(repair.machine) !== 'border') return;
+  if (stops.isMidReplacement && roleOfMachine(repair.machine) === 'worker') return;
   if (!repair.isRestart) operation.mayHaveNewNodes = true;
   void repairs.letPass(repair);
 }

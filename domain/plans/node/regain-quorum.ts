@@ -3,7 +3,11 @@ import { InvalidInput } from '../../errors.ts';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
 import type { NodeJoinResult } from '../../operations/node.ts';
 import type { AutomaticRepair } from '../../automatic-repair.ts';
-import { availabilityZoneIndex, selectorForMachineResources } from '../../zone/layout/machine-names.ts';
+import {
+  availabilityZoneIndex,
+  selectorForMachineResources,
+  roleOfMachine,
+} from '../../zone/layout/machine-names.ts';
 import type { ControlPlaneState, ObservedMachine } from '../../zone/state/control-plane.ts';
 import { selectManifestEntries, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
@@ -60,7 +64,7 @@ export function planNodeReplace(
   userDataOf: RenderUserData,
 ): NodeReplacePlan {
   const parts = selectManifestEntries(manifest, selectorForMachineResources(request.machine));
-  const getsNewName = repair && request.machine.startsWith('worker-') && !hasResourcesToTakeOver(parts);
+  const getsNewName = repair && roleOfMachine(request.machine) === 'worker' && !hasResourcesToTakeOver(parts);
   const joined = getsNewName && !restart ? successorOf(manifest, request.machine) : undefined;
   if (joined) return { ...planWithoutJoin(manifest, request, userDataOf), joined };
   if (getsNewName && !restart)

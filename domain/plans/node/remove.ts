@@ -4,7 +4,7 @@ import { nodeName, type MachineRole } from '../../pki/facts.ts';
 import type { PlannedStep } from '../../plan.ts';
 import type { EtcdMembership } from '../../resources/etcd-member.ts';
 import { etcdMembersOf } from '../../zone/steps/director-steps.ts';
-import { machineStepIdPrefix, parseMachineName } from '../../zone/layout/machine-names.ts';
+import { machineStepIdPrefix, parseMachineName, roleOfMachine } from '../../zone/layout/machine-names.ts';
 import { planExistingMachine } from '../../zone/layout/layout.ts';
 import { instanceStep } from '../../zone/steps/machine-steps.ts';
 import {
@@ -75,9 +75,7 @@ export function planMachineRemoval(
   const actualId = resourceRefsByStep(parts).get(instanceStep(machine))?.id;
   if (actualId !== instanceId)
     throw refuse(`it is EC2 instance "${actualId ?? 'none'}", expected "${instanceId ?? 'none'}"`);
-  const others = about.machines.filter(
-    (other) => other !== machine && parseMachineName(other)?.role === role,
-  );
+  const others = about.machines.filter((other) => other !== machine && roleOfMachine(other) === role);
   if (others.length === 0 && !last) throw refuse(`it is the last ${role}`);
   // border-0 must stay: it is every machine's first DNS server, and machines read that setting only at boot.
   if (role === 'border' && slot === 0 && !last)

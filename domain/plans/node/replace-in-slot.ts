@@ -3,7 +3,7 @@ import type { MachineRole } from '../../pki/facts.ts';
 import { dependenciesOf, type PlannedStep } from '../../plan.ts';
 import type { Kind } from '../../resources/index.ts';
 import { buildFinalJoinPlan, joinSteps, type JoinPlan, type JoinRequest } from './join.ts';
-import { parseMachineName } from '../../zone/layout/machine-names.ts';
+import { roleOfMachine } from '../../zone/layout/machine-names.ts';
 import type { RenderUserData } from '../../zone/steps/machine-steps.ts';
 import { zoneOverview, type ManifestEntry, type ZoneManifest } from '../../zone/state/zone-manifest.ts';
 import { planMachineRemoval, type RemovePlan, type RemoveRequest } from './remove.ts';
@@ -51,13 +51,12 @@ export function planSameAddressReplacement(
   const about = zoneOverview(manifest);
   const { machine } = request;
   const others = about.machines.filter((name) => name !== machine);
-  const role = parseMachineName(machine)?.role ?? 'director';
+  const role = roleOfMachine(machine) ?? 'director';
   const all = joinSteps({ ...about, machines: others }, { role, machine, ...like }, userDataOf);
   const join = buildFinalJoinPlan({ ...all, ...recreationSteps(all.steps) }, manifest.made);
   const going = parts.filter(({ kind }) => REPLACED_KINDS.includes(kind));
   const remove = planMachineRemoval(about, parts, { ...request, last: true }, going);
-  const count = (of: MachineRole) =>
-    about.machines.filter((name) => parseMachineName(name)?.role === of).length;
+  const count = (of: MachineRole) => about.machines.filter((name) => roleOfMachine(name) === of).length;
   const hash = sha256Hex(canonicalJson({ replaceInSlot: [join.hash, remove.hash, count(role)] }));
   return { join, remove, inSlot: { directors: count('director'), borders: count('border') }, hash };
 }

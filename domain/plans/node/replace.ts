@@ -4,8 +4,8 @@ import { isExternalHostId } from '../../hosts.ts';
 import { maxDirectors } from '../../zone/layout/addresses.ts';
 import {
   selectorForMachineResources,
-  parseMachineName,
   availabilityZoneIndex,
+  roleOfMachine,
 } from '../../zone/layout/machine-names.ts';
 import {
   selectManifestEntries,
@@ -74,7 +74,7 @@ export function planMachineReplacement(
   { joining, pool, machine, provenSettings, ...request }: ReplaceRequest,
   userDataOf: RenderUserData,
 ): ReplacePlan {
-  const role = parseMachineName(machine)?.role;
+  const role = roleOfMachine(machine);
   if (role === undefined || (role === 'worker' && isExternalHostId(request.instanceId))) {
     const why = role
       ? 'it is a non-EC2 host; join a new host with "zonewright node join-script", then remove the old one'
@@ -96,7 +96,7 @@ export function planMachineReplacement(
   const about = zoneOverview(manifest);
   const isFull =
     role === 'director' &&
-    about.machines.filter((name) => parseMachineName(name)?.role === role).length >= maxDirectors(about.spec);
+    about.machines.filter((name) => roleOfMachine(name) === role).length >= maxDirectors(about.spec);
   const then = isFull
     ? { ...manifest, made: manifest.made.filter((part) => !parts.includes(part)) }
     : manifest;

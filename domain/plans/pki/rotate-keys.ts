@@ -10,7 +10,7 @@ import {
   type RotationTarget,
 } from '../../pki/rotation-names.ts';
 import { credentialsOf, type RecordedService } from '../../services/state/record.ts';
-import { parseMachineName } from '../../zone/layout/machine-names.ts';
+import { roleOfMachine } from '../../zone/layout/machine-names.ts';
 import { scaledNodesOf } from '../../zone/layout/pools.ts';
 import {
   assertZoneActive,
@@ -157,6 +157,6 @@ function servicesWithCertificatesFrom(
 function signedMachines(manifest: ZoneManifest, role: string): string[] {
   const refs = resourceRefsByStep(manifest.made);
   return machineNames(manifest).filter(
-    (machine) => parseMachineName(machine)?.role === role && refs.has(certificatesStep(machine)),
+    (machine) => roleOfMachine(machine) === role && refs.has(certificatesStep(machine)),
   );
 }

@@ -4,7 +4,7 @@ import { directorsWithoutSecretsKey } from './encrypt-secrets.ts';
 import { planJoin, withSettingsOf, type JoinPlan } from '../node/join.ts';
 import { REQUESTED_SETTINGS } from '../../zone/layout/former-settings.ts';
 import { hasWorked } from '../../zone/layout/proven-settings.ts';
-import { parseMachineName, selectorForMachineResources } from '../../zone/layout/machine-names.ts';
+import { selectorForMachineResources, roleOfMachine } from '../../zone/layout/machine-names.ts';
 import {
   discoveryMemberStepId,
   instanceStep,
@@ -105,7 +105,7 @@ export function withMissingBordersFirst(
     join: { ...join!, steps: join!.steps.map((step) => withSettingsOf(step, REQUESTED_SETTINGS)) },
   }));
   if (first.length === 0) return { moves };
-  const directors = machineNames(manifest).filter((name) => parseMachineName(name)?.role === 'director');
+  const directors = machineNames(manifest).filter((name) => roleOfMachine(name) === 'director');
   const directorsDown = directors.filter((name) => isComplete(manifest, name)).length <= directors.length / 2;
   return {
     moves: [...first, ...moves.filter((move) => !isMissing(move))],
@@ -119,8 +119,7 @@ export function isComplete({ made }: ZoneManifest, machine: string): boolean {
   const member = made.find(({ step }) => step === discoveryMemberStepId(machine))?.plan as
     { instanceId: string } | undefined;
   const isKnown =
-    parseMachineName(machine)?.role !== 'border' ||
-    member?.instanceId === refs.get(instanceStep(machine))?.id;
+    roleOfMachine(machine) !== 'border' || member?.instanceId === refs.get(instanceStep(machine))?.id;
   return isKnown && refs.has(certificatesStep(machine));
 }
 
@@ -138,7 +137,7 @@ class MovePlanner {
   }
 
   get machines(): string[] {
-    return machineNames(this.manifest).filter((name) => parseMachineName(name)?.role === this.#role);
+    return machineNames(this.manifest).filter((name) => roleOfMachine(name) === this.#role);
   }
 
   join(): void {

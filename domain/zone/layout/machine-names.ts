@@ -15,6 +15,10 @@ export function parseMachineName(
   return known === undefined ? undefined : { role: known, slot: Number(slot) };
 }
 
+/** Returns `undefined` if there is no name, or it is invalid. */
+export const roleOfMachine = (name: string | undefined): MachineRole | undefined =>
+  parseMachineName(name ?? '')?.role;
+
 /** Selects all resources of a machine in the manifest, including a border's Elastic IP. */
 export function selectorForMachineResources(machine: string): {
   readonly prefixes: string[];

@@ -1,7 +1,7 @@
 /** Assigns the existing worker nodes of a zone to the pools in its spec, based on the manifest. */
 import { isEqualJson } from '../../hash.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { parseMachineName } from './machine-names.ts';
+import { parseMachineName, roleOfMachine } from './machine-names.ts';
 import { outdatedConfigKeys } from './former-settings.ts';
 import { planMachineInSlot } from './layout.ts';
 import { instanceStep, nodeAdmissionStepId } from '../steps/machine-steps.ts';
@@ -195,7 +195,7 @@ export const hasPoolSettings = (next: ZoneManifest, machine: string, pool: numbe
   );
 
 export const workerNodeNames = (manifest: ZoneManifest): string[] =>
-  machineNames(manifest).filter((name) => parseMachineName(name)?.role === 'worker');
+  machineNames(manifest).filter((name) => roleOfMachine(name) === 'worker');
 
 /**
  * Whether a machine's image, type, volumes, options and configuration match the spec. Ignores labels, which change in

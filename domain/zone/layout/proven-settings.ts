@@ -19,21 +19,20 @@ import {
 } from '../state/zone-manifest.ts';
 import { certificatesStep, instanceStep, nodeAdmissionStepId } from '../steps/machine-steps.ts';
 import { formerSettingsOfInstance, withSettingsOfInstance } from './former-settings.ts';
-import { parseMachineName, selectorForMachineResources } from './machine-names.ts';
+import { selectorForMachineResources, roleOfMachine } from './machine-names.ts';
 import { poolSecurityGroupName } from './pool-settings.ts';
 import { machineMatchesSpec, poolsByMachine } from './pools.ts';
 
 type Instance = PlanOf<'instance'>;
 
 const machineOf = (step: string): string => /^machines\/([^/]+)\//.exec(step)?.[1] ?? '';
-const roleOf = (machine: string): MachineRole | undefined => parseMachineName(machine)?.role;
 const entryAt = ({ made }: ZoneManifest, wanted: string): ManifestEntry | undefined =>
   made.find(({ step }) => step === wanted);
 
 /** False if the slot is empty, or its machine has not passed its health check yet. */
 export const hasWorked = (manifest: ZoneManifest, machine: string): boolean =>
   manifest.unprovenSlots?.[machine] === undefined &&
-  [instanceStep, roleOf(machine) === 'worker' ? nodeAdmissionStepId : certificatesStep].every(
+  [instanceStep, roleOfMachine(machine) === 'worker' ? nodeAdmissionStepId : certificatesStep].every(
     (step) => entryAt(manifest, step(machine))?.ref !== undefined,
   );
 
@@ -69,7 +68,7 @@ export function withNotedEntry(before: ZoneManifest, entry: ManifestEntry, at: s
   if (kind !== 'instance') return manifest;
   const { settingsOf } = entry.plan as Instance;
   if (ref) return settingsOf === undefined ? manifest : withSettingsOfInstance(manifest, ref.id, settingsOf);
-  if (roleOf(machine) === 'worker') return manifest;
+  if (roleOfMachine(machine) === 'worker') return manifest;
   return withUnprovenSlots(manifest, { [machine]: {}, ...manifest.unprovenSlots });
 }
 
@@ -112,7 +111,7 @@ export function provenSettingsFor(
 ): ProvenSettings | undefined {
   const pools = role === 'worker' ? poolsByMachine(manifest) : undefined;
   const models = [...new Set([...machineNames(manifest), ...Object.keys(manifest.unprovenSlots ?? {})])]
-    .filter((machine) => roleOf(machine) === role)
+    .filter((machine) => roleOfMachine(machine) === role)
     .toSorted((a, b) => Number(b === replaces) - Number(a === replaces))
     .flatMap((machine) => {
       const instance = lastWorkingInstance(manifest, machine);

@@ -1,6 +1,6 @@
 /** What EC2 reports about a zone's directors and borders. A restore is planned from it. */
 import { InvalidInput } from '../../errors.ts';
-import { parseMachineName, machineStepIdPrefix } from '../layout/machine-names.ts';
+import { machineStepIdPrefix, roleOfMachine } from '../layout/machine-names.ts';
 import { machineNames, type ZoneManifest } from './zone-manifest.ts';
 
 export interface ObservedMachine {
@@ -26,7 +26,7 @@ export const formerEtcdVolumeStep = (machine: string): string =>
   `${machineStepIdPrefix(machine)}former-etcd-volume`;
 
 export const machinesInRole = (manifest: Pick<ZoneManifest, 'made'>, role: string): string[] =>
-  machineNames(manifest).filter((name) => parseMachineName(name)?.role === role);
+  machineNames(manifest).filter((name) => roleOfMachine(name) === role);
 
 /** Replaces the guess with the availability zone that the user names, if any. */
 export function withNamedOutages(

@@ -1,5 +1,5 @@
 /** Judges from EC2's and a border's reports which machines are down. The zone watch and its repairs use the same judgement. */
-import { parseMachineName } from '../layout/machine-names.ts';
+import { roleOfMachine } from '../layout/machine-names.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 import {
   canListNodes,
@@ -23,7 +23,7 @@ export const SUPERSEDED_STATE = 'off, while another etcd serves';
 export type Suspect = Omit<DownMachine, 'since'>;
 
 export const roleOf = ({ machine }: Pick<Suspect, 'machine'>): MachineRole =>
-  parseMachineName(machine)?.role ?? 'worker';
+  roleOfMachine(machine) ?? 'worker';
 
 /** A running machine is down only if two sources report it, since one source may be wrong or cut off itself. */
 export const isDown = ({ state, witnesses = [] }: Suspect): boolean =>

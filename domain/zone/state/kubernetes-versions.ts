@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { ZonewrightError } from '../../errors.ts';
 import type { MachineRole } from '../../pki/facts.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { parseMachineName } from '../layout/machine-names.ts';
+import { roleOfMachine } from '../layout/machine-names.ts';
 import type { ZoneSpec } from '../spec/spec.ts';
 import { minorVersionOf } from '../spec/versions.ts';
 
@@ -50,7 +50,7 @@ export function machineKubernetesVersions(manifest: Versioned): MachineKubernete
     const [machine, isHost] = [step.split('/')[1] ?? '', kind === 'host'];
     const source = isHost ? (plan as PlanOf<'host'>).id : (plan as PlanOf<'instance'>).imageId;
     const version = kubernetesUpgrade?.earlier[source] ?? spec.kubernetes.version;
-    return { machine, role: parseMachineName(machine)?.role, isHost, source, version };
+    return { machine, role: roleOfMachine(machine), isHost, source, version };
   });
 }
 

@@ -2,7 +2,7 @@
 import { LOG_STORE_MACHINE } from '../../machines/logs.ts';
 import { isMonitored } from '../../machines/monitoring.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { parseMachineName } from '../layout/machine-names.ts';
+import { roleOfMachine } from '../layout/machine-names.ts';
 import { certificatesStep } from '../steps/machine-steps.ts';
 import type { ManifestEntry } from './zone-manifest.ts';
 
@@ -13,7 +13,7 @@ import type { ManifestEntry } from './zone-manifest.ts';
  * @param entries entries of the zone manifest, which include the machine's
  */
 export function monitoringDataOn(machine: string, entries: readonly ManifestEntry[]): string[] {
-  if (parseMachineName(machine)?.role !== 'border') return [];
+  if (roleOfMachine(machine) !== 'border') return [];
   const certificates = entries.find(({ step }) => step === certificatesStep(machine));
   const { facts = {} } = (certificates?.plan ?? {}) as Partial<PlanOf<'machine-certificates'>>;
   if (!isMonitored(facts)) return [];

@@ -1,7 +1,7 @@
 /** The zonewright release of an image or a machine. */
 import { AGENTS_TAG, BAKE_TAG, RELEASE_TAG } from '../../image/tags.ts';
 import type { PlanOf } from '../../resources/index.ts';
-import { parseMachineName } from '../layout/machine-names.ts';
+import { roleOfMachine } from '../layout/machine-names.ts';
 import { certificatesStep, instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, type ManifestEntry, type ZoneManifest } from './zone-manifest.ts';
 
@@ -60,7 +60,7 @@ export function listedMachines(manifest: Pick<ZoneManifest, 'made'>): ListedMach
     if (instance === undefined) return [];
     return {
       machine,
-      role: parseMachineName(machine)?.role ?? '',
+      role: roleOfMachine(machine) ?? '',
       imageId: (instance.plan as Partial<PlanOf<'instance'>> | undefined)?.imageId ?? null,
       instance,
       certificates: parts.get(certificatesStep(machine)),

@@ -1,6 +1,6 @@
 /** The machines that a zone should have according to its zone manifest, and what is missing from each. */
 import { isExternalHostId } from '../../hosts.ts';
-import { selectorForMachineResources } from '../layout/machine-names.ts';
+import { selectorForMachineResources, roleOfMachine } from '../layout/machine-names.ts';
 import {
   certificatesStep,
   discoveryMemberStepId,
@@ -69,12 +69,14 @@ export function slotFactsOf(
     withVolume: machineNames(manifest).filter((machine) => volumeSteps(machine).some(exists)),
     unproven,
     unadmitted: launched.filter(
-      (machine) => machine.startsWith('worker-') && !exists(nodeAdmissionStepId(machine)),
+      (machine) => roleOfMachine(machine) === 'worker' && !exists(nodeAdmissionStepId(machine)),
     ),
     uncertified: unproven.filter(
-      (machine) => !machine.startsWith('worker-') && !exists(certificatesStep(machine)),
+      (machine) => roleOfMachine(machine) !== 'worker' && !exists(certificatesStep(machine)),
     ),
-    unregistered: launched.filter((machine) => machine.startsWith('border-') && isUnregistered(machine)),
+    unregistered: launched.filter(
+      (machine) => roleOfMachine(machine) === 'border' && isUnregistered(machine),
+    ),
     ...(restore && { mayRestore: true }),
     ...(window !== undefined && { window }),
   };

@@ -1,5 +1,5 @@
 /** What a zone's manifest shows of operations that have not finished. */
-import { parseMachineName } from '../layout/machine-names.ts';
+import { roleOfMachine } from '../layout/machine-names.ts';
 import { instanceStep, nodeAdmissionStepId } from '../steps/machine-steps.ts';
 import { machineNames, type ZoneManifest } from './zone-manifest.ts';
 
@@ -22,7 +22,7 @@ export function unfinishedMachines(manifest: ZoneManifest): UnfinishedMachine[] 
       entries.some(({ step, ref }) => step === wanted && ref !== undefined);
     const slot = unprovenSlots[machine];
     const isLaunched = has(instanceStep(machine)) && entries.every(({ ref }) => ref !== undefined);
-    const isWorker = parseMachineName(machine)?.role === 'worker';
+    const isWorker = roleOfMachine(machine) === 'worker';
     if (isWorker ? has(nodeAdmissionStepId(machine)) : isLaunched && slot === undefined) return [];
     const instance = entries.find(({ step }) => step === instanceStep(machine));
     const latest = instance ?? entries.find(({ ref }) => ref === undefined);

@@ -1,5 +1,5 @@
 import type { MachineRole } from '../../pki/facts.ts';
-import { parseMachineName } from '../layout/machine-names.ts';
+import { roleOfMachine } from '../layout/machine-names.ts';
 import { minorVersionOf } from '../spec/versions.ts';
 
 const KUBELETS = 'a kubelet must not be newer than an API server, or more than three minor versions older';
@@ -32,9 +32,7 @@ export function versionSkewProblem(
   running: Readonly<Record<string, string>>,
 ): string | undefined {
   for (const [machine, has] of Object.entries(running)) {
-    const skew = SKEWS.find(
-      ({ joins, beside }) => joins === role && beside === parseMachineName(machine)?.role,
-    );
+    const skew = SKEWS.find(({ joins, beside }) => joins === role && beside === roleOfMachine(machine));
     if (skew === undefined) continue;
     const [from, to] = [minorVersionOf(has) + skew.least, minorVersionOf(has) + skew.most];
     if (minorVersionOf(version) < from || minorVersionOf(version) > to)

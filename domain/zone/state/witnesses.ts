@@ -1,9 +1,8 @@
 /** What EC2 reports about a zone's machines, and how single machine failures are told from wider outages. */
 import { z } from 'zod';
 import { canonicalJson, sha256Hex } from '../../hash.ts';
-import { availabilityZoneIndex } from '../layout/machine-names.ts';
+import { availabilityZoneIndex, roleOfMachine } from '../layout/machine-names.ts';
 import { MAX_LISTED_DOWN_MACHINES, FAILURE_DETECTORS, type Director } from './health.ts';
-import { parseMachineName } from '../layout/machine-names.ts';
 import { instanceStep } from '../steps/machine-steps.ts';
 import { machineNames, resourceRefsByStep, type ZoneManifest } from './zone-manifest.ts';
 import { machinesInRole } from './control-plane.ts';
@@ -91,7 +90,7 @@ export function directorsInZoneManifest(manifest: ZoneManifest): Director[] {
   const refs = resourceRefsByStep(manifest.made);
   return machineNames(manifest).flatMap((machine) => {
     const ref = refs.get(instanceStep(machine));
-    if (ref === undefined || parseMachineName(machine)?.role !== 'director') return [];
+    if (ref === undefined || roleOfMachine(machine) !== 'director') return [];
     return [{ machine, instanceId: ref.id, privateIp: String(ref['privateIp']) }];
   });
 }

@@ -10,6 +10,7 @@ import { declareStoredFormat } from '../../store/formats.ts';
 import { pendingResourcesSchema } from '../kubernetes/resource-changes.ts';
 import { zoneFactsSchema, type ZoneFacts } from '../layout/facts.ts';
 import { existingZoneSpecSchema, type ZoneSpec } from '../spec/spec.ts';
+import { roleOfMachine } from '../layout/machine-names.ts';
 import {
   directorOnEarlierMinor,
   kubernetesUpgradeSchema,
@@ -139,7 +140,7 @@ export function withWriter(manifest: ZoneManifest, claim: ManifestClaim): ZoneMa
   // A repair can pass a repair that is passing, and each may be one of many attempts.
   const writers = [repairsUnder, manifest.operation, manifest.sharedWith, ...(manifest.passed ?? [])];
   const passed = [...new Set(writers.flatMap((one) => one ?? []))].slice(0, MAX_PASSED_WRITERS);
-  const directors = machineNames(manifest).filter((name) => name.startsWith('director-'));
+  const directors = machineNames(manifest).filter((name) => roleOfMachine(name) === 'director');
   const isVacant = repairsUnder !== undefined || directors.length < manifest.spec.director.count;
   return {
     ...withZoneState(manifest, state, at),
