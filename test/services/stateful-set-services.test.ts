@@ -3,13 +3,12 @@ import assert from 'node:assert/strict';
 import { after, before, suite, test } from 'node:test';
 import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import { serializeServicesSpec } from '../../domain/services/spec/spec.ts';
-import { TASK_QUEUES } from '../../domain/queues.ts';
 import { withContainerImages } from '../../planning/services/read-services.ts';
 import { HollowZone } from '../../sandbox/hollow-zone/zone.ts';
 import { until } from '../waiting.ts';
 import { control, waitForQuestion } from '../workflows/toy-runtime.ts';
 import { abort, published, TestApplication } from './applications.ts';
-import { ServiceHarness, ZONE } from './harness.ts';
+import { ServiceHarness } from './harness.ts';
 import { untilSoaking } from './hollow-service.ts';
 import { application, autoscaler } from './manifest-fixtures.ts';
 import { runStoredServices, storedServices } from './stateful-set-services.ts';
@@ -90,15 +89,7 @@ suite('a service that runs its manifests as StatefulSets', { concurrency: 3 }, (
   test('returns to its committed version after an unfinished roll, and gets its autoscaler back', async () => {
     const app = new TestApplication(lab, 'half');
     const { specs } = await runStoredServices(lab, 'half');
-    const look = {
-      taskQueue: TASK_QUEUES.workflows,
-      workflowId: 'look',
-      args: [{ zone: ZONE, service: 'half' }],
-    };
-    assert.match(
-      JSON.stringify(await lab.client.workflow.execute('LookAtService', look)),
-      /hasPausedAutoscaler/,
-    );
+    assert.equal(await targetOf(app, 'half'), 'StatefulSet half-g1-paused-for-a-roll');
     await app.change('half', { spec: specs['half'], restart: true, options: { rollback: true } });
     assert.deepEqual([...new Set(await app.serving())], ['1']);
     assert.deepEqual(await app.names('statefulsets'), []);
