@@ -171,11 +171,17 @@ for (const release of releases) {
       // The command line plans from the record, and the operation from what the border finds.
       for (const definitionOf of [undefined, discovered]) {
         const { plan, text } = await planServices(release, (web) => web, definitionOf);
-        if (release === '0.1.0')
-          assert.deepEqual([plan.rolls.length, text.match(/never root/g)?.length], [2, 2]);
+        if (release === '0.1.0') assert.match(text, /^web: replace .*never root/s);
         else assert.deepEqual([plan.rolls, plan.adjustments, plan.unchanged], [[], [], ['api', 'web']]);
       }
     });
+
+    if (release === '0.1.0')
+      test('a service that the zone could not start again is refused, instead of rolled', () =>
+        assert.rejects(
+          planServices(release, (web) => web, undefined, ['api']),
+          /remove "service_credentials"/,
+        ));
 
     test('a changed services.yml still plans the change', async () => {
       const withContainer =
@@ -188,7 +194,7 @@ for (const release of releases) {
         const { plan, text } = await planServices(release, withContainer(fields));
         assert.deepEqual(
           plan.rolls.map(({ service }) => service),
-          release === '0.1.0' ? ['api', 'web'] : ['web'],
+          ['web'],
         );
         assert.equal(text.includes('never root'), release === '0.1.0');
       }
@@ -365,6 +371,7 @@ async function planServices(
   release: string,
   change: (web: ServiceSpec) => ServiceSpec,
   definitionOf?: (service: string) => RunningService['definition'],
+  only = release === '0.1.0' ? ['web'] : undefined,
 ): Promise<{ readonly plan: ApplyPlan; readonly text: string }> {
   const { clients } = cloudWith(readSamples(folderOf(release)));
   const ground = await readActiveZoneState(clients.s3, { bucket, zone }, signal);
@@ -374,8 +381,8 @@ async function planServices(
     { generations, definition: definitionOf?.(service) ?? definition },
   ]);
   const plan = planApply({
-    // A zone of 0.1.0 has no CA for the credentials of `api`, and so would refuse that service's roll.
-    ground: { ...ground, hasServicesAuthority: true },
+    ground,
+    only,
     services: { ...file, web: change(file['web'] ?? assert.fail('no service "web"')) },
     running: Object.fromEntries(running),
     options: rollOptionsSchema.parse({}),
