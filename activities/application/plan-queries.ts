@@ -244,7 +244,6 @@ class Comparison {
       stays,
       ...(routes && { routes }),
       ...(unserved.length > 0 && { unserved }),
-      ...(request.namespace !== undefined && { namespace: request.namespace }),
       ...(guard && { guard }),
       workloads,
       permanent: changes.filter((one) => this.#outlastsUndo(one)).map(({ label }) => label),

@@ -134,7 +134,7 @@ export class ReleaseReadiness {
   /** Only for a trial that can serve all requests, and that needs no approval for them. */
   async #applyServicesOfReadyTrials(waiting: readonly Waiting[]): Promise<void> {
     for (const one of this.#running.deployments) {
-      const [{ service, count, maxUnavailable = 0 }, { switched = [] }] = [one, this.#progress];
+      const [{ service, count, maxUnavailable }, { switched = [] }] = [one, this.#progress];
       if ([...switched, ...this.#canaries, ...waiting.map((other) => other.service)].includes(service))
         continue;
       if ((this.#trials[service] ?? -1) < count - maxUnavailable) continue;

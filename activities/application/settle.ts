@@ -34,7 +34,7 @@ export async function settleRelease(running: RunningRelease): Promise<readonly s
   const [record, deleted] = [await cluster.record(), new Set(deletions.map(objectKey))];
   const formerCopies = release.formerObjects.filter(({ role }) => role === 'copy');
   // What a rollback leaves is still the application's, for a later release to delete.
-  const dropsUnwanted = release.isComplete && !release.live.stays?.length;
+  const dropsUnwanted = release.isComplete && !release.live.stays.length;
   const remaining = distinctObjects([...formerCopies, ...record.objects]).filter(
     (one) =>
       one.role === 'copy' || (dropsUnwanted ? wanted.has(objectKey(one)) : !deleted.has(objectKey(one))),

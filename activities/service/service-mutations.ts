@@ -29,9 +29,9 @@ import { stopSurplusSurgePods } from './stop-surge-pods.ts';
 
 interface Growth extends ServiceInstanceRange {
   readonly health: HealthCheck;
-  /** Do not wait for instances that have no node because one is dead. Borders of 0.4.0 and earlier ignore this. */
+  /** Do not wait for instances that have no node because one is dead. */
   readonly despiteDeadNodes?: boolean;
-  /** First replace the instances that are down. Borders of 0.4.0 and earlier ignore this, and only wait. */
+  /** First replace the instances that are down. */
   readonly replacesUnhealthy?: boolean;
 }
 

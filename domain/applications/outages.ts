@@ -49,8 +49,7 @@ function whyPodsStopFirst({ content, change, formerCount }: Replacement): string
   if (formerCount === 0) return undefined;
   if (content.kind !== 'Deployment') return 'each of its pods stops before the new one starts';
   const isRecreated = valueAt(content, 'spec.strategy.type') === 'Recreate';
-  const stopsAll =
-    change !== undefined && (change.maxUnavailable ?? 0) >= Math.min(formerCount, change.count);
+  const stopsAll = change !== undefined && change.maxUnavailable >= Math.min(formerCount, change.count);
   return isRecreated || (stopsAll && (change.method !== 'trial' || change.trialSize < change.count))
     ? 'its old pods can all stop before a new one is ready'
     : undefined;

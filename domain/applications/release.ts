@@ -103,8 +103,8 @@ export interface DeploymentChange extends Pick<ObjectChange, 'keeps'> {
   readonly count: number;
   readonly formerCount: number;
   readonly trialSize: number;
-  /** The Deployment's `maxUnavailable`, in pods. Borders report it since 0.6.0. */
-  readonly maxUnavailable?: number;
+  /** The Deployment's `maxUnavailable`, in pods. */
+  readonly maxUnavailable: number;
   /** The StatefulSets that the Deployment replaces. */
   readonly numbered: readonly Generation[];
   /** Set if Ingresses lead to its pods. `port` is a port of the pods behind a route that works. */
@@ -134,7 +134,6 @@ export interface ChangedWorkload extends ObjectRef {
   readonly label: string;
 }
 
-/** Borders report the optional fields since 0.6.0. */
 export interface LivePlan {
   /** What the API server or the zone's rules refuse, by `objectKey`. */
   readonly refusals: readonly { readonly key: string; readonly label: string; readonly reason: string }[];
@@ -145,20 +144,18 @@ export interface LivePlan {
   /** The objects that have left the manifests, but stay because they may hold data. */
   readonly kept: readonly string[];
   /** The objects that have left the manifests, but stay for a reason that the cluster gives. */
-  readonly spared?: readonly { readonly label: string; readonly reason: string }[];
+  readonly spared: readonly { readonly label: string; readonly reason: string }[];
   /** The workloads that get new pods, apart from the rolled services. */
-  readonly workloads?: readonly ChangedWorkload[];
+  readonly workloads: readonly ChangedWorkload[];
   /** The objects that the release creates and an undo leaves, because they may hold data. */
   readonly permanent?: readonly string[];
   readonly routes?: readonly PlannedRoute[];
-  /** The application's Ingresses with hosts that will not answer. Borders report them since 0.7.0. */
+  /** The application's Ingresses with hosts that will not answer. */
   readonly unserved?: readonly UnservedIngress[];
-  /** Absent if the application has no route that works. Borders report it since 0.7.0. */
+  /** Absent if the application has no route that works. */
   readonly guard?: PlannedGuard;
-  /** Repeats the request's. A border before 0.7.0 does not, and cannot release manifests without a Deployment. */
-  readonly namespace?: string;
-  /** What a rollback cannot take back. Borders report it since 0.7.0, and then also what an undo has left. */
-  readonly stays?: readonly Stay[];
+  /** What a rollback cannot take back. */
+  readonly stays: readonly Stay[];
   /** True if an earlier release was kept or terminated. */
   readonly isUnfinished: boolean;
   readonly notes: readonly string[];
@@ -181,7 +178,7 @@ export const changesCluster = ({ changes, deployments, hooks, deletions, isUnfin
   deployments.some(({ method }) => method !== 'none');
 
 /** True if a rollback leaves a part of the later version running. It then deletes nothing, and fails at its end. */
-export const isIncomplete = ({ stays = [] }: Pick<LivePlan, 'stays'>): boolean =>
+export const isIncomplete = ({ stays }: Pick<LivePlan, 'stays'>): boolean =>
   stays.some(({ keepsVersion }) => keepsVersion);
 
 export const startsNewPods = ({ method }: DeploymentChange): boolean =>

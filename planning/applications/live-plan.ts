@@ -2,12 +2,7 @@
 import { WorkflowFailedError } from '@temporalio/client';
 import { ClientError } from '../../connections/errors.ts';
 import { formatReleasePlan } from '../../domain/plans/application/plan-text.ts';
-import {
-  changesRecord,
-  olderBorderProblem,
-  recordedServicesOf,
-  type ReleasePlan,
-} from '../../domain/plans/application/plan.ts';
+import { changesRecord, recordedServicesOf, type ReleasePlan } from '../../domain/plans/application/plan.ts';
 import {
   changesCluster,
   hashWithLivePlans,
@@ -139,9 +134,6 @@ async function ask(
       throw new ClientError('refused', reasonOf(error.cause), { cause: error });
     },
   );
-  const problem = live && olderBorderProblem(plan, live);
-  if (problem !== undefined)
-    throw new ClientError('refused', `Cannot release ${request.application}: ${problem}`);
   const refusals = [
     ...(live?.refusals ?? []),
     ...(live && bundles?.holdsChart ? refusedIngresses(live) : []),

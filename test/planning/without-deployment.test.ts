@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { olderBorderProblem } from '../../domain/plans/application/plan.ts';
 import { planApply } from '../../domain/plans/service/apply.ts';
 import { imagePlanLines, mapImagesOfServices } from '../../domain/recovery/service-images.ts';
 import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
@@ -26,11 +25,6 @@ test('a new zone applies all its objects, with the registries mapped', async () 
   assert.deepEqual(imagePlanLines(services, map, 'eu-west-1'), [
     '  image     old.example.org/db:1 → new.example.org/db:1',
   ]);
-});
-
-test('older machines are a reason to refuse it', async () => {
-  const [plan] = planIn(await read(database)).releases;
-  assert.match(olderBorderProblem(plan, {}), /zonewright migrate zone04/);
 });
 
 test('any object can give it a valid name', async () => {

@@ -43,10 +43,7 @@ export const longestSoakOf = (plan: ReleasePlan): number =>
 /** The application's other changed workloads get the longest soak of its services. */
 export function otherWorkloadChecks(plan: ReleasePlan, live: LivePlan): ServiceChecks[] {
   const seconds = longestSoakOf(plan);
-  if (live.workloads) return live.workloads.map(({ label }) => soakOnly(label, seconds));
-  return live.changes
-    .filter(({ label }) => /^(Deployment|StatefulSet|DaemonSet) /.test(label))
-    .map(({ label }) => soakOnly(label, seconds, 'the border has an older image'));
+  return live.workloads.map(({ label }) => soakOnly(label, seconds));
 }
 
 export const routeChecksOf = ({ request, options }: ReleasePlan, live: LivePlan): ServiceChecks[] =>

@@ -20,7 +20,6 @@ import {
 } from '../../applications/release.ts';
 import { SYNTHETIC_USER_AGENT } from '../../services/health/route-guard.ts';
 import { batchOf, batchSizesOf } from './batches.ts';
-import { zoneMigrationCommandLine } from '../../zone/state/supported-machines.ts';
 import { stayText } from '../../applications/way-back.ts';
 
 export const objectLabel = ({ kind, name, namespace = SERVICES_NAMESPACE }: ObjectRef): string =>
@@ -77,13 +76,12 @@ export function formatReleasePlan(plan: ReleasePlan, live: LivePlan | undefined)
     ]),
     ...removed.map((one) => {
       const label = objectLabel({ ...one, apiVersion: 'apps/v1', kind: 'Deployment' });
-      const stays = live?.spared?.some((other) => other.label === label);
+      const stays = live?.spared.some((other) => other.label === label);
       return `${one.service}: ${stays ? 'deregister and drain' : 'deregister, drain and delete'} ${label}`;
     }),
     ...(plan.request.bundle === undefined ? (plan.ended ?? []) : []).map(
       (one) => `${one}: remove the application`,
     ),
-    ...(live && !live.workloads ? [olderBorderNote(plan)] : []),
     ...(live?.notes ?? []).map((note) => `note: ${note}`),
   ];
 }
@@ -120,9 +118,6 @@ function hookOrderLines(plan: ReleasePlan, live: LivePlan): string[] {
     detail('"strategy.post_upgrade_hooks: after-checks" in a services file runs them last'),
   ];
 }
-
-const olderBorderNote = ({ zone }: ReleasePlan): string =>
-  `note: the border of ${zone} has an older image. It can delete objects that pods need, undo what other writers have changed, overload a trial when the replicas grow, and replace old pods if a canary has no room. Run "${zoneMigrationCommandLine(zone)}"`;
 
 function serviceLines(
   plan: ReleasePlan,

@@ -26,12 +26,7 @@ import {
 } from '../../services/spec/deployment.ts';
 import type { ServiceSpec } from '../../services/spec/service.ts';
 import type { ServicesSpec } from '../../services/spec/spec.ts';
-import type {
-  DeploymentTarget,
-  LivePlan,
-  ReleaseRequest,
-  RemovedDeployment,
-} from '../../applications/release.ts';
+import type { DeploymentTarget, ReleaseRequest, RemovedDeployment } from '../../applications/release.ts';
 import {
   assertHasDeployment,
   deploymentSpecOf,
@@ -39,7 +34,6 @@ import {
   isRouted,
 } from '../../services/spec/without-deployment.ts';
 import { InvalidInput } from '../../errors.ts';
-import { zoneMigrationCommandLine } from '../../zone/state/supported-machines.ts';
 
 export interface ReleasedService {
   readonly service: string;
@@ -326,12 +320,6 @@ export const removedServicesOf = ({ request, ended = [] }: ReleasePlan): string[
   ...request.removed.map(({ service }) => service),
   ...(request.bundle === undefined ? ended : []),
 ];
-
-/** Why the border that has compared a release cannot carry it out. */
-export const olderBorderProblem = ({ zone, request }: ReleasePlan, live: LivePlan): string | undefined =>
-  request.namespace === live.namespace
-    ? undefined
-    : `the manifests have no Deployment, and the border of ${zone} has an image that needs one. Run "${zoneMigrationCommandLine(zone)}" first`;
 
 /** True if a release changes the zone's record or its routers, whatever the cluster holds. */
 export const changesRecord = ({ services, request, withoutDeployment, ended }: ReleasePlan): boolean =>

@@ -72,12 +72,12 @@ export function planChecks(change: CheckedChange): ServiceChecks {
 }
 
 /** The checks of a workload that is not a service. */
-export const soakOnly = (service: string, soakSeconds: number, obstacle?: string): ServiceChecks => {
-  const skipped = soakSeconds === 0 ? 'its time is 0' : obstacle;
+export const soakOnly = (service: string, soakSeconds: number): ServiceChecks => {
+  const skipped = soakSeconds === 0 ? 'its time is 0' : undefined;
   return {
     service,
     canary: [],
-    soakSeconds: skipped ? 0 : soakSeconds,
+    soakSeconds,
     listed: [{ service, check: 'soak', ...(skipped && { skipped }) }],
   };
 };
@@ -96,7 +96,7 @@ function reasonsToSkip(change: CheckedChange): NonNullable<CheckedChange['obstac
   const first = isFirst ? 'there is no old version to compare with' : undefined;
   return {
     canary: first ?? obstacles.canary,
-    'error guard': whyNoRequestIsChecked(change) ?? first ?? obstacles['error guard'],
+    'error guard': whyNoRequestIsChecked(change) ?? first,
     'metric gate': options.skipGate && 'the zone has no traffic yet',
   };
 }

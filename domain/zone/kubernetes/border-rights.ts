@@ -45,18 +45,18 @@ export const BORDER_RULES: readonly BorderRule[] = [
   { group: 'batch', resource: 'jobs', verbs: ['get'] },
   { group: 'apiextensions.k8s.io', resource: 'customresourcedefinitions', verbs: ['get'] },
   { group: 'apiregistration.k8s.io', resource: 'apiservices', verbs: ['get'] },
-  // For checking workloads during an update. The check has a fallback for older roles that lack these rules.
+  // For checking workloads during an update.
   { group: 'apps', resource: 'daemonsets', verbs: ['list'] },
   { group: 'apps', resource: 'deployments', verbs: ['list'] },
   { group: 'apps', resource: 'replicasets', verbs: ['list'] },
   { group: 'apps', resource: 'statefulsets', verbs: ['list'] },
   { namespace: 'kube-node-lease', group: 'coordination.k8s.io', resource: 'leases', verbs: ['list'] },
-  // For finding the nodes that hold a CronJob's data. With older roles that lack this rule, only its pods count.
+  // For finding the nodes that hold a CronJob's data.
   { group: 'batch', resource: 'cronjobs', verbs: ['list'] },
   // Running services and test pods.
   { namespace: SERVICES, group: '', resource: 'pods', verbs: ['get', 'watch', 'create', 'patch'] },
   { namespace: SERVICES, group: '', resource: 'events', verbs: ['list'] },
-  // For explaining a crash. With older roles that lack this rule, the explanation omits the log.
+  // For explaining a crash.
   { namespace: SERVICES, group: '', resource: 'pods/log', verbs: ['get'] },
   { namespace: SERVICES, group: '', resource: 'services', verbs: ['get', 'create', 'delete'] },
   { namespace: SERVICES, group: '', resource: 'services/status', verbs: ['patch'] },

@@ -63,13 +63,6 @@ table({}, [
     check: async (run) => assert.deepEqual(await checksOf(run), [DB_SOAK]),
   },
   {
-    when: 'its border cannot watch a database',
-    answers: planning({ method: 'none' }, { workloads: undefined }),
-    ...done,
-    check: async (run) =>
-      assert.deepEqual(await checksOf(run), [{ ...DB_SOAK, skipped: 'the border has an older image' }]),
-  },
-  {
     when: 'an autoscaler outgrows a trial',
     answers: {
       ...firstSoak({ lacksCapacity: true }, { inEachAttempt: true }),

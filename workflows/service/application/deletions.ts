@@ -39,5 +39,5 @@ const emptyRelease = (operation: Operation, application: string): Release => ({
   rules: {},
   operation: operation.id,
   startedAt: new Date().toISOString(),
-  live: { changes: [], deployments: [], deletions: [], isUnfinished: false },
+  live: { changes: [], deployments: [], deletions: [], stays: [], isUnfinished: false },
 });

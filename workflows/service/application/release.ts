@@ -10,7 +10,6 @@
 import { ApplicationFailure, CancellationScope } from '@temporalio/workflow';
 import {
   changesRecord,
-  olderBorderProblem,
   recordedServicesOf,
   type ReleasePlan,
 } from '../../../domain/plans/application/plan.ts';
@@ -83,9 +82,6 @@ export async function compareWithCluster(operation: Operation, plan: ReleasePlan
       giveUpMs: 10 * MINUTE,
     },
   );
-  const problem = olderBorderProblem(plan, live);
-  if (problem !== undefined)
-    throw ApplicationFailure.nonRetryable(`Cannot release ${application}: ${problem}`, 'Conflict');
   if (live.refusals.length === 0) return live;
   const reasons = live.refusals.map(({ label, reason }) => `${label}: ${reason}`).join('; ');
   throw ApplicationFailure.nonRetryable(
@@ -132,7 +128,7 @@ export async function withRelease(
       wait,
     );
   }
-  if (live.stays) reportNotesOfUndo(operation, plan);
+  reportNotesOfUndo(operation, plan);
   const rollout = new DeploymentRollout(operation, plan, live, release);
   const rollsBack = services.some(({ spec }) => spec.strategy?.on_failure === 'roll-back');
   const checks = await operation.withFailurePolicy(rollsBack ? 'roll-back' : undefined, async () => {
@@ -168,7 +164,7 @@ function warningsOf(
   live: LivePlan,
   notes?: readonly string[],
 ): Pick<ReleaseResult, 'warnings'> {
-  const warnings = [...(live.stays ?? []).map((one) => `Not put back: ${stayText(one)}`), ...(notes ?? [])];
+  const warnings = [...live.stays.map((one) => `Not put back: ${stayText(one)}`), ...(notes ?? [])];
   if (!isIncomplete(live)) return warnings.length > 0 ? { warnings } : {};
   const first = `A part of the later version of ${request.application} still runs. Remove the cause, and apply the earlier manifests`;
   throw ApplicationFailure.nonRetryable([first, ...warnings].join('\n'), 'GateFailed');

@@ -183,7 +183,7 @@ export class DeploymentRollout implements Workload {
 
   watches(): Watch[] {
     const others = this.#others.flatMap((checks, at): Watch[] => {
-      const workload = this.#live.workloads?.[at];
+      const workload = this.#live.workloads[at];
       if (workload === undefined || checks.soakSeconds === 0) return [];
       const input = { application: this.name, workload };
       return [
