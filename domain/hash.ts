@@ -1,10 +1,11 @@
 /** Canonical JSON, for hashing and comparing plain data. */
 import { Sha256 } from '@aws-crypto/sha256-js';
+import { isRecord } from './unknown-values.ts';
 
 /** JSON with sorted keys and without `undefined`, so that equal data gives equal text. */
 export function canonicalJson(value: unknown): string {
   return JSON.stringify(value, (_key, item: unknown) =>
-    typeof item === 'object' && item !== null && !Array.isArray(item)
+    isRecord(item)
       ? Object.fromEntries(Object.entries(item).toSorted(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0)))
       : item,
   );

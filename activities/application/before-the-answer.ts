@@ -1,6 +1,6 @@
 /** Decides what a failed release puts back before the user has answered. */
 import { isConfiguration } from '../../domain/applications/bundle.ts';
-import { valueAt } from '../../domain/applications/references.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 import type { Snapshot } from './snapshot.ts';
 
 const listAt = (value: unknown, path: string): unknown[] => [valueAt(value, path) ?? []].flat();

@@ -1,12 +1,13 @@
 /** Checks a confined release against what others have put into the cluster. Each result completes "The release …". */
 import { FIELD_MANAGER } from '../../domain/applications/bundle.ts';
 import { selectorMatches } from '../../domain/zone/kubernetes/disruption-budgets.ts';
-import { listAt, valueAt } from '../../domain/objects/object.ts';
+import { listAt } from '../../domain/objects/object.ts';
 import { managersOf } from '../cloud/kubernetes/field-managers.ts';
 import type { ApplicationCluster, LiveObject } from './cluster.ts';
 import { objectKey } from '../../domain/services/spec/deployment.ts';
 import type { ClusterClaims } from '../../domain/approvals/confined-objects.ts';
 import { leastProblem } from '../../domain/approvals/protected-changes.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 
 export async function claimsProblem(
   cluster: ApplicationCluster,

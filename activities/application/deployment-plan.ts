@@ -9,7 +9,7 @@ import {
 } from '../../domain/applications/deployment.ts';
 import { objectDifferenceLines } from '../../domain/applications/difference.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
-import { selects, valueAt } from '../../domain/applications/references.ts';
+import { selects } from '../../domain/applications/references.ts';
 import { abandonsPods } from '../../domain/applications/service-changes.ts';
 import type {
   DeploymentChange,
@@ -40,6 +40,7 @@ import { markedDeployment, markerOf } from './markers.ts';
 import { notesOnObject } from './notes.ts';
 import { formerInstaller, predictObject, type Prediction } from './objects.ts';
 import { withLiveFields, type Stay } from '../../domain/applications/way-back.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 import { planPartialRollback, type PartialRollback } from './rollback-plan.ts';
 
 interface Question {

@@ -1,7 +1,7 @@
 /** Reads a service's Deployment, its ReplicaSets, and its desired state. */
 import type { BundledObject } from '../../domain/applications/bundle.ts';
 import { desiredDeployment, type Deployment } from '../../domain/applications/deployment.ts';
-import { mapAt, valueAt } from '../../domain/applications/references.ts';
+import { mapAt } from '../../domain/applications/references.ts';
 import type { DeploymentName, DeploymentTarget } from '../../domain/applications/release.ts';
 import { TEMPLATE_HASH_LABEL } from '../../domain/discovery/deployment-pods.ts';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
@@ -10,6 +10,7 @@ import { isEqualJson } from '../../domain/hash.ts';
 import { objectKey, type PodTemplate } from '../../domain/services/spec/deployment.ts';
 import type { KubernetesObject, ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { deploymentAround } from '../../domain/store/migrations/stateful-set-services.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 import { bundledRef, type ApplicationCluster, type LiveObject } from './cluster.ts';
 
 export interface ReplicaSet extends LiveObject {

@@ -3,7 +3,7 @@ import pMap from 'p-map';
 import type { BundledObject } from '../../domain/applications/bundle.ts';
 import { whyObjectIsClaimed } from '../../domain/applications/deletion.ts';
 import { outageOf, type Replacement } from '../../domain/applications/outages.ts';
-import { mapAt, selects, valueAt } from '../../domain/applications/references.ts';
+import { mapAt, selects } from '../../domain/applications/references.ts';
 import {
   startsNewPods,
   type DeploymentName,
@@ -19,6 +19,7 @@ import {
 } from '../../domain/services/health/route-guard.ts';
 import { withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 import { readIngressState } from '../ingress/state.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 import { bundledRef, CONCURRENT_REQUESTS, type ApplicationCluster, type LiveObject } from './cluster.ts';
 import { deploymentRef } from './deployments.ts';
 import type { RoutesPlan } from './routes-plan.ts';

@@ -2,12 +2,13 @@
 import pMap from 'p-map';
 import { isBuiltIn, isConfiguration, type BundledObject } from '../../domain/applications/bundle.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
-import { mapAt, needsOf, podSpecIn, referencesOf, valueAt } from '../../domain/applications/references.ts';
+import { mapAt, needsOf, podSpecIn, referencesOf } from '../../domain/applications/references.ts';
 import { printable } from '../../domain/text/printable.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { bundledRef, CONCURRENT_REQUESTS, type ApplicationCluster, type LiveObject } from './cluster.ts';
 import { formerInstaller } from './objects.ts';
 import { objectKey } from '../../domain/services/spec/deployment.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 
 export const HELM_RECORD_NOTE = '"helm uninstall';
 

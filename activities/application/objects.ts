@@ -9,7 +9,6 @@ import {
 import { holdsChart, staysWithVolume } from '../../domain/applications/charts.ts';
 import { isSensitive } from '../../domain/applications/concealed.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
-import { valueAt } from '../../domain/applications/references.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { SERVICES_NAMESPACE } from '../../domain/services/kubernetes/objects.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
@@ -23,6 +22,7 @@ import {
 } from '../cloud/kubernetes/field-managers.ts';
 import { installObjects, type InstalledObject } from '../cloud/kubernetes/installer.ts';
 import { UnknownKind, withoutContent } from '../cloud/kubernetes/objects-api.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 import { bundledRef, type ApplicationCluster, type LiveObject } from './cluster.ts';
 import { isRefusal } from './refused-fields.ts';
 

@@ -3,7 +3,7 @@ import pMap from 'p-map';
 import { isBuiltIn, isJob, type BundledObject } from '../../domain/applications/bundle.ts';
 import { objectDifferenceLines } from '../../domain/applications/difference.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
-import { podSpecIn, valueAt } from '../../domain/applications/references.ts';
+import { podSpecIn } from '../../domain/applications/references.ts';
 import {
   isIncomplete,
   type ChangedWorkload,
@@ -62,6 +62,7 @@ import type { ReleaseReach } from '../../domain/approvals/scope.ts';
 import { withPorts } from '../../domain/applications/service-changes.ts';
 import { stayText, type Stay } from '../../domain/applications/way-back.ts';
 import type { ListedObject } from '../../domain/resources/service-objects.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 import { OutsideIngresses } from './outside-ingresses.ts';
 import { refusalOf } from './refused-fields.ts';
 import { planPartialRollback, podsThatStay, type PartialRollback } from './rollback-plan.ts';

@@ -24,11 +24,11 @@ import { asInstalled } from './objects.ts';
 import type { ReleasedDeployment, RunningRelease, TrialSizes } from './running-release.ts';
 import { indicesInScope } from './scope.ts';
 import { listNewPods } from './traffic.ts';
-import { valueAt } from '../../domain/applications/references.ts';
 import { SERVING_READINESS_GATE } from '../../domain/discovery/values.ts';
 import { quotaRefusalOf, retryRefusedPods } from './quota.ts';
 import { replaceStuckPods } from './workloads.ts';
 import { mapWrites } from '../runtime/map-writes.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 
 const DELAY_MS = 150;
 /** How long a trial's pods must be unschedulable or over quota before `#makeRoom` acts. */

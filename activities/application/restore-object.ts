@@ -1,7 +1,7 @@
 /** Takes back a release's changes to one object, as far as the API server allows and other writers' changes permit. */
 import { objectDifferenceLines } from '../../domain/applications/difference.ts';
 import { lostFields, unionOfFields, withFieldsUndone } from '../../domain/applications/field-ownership.ts';
-import { mapAt, needsOf, valueAt } from '../../domain/applications/references.ts';
+import { mapAt, needsOf } from '../../domain/applications/references.ts';
 import {
   fieldAt,
   fieldNames,
@@ -20,6 +20,7 @@ import {
   ownershipOf,
   type ManagedFields,
 } from '../cloud/kubernetes/field-managers.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 import type { ApplicationCluster, LiveObject } from './cluster.ts';
 import { findRefusedFields, refusalOf, type RefusedChange } from './refused-fields.ts';
 import type { Snapshot } from './snapshot.ts';

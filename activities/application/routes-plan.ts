@@ -40,7 +40,7 @@ import {
   type GuardedRoute,
 } from '../../domain/services/health/route-guard.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
-import { valueAt } from '../../domain/applications/references.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 
 export interface RoutesOutcome extends Pick<LivePlan, 'routes' | 'notes'> {
   /** The working routes that the manifests would break. */

@@ -1,7 +1,6 @@
 /** Before a release changes an object, it saves the object in a Secret. An undo takes back only the release's own changes. */
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { applyRank } from '../../domain/applications/bundle.ts';
-import { valueAt } from '../../domain/applications/references.ts';
 import type { Stay } from '../../domain/applications/way-back.ts';
 import { sha256Hex } from '../../domain/hash.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
@@ -17,6 +16,7 @@ import {
 import { ObjectUndo } from './restore-object.ts';
 import type { Snapshot } from './snapshot.ts';
 import { mapWrites } from '../runtime/map-writes.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 
 const OPERATION_LABEL = 'zonewright.dev/release';
 const MAX_NAMED_FIELDS = 5;

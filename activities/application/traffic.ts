@@ -5,7 +5,6 @@ import { blockOfTemplate, TEMPLATE_HASH_LABEL } from '../../domain/discovery/dep
 import type { TrafficSplit } from '../../domain/discovery/traffic.ts';
 import { DEREGISTERED_ANNOTATION, SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { NotYet } from '../../domain/errors.ts';
-import { valueAt } from '../../domain/applications/references.ts';
 import { readEffectiveRouting } from '../service/current-routing.ts';
 import {
   listInstancePods,
@@ -24,6 +23,7 @@ import type { Snapshots } from './snapshots.ts';
 import { isTrial, podsNeededFor, type Deployment } from '../../domain/applications/deployment.ts';
 import { steersTraffic } from '../../domain/applications/service-changes.ts';
 import { mapWrites } from '../runtime/map-writes.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 
 const DELAY_MS = 250;
 

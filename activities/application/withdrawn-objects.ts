@@ -2,10 +2,11 @@
  * A release deletes objects only at its commit, which no check follows. Before the last check, it therefore takes away a
  * Service's endpoints, an Ingress's paths and the requests of a Deployment's pods. That shows whether the routes work without them, and an undo takes it back.
  */
-import { mapAt, valueAt } from '../../domain/applications/references.ts';
+import { mapAt } from '../../domain/applications/references.ts';
 import type { ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { listInstancePods, setPodsDeregistered } from '../service/instance-pods.ts';
 import { requireOutOfServices } from '../service/kubernetes-services.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 import type { ApplicationCluster, LiveObject } from './cluster.ts';
 import type { Snapshots } from './snapshots.ts';
 

@@ -1,6 +1,6 @@
 /** The pods of an application's StatefulSets, DaemonSets and Deployments that are not services. */
 import type { V1Pod } from '@kubernetes/client-node';
-import { mapAt, valueAt } from '../../domain/applications/references.ts';
+import { mapAt } from '../../domain/applications/references.ts';
 import { selectorMatches } from '../../domain/zone/kubernetes/disruption-budgets.ts';
 import type { KubernetesObject, ObjectRef } from '../../domain/zone/kubernetes/initial-resources.ts';
 import { temporalNow } from '../runtime/clock.ts';
@@ -16,6 +16,7 @@ import type { Stay } from '../../domain/applications/way-back.ts';
 import { objectLabel } from '../../domain/plans/application/plan-text.ts';
 import type { Snapshot } from './snapshot.ts';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 
 /** An old pod that has been down for less time may only be restarting. */
 const STUCK_MS = 10_000;

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { ZonewrightError } from '../../domain/errors.ts';
 import { reasonOf } from '../../domain/failures/failure.ts';
 import { disarm, whyNotIsolated } from '../../domain/objects/isolation.ts';
-import { apiGroupOf, kindOf, nameOf, valueAt, type ClusterObject } from '../../domain/objects/object.ts';
+import { apiGroupOf, kindOf, nameOf, type ClusterObject } from '../../domain/objects/object.ts';
 import { inRestoreOrder } from '../../domain/objects/order.ts';
 import type { RestoreScope } from '../../domain/plans/etcd/restore-objects.ts';
 import { portableFormOf } from '../../domain/objects/portable.ts';
@@ -20,6 +20,7 @@ import { reportProgress } from '../etcd/progress.ts';
 import type { BackupAccess } from '../zone-access.ts';
 import { visitObjects } from './inventory.ts';
 import { mapImagesOfObject } from '../../domain/registry-map.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 
 /** An object of the backup that is worth restoring. */
 export interface Candidate {
@@ -112,7 +113,7 @@ async function selectObjects(api: CollectionClient, scope: RestoreScope) {
 const isVolumeOfOtherNamespace = (object: ClusterObject, { namespace }: RestoreScope): boolean =>
   namespace !== undefined &&
   kindOf(object) === 'PersistentVolume' &&
-  valueAt(object, 'spec', 'claimRef', 'namespace') !== namespace;
+  valueAt(object, 'spec.claimRef.namespace') !== namespace;
 
 function whyNotInScope(object: ClusterObject, { isOtherZone, isolated }: RestoreScope): string | undefined {
   const isStorage = kindOf(object) === 'PersistentVolume' || isVolumeSnapshot(object);

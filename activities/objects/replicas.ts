@@ -4,11 +4,11 @@ import {
   kindOf,
   listAt,
   replicasOf,
-  valueAt,
   withSpec,
   type ClusterObject,
 } from '../../domain/objects/object.ts';
 import type { CollectionClient } from '../cloud/kubernetes/collections.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 
 /** Every Kubernetes serves this version. */
 const AUTOSCALERS = {
@@ -18,10 +18,10 @@ const AUTOSCALERS = {
   namespaced: true,
 };
 
-const firstOrdinalOf = (set: ClusterObject): number => Number(valueAt(set, 'spec', 'ordinals', 'start') ?? 0);
+const firstOrdinalOf = (set: ClusterObject): number => Number(valueAt(set, 'spec.ordinals.start') ?? 0);
 
 function deletesClaims(live: ClusterObject, wanted: ClusterObject): boolean {
-  const policy = valueAt(wanted, 'spec', 'persistentVolumeClaimRetentionPolicy', 'whenScaled');
+  const policy = valueAt(wanted, 'spec.persistentVolumeClaimRetentionPolicy.whenScaled');
   const hasClaims = kindOf(live) === 'StatefulSet' && listAt(live, 'spec', 'volumeClaimTemplates').length > 0;
   if (!hasClaims || policy !== 'Delete' || replicasOf(live) === 0) return false;
   const [first, wantedFirst] = [firstOrdinalOf(live), firstOrdinalOf(wanted)];

@@ -7,7 +7,6 @@ import { INGRESS_SOURCES } from '../../domain/ingress/objects.ts';
 import {
   kindOf,
   managersOf,
-  valueAt,
   withAnnotations,
   withMetadata,
   type ClusterObject,
@@ -32,6 +31,7 @@ import { matchesCandidate } from './compare.ts';
 import { refusalOf, type Refusal } from './refusals.ts';
 import { keepingReplicas } from './replicas.ts';
 import { mapWrites } from '../runtime/map-writes.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 
 export interface WriteOutcome {
   readonly created: number;
@@ -161,7 +161,7 @@ async function waitForQuotas(
     const deadline = Date.now() + QUOTA_WAIT_MS;
     const isCounted = async (): Promise<boolean> => {
       const live = await api.read(type, wanted.metadata);
-      return live === undefined || valueAt(live, 'status', 'hard') !== undefined;
+      return live === undefined || valueAt(live, 'status.hard') !== undefined;
     };
     while (!(await isCounted())) {
       if (Date.now() > deadline) return;

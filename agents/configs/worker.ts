@@ -12,6 +12,7 @@ import { POD_RESOLV_CONF } from './resolvers.ts';
 import { NETWORK_POLICY_SETTINGS } from '../../domain/machines/network-policy.ts';
 import { IPAM_PLUGIN, ipamPluginScript, POD_ADDRESS_PATHS } from '../network-policy/pod-addresses.ts';
 import { reservedResources } from '../../domain/machines/reserved-resources.ts';
+import { isRecord } from '../../domain/unknown-values.ts';
 
 /** A node registers with this taint. The join operation removes it once the node may run pods. */
 const JOINING_TAINT = { key: 'zonewright.dev/joining', effect: 'NoSchedule' };
@@ -153,10 +154,7 @@ function mergeTrees(base: Tree, overrides: Tree): Tree {
   const merged: Record<string, unknown> = { ...base };
   for (const [key, value] of Object.entries(overrides)) {
     const baseValue = merged[key];
-    merged[key] = isTree(baseValue) && isTree(value) ? mergeTrees(baseValue, value) : value;
+    merged[key] = isRecord(baseValue) && isRecord(value) ? mergeTrees(baseValue, value) : value;
   }
   return merged;
 }
-
-const isTree = (value: unknown): value is Tree =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);

@@ -8,11 +8,11 @@ import {
   externalTemporalOf,
   sharedContextOf,
 } from '../../domain/control-plane/installation.ts';
-import { valueAt } from '../../domain/input/edit-yaml.ts';
 import { parseYaml } from '../../domain/input/yaml.ts';
 import { editFile, type FileChange } from '../project/edit-file.ts';
 import { dataFolder } from '../serve/data-folder.ts';
 import { writeAtomically } from '../../connections/atomic-write.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 import { TEMPORAL_UI, zoneProxyAt } from './state/addresses.ts';
 
 const formerFile = (name: string): string => join(dataFolder(name), 'context-before-control-plane.yaml');

@@ -1,6 +1,7 @@
 /** The fields outside Secrets into which a chart has copied a looked-up value. No plan or record shows them. */
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
-import { isRecord, mapAt } from './references.ts';
+import { isRecord } from '../unknown-values.ts';
+import { mapAt } from './references.ts';
 import type { LivePlan } from './release.ts';
 
 /** Lists the paths of those fields, one on each line. It is on the live object too, so a later plan hides the old value. */

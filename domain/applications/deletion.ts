@@ -1,7 +1,8 @@
 /** The one rule for deleting an application's objects: in a commit, in `service rm` and in an undo. */
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
+import { valueAt } from '../unknown-values.ts';
 import { isMarkedToKeep } from './bundle.ts';
-import { needsOf, podSpecIn, valueAt } from './references.ts';
+import { needsOf, podSpecIn } from './references.ts';
 
 /** The kinds that can need another object, by API version. */
 export const KINDS_WITH_NEEDS = {

@@ -9,8 +9,9 @@ import { isEqualJson } from '../hash.ts';
 import type { PodSpec, PodTemplate } from '../services/spec/deployment.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
 import type { DeploymentTarget } from './release.ts';
-import { mapAt, valueAt } from './references.ts';
+import { mapAt } from './references.ts';
 import { scaledCount } from '../quantities.ts';
+import { valueAt } from '../unknown-values.ts';
 
 type CountOrPercentage = number | string;
 

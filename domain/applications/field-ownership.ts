@@ -1,6 +1,6 @@
 /** Changes one writer's fields of a Kubernetes object and leaves those of the others, as `managedFields` records them. */
 import { isEqualJson } from '../hash.ts';
-import { isRecord } from './references.ts';
+import { isRecord } from '../unknown-values.ts';
 
 /** Kubernetes' `FieldsV1`: `f:NAME` is a field, `k:KEYS` and `v:VALUE` are items of a list, and `.` is the parent itself. */
 export interface FieldSet {

@@ -1,7 +1,8 @@
 /** Predicts whether the replacement of a workload's pods interrupts its requests, even if the new version is good. */
 import type { AnnouncedOutage } from '../services/health/route-guard.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
-import { mapAt, valueAt } from './references.ts';
+import { valueAt } from '../unknown-values.ts';
+import { mapAt } from './references.ts';
 import type { DeploymentChange } from './release.ts';
 
 /**

@@ -1,12 +1,7 @@
 /** How the objects in Kubernetes manifests refer to each other. */
 import { selectorMatches } from '../zone/kubernetes/disruption-budgets.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
-
-export const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-
-export const valueAt = (value: unknown, path: string): unknown =>
-  path.split('.').reduce((inner, key) => (isRecord(inner) ? inner[key] : undefined), value);
+import { isRecord, valueAt } from '../unknown-values.ts';
 
 export const mapAt = (value: unknown, path: string): Record<string, unknown> => {
   const found = valueAt(value, path);

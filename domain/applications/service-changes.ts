@@ -1,8 +1,9 @@
 /** Splits the change of a Kubernetes Service into what old pods can serve, and what must wait for the new pods. */
 import { isEqualJson } from '../hash.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
+import { valueAt } from '../unknown-values.ts';
 import type { BundledObject } from './bundle.ts';
-import { mapAt, selects, valueAt } from './references.ts';
+import { mapAt, selects } from './references.ts';
 
 export interface Port {
   readonly name?: string | undefined;

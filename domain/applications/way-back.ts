@@ -2,8 +2,9 @@
 import { isEqualJson } from '../hash.ts';
 import { printable } from '../text/printable.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
+import { isRecord } from '../unknown-values.ts';
 import { isConfiguration } from './bundle.ts';
-import { isRecord, referencesOf } from './references.ts';
+import { referencesOf } from './references.ts';
 
 /** The keys that lead to a field. In a list, the key is an item's `name`. */
 export type FieldPath = readonly string[];

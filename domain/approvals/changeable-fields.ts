@@ -2,11 +2,11 @@
  * The fields of Kubernetes objects that a confined release may change. Every other field is protected, including those
  * that Kubernetes adds later.
  */
-import { valueAt, isRecord } from '../applications/references.ts';
 import { ownProperty } from '../input/parse.ts';
 import { VERSIONED_COPY_ANNOTATION } from '../applications/bundle.ts';
 import { canonicalJson } from '../hash.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
+import { isRecord, valueAt } from '../unknown-values.ts';
 
 /** `hardening` can be added, and not removed. */
 type Verdict = 'changeable' | 'hardening' | 'protected';

@@ -1,5 +1,5 @@
 /** Which changes to the Kubernetes objects of an application stay within that application. */
-import { mapAt, valueAt, isRecord } from '../applications/references.ts';
+import { mapAt } from '../applications/references.ts';
 import { selectorMatches } from '../zone/kubernetes/disruption-budgets.ts';
 import { type BundledObject, isConfiguration } from '../applications/bundle.ts';
 import { isReleaseSecret } from '../applications/charts.ts';
@@ -10,6 +10,7 @@ import { protectedObjectSettings, isChangeableKind } from './changeable-fields.t
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
 import { isEqualJson, canonicalJson } from '../hash.ts';
 import type { ListedObject } from '../resources/service-objects.ts';
+import { isRecord, valueAt } from '../unknown-values.ts';
 import type { ReleaseReach } from './scope.ts';
 
 /** A chart writes its version and its `appVersion` into the labels of every object. */

@@ -1,5 +1,4 @@
 /** Compares the protected settings of an object or a pod. Each result completes "The release writes Job "x" …". */
-import { valueAt } from '../applications/references.ts';
 import { containersOf, type PodSpec, podSpecSchema } from '../services/spec/deployment.ts';
 import {
   protectedContainerSettings,
@@ -8,6 +7,7 @@ import {
 } from './changeable-fields.ts';
 import { podNeedsOf } from '../services/spec/zone-rules.ts';
 import type { KubernetesObject } from '../zone/kubernetes/initial-resources.ts';
+import { valueAt } from '../unknown-values.ts';
 
 /** What a new pod or container must take over from its model. It may leave out the rest, such as a toleration. */
 const CONFINING = /^(spec\.)?(serviceAccount|runtimeClassName|securityContext\.(appArmor|seLinux|seccomp))/;

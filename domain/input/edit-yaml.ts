@@ -2,6 +2,7 @@
 import { isMap, isNode, isScalar, isSeq, parseAllDocuments, stringify } from 'yaml';
 import type { Document, Node, Pair, YAMLMap, YAMLSeq } from 'yaml';
 import { isEqualJson } from '../hash.ts';
+import { valueAt } from '../unknown-values.ts';
 
 type Path = readonly string[];
 
@@ -41,9 +42,6 @@ const valuesOf = (text: string, schema: string): unknown =>
   JSON.parse(JSON.stringify(documentOf(text, schema).toJS({ maxAliasCount: -1 })));
 
 const fieldsOf = (value: unknown): Record<string, unknown> => (typeof value === 'object' ? { ...value } : {});
-
-export const valueAt = (values: unknown, path: Path): unknown =>
-  path.reduce((value, key) => fieldsOf(value)[key], values);
 
 function withoutPath(values: unknown, [key, ...rest]: Path): unknown {
   return key === undefined ? null : { ...fieldsOf(values), [key]: withoutPath(fieldsOf(values)[key], rest) };

@@ -1,6 +1,7 @@
 import type { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../errors.ts';
 import { invisibleCharacterIn, nearestWord } from '../text/spelling.ts';
+import { isRecord, valueAt } from '../unknown-values.ts';
 import { knownKeys } from './known-keys.ts';
 import { withLineNumbers } from './line-numbers.ts';
 import { sourceTextOf } from './written-forms.ts';
@@ -27,12 +28,8 @@ export const invalidKeys = (issues: readonly { readonly path?: PropertyKey[] | u
  * once.
  */
 export const REFINE_EVEN_IF_INVALID = {
-  when: ({ value }: { readonly value: unknown }) =>
-    typeof value === 'object' && value !== null && !Array.isArray(value),
+  when: ({ value }: { readonly value: unknown }) => isRecord(value),
 };
-
-const valueAt = (root: unknown, path: readonly PropertyKey[]): unknown =>
-  path.reduce<unknown>((at, key) => (at as Record<PropertyKey, unknown> | null | undefined)?.[key], root);
 
 function describeIssue(issue: z.core.$ZodIssue, root: unknown, schema: z.ZodType): InputIssue[] {
   const value = valueAt(root, issue.path);

@@ -1,12 +1,12 @@
 /** Keeps the objects of a drill from changing the source zone's cloud resources or taking its traffic. */
 import { RECREATABLE_ANNOTATION } from '../zone/kubernetes/cluster-resources.ts';
+import { valueAt } from '../unknown-values.ts';
 import {
   fieldsAt,
   isCustomResource,
   kindOf,
   listAt,
   podSpecOf,
-  valueAt,
   withAnnotations,
   withMetadata,
   withoutKeys,
@@ -100,7 +100,7 @@ export function disarm(original: ClusterObject): ClusterObject {
     case 'StatefulSet':
       return withRecreatableClaims(object);
     case 'Service':
-      return valueAt(object, 'spec', 'type') === 'LoadBalancer' ? asClusterIpService(object) : object;
+      return valueAt(object, 'spec.type') === 'LoadBalancer' ? asClusterIpService(object) : object;
     default:
       return object;
   }

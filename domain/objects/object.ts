@@ -1,5 +1,6 @@
 /** Kubernetes objects of any kind, as an API server returns them. */
 import { BUILT_IN_APIS } from '../zone/kubernetes/apis.ts';
+import { valueAt } from '../unknown-values.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 export type Labels = Readonly<Record<string, string>>;
@@ -69,17 +70,13 @@ export function nameOf(object: ObjectIdentity): string {
   return `${kindOf(object)} ${namespace === undefined ? '' : `${namespace}/`}${name}`;
 }
 
-/** Returns the value at a path of fields, or `undefined` if there is none. */
-export const valueAt = (value: unknown, ...path: readonly string[]): unknown =>
-  path.reduce((found, field) => (found as Fields | null | undefined)?.[field], value);
-
 /** Returns the object at a path of fields, or an empty one. */
 export const fieldsAt = (value: unknown, ...path: readonly string[]): Fields =>
-  (valueAt(value, ...path) ?? {}) as Fields;
+  (valueAt(value, path) ?? {}) as Fields;
 
 /** Returns the list at a path of fields, or an empty one. */
 export const listAt = (value: unknown, ...path: readonly string[]): readonly Fields[] =>
-  (valueAt(value, ...path) ?? []) as readonly Fields[];
+  (valueAt(value, path) ?? []) as readonly Fields[];
 
 /** Returns a copy without the fields that match, or `undefined` if no field is left. */
 export function withoutKeys<T>(
@@ -111,7 +108,7 @@ export const managersOf = ({ metadata }: ClusterObject): string[] =>
   );
 
 /** `NaN` for an object without a count, so that it is neither more nor less than another. */
-export const replicasOf = (object: ClusterObject): number => Number(valueAt(object, 'spec', 'replicas'));
+export const replicasOf = (object: ClusterObject): number => Number(valueAt(object, 'spec.replicas'));
 
 const POD_SPEC_PATHS: Readonly<Record<string, readonly string[]>> = {
   Pod: ['spec'],

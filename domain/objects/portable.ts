@@ -1,9 +1,9 @@
 /** Removes from an object what its cluster assigned to it, so that any cluster accepts it. */
+import { valueAt } from '../unknown-values.ts';
 import {
   fieldsAt,
   kindOf,
   listAt,
-  valueAt,
   withMetadata,
   withoutKeys,
   withSpec,
@@ -64,7 +64,7 @@ function withoutAllocations(service: ClusterObject, { metadata }: ClusterObject)
   // No field manager owns a port that the API server chose.
   const owners = (metadata.managedFields ?? []).map(({ fieldsV1 }) => fieldsAt(fieldsV1, 'f:spec'));
   const ifChosen = (value: unknown, ...path: readonly string[]): unknown =>
-    owners.some((owned) => valueAt(owned, ...path) !== undefined) ? value : undefined;
+    owners.some((owned) => valueAt(owned, path) !== undefined) ? value : undefined;
   const ports = listAt(spec, 'ports').map((port) => {
     const key = `k:${JSON.stringify({ port: port['port'], protocol: port['protocol'] })}`;
     return { ...port, nodePort: ifChosen(port['nodePort'], 'f:ports', key, 'f:nodePort') };
@@ -79,7 +79,7 @@ function withoutAllocations(service: ClusterObject, { metadata }: ClusterObject)
 const JOB_UID_LABELS = /^(batch\.kubernetes\.io\/)?controller-uid$/;
 
 function withoutGeneratedSelector(job: ClusterObject): ClusterObject {
-  if (valueAt(job, 'spec', 'manualSelector') === true) return job;
+  if (valueAt(job, 'spec.manualSelector') === true) return job;
   const template = fieldsAt(job, 'spec', 'template');
   const metadata = fieldsAt(template, 'metadata');
   const labels = withoutKeys(metadata['labels'] as Labels | undefined, JOB_UID_LABELS);

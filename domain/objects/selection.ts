@@ -7,10 +7,10 @@ import {
   listAt,
   managersOf,
   nameOf,
-  valueAt,
   type ClusterObject,
 } from './object.ts';
 import { FIELD_MANAGER } from '../applications/bundle.ts';
+import { valueAt } from '../unknown-values.ts';
 
 /** Kinds that describe a cluster's machines or its passing state. They are never read or restored. */
 export const TRANSIENT_KINDS: ReadonlySet<string> = new Set([
@@ -104,11 +104,11 @@ function isRecreatedByController(object: ClusterObject): boolean {
 export const isActiveReplicaSet = (object: ClusterObject): boolean =>
   kindOf(object) === 'ReplicaSet' &&
   object.metadata.deletionTimestamp === undefined &&
-  valueAt(object, 'spec', 'replicas') !== 0;
+  valueAt(object, 'spec.replicas') !== 0;
 
 /** A paused Deployment creates no ReplicaSet, and so no pods, but it adopts those that exist. */
 export const needsItsReplicaSets = (object: ClusterObject): boolean =>
-  kindOf(object) === 'Deployment' && valueAt(object, 'spec', 'paused') === true && !isFromZoneFile(object);
+  kindOf(object) === 'Deployment' && valueAt(object, 'spec.paused') === true && !isFromZoneFile(object);
 
 const KUBERNETES_MANAGER =
   /^(kube-(apiserver|controller-manager|scheduler)|kubelet|api-priority-and-fairness-.*)$/;
@@ -162,7 +162,7 @@ function hasCustomResourceFinished(object: ClusterObject): boolean {
   const hasEndTime = ['completionTime', 'completionTimestamp', 'completedAt', 'finishedAt'].some(
     (field) => status[field],
   );
-  const runsOnce = ONE_OFF_KIND.test(object.kind) && valueAt(object, 'spec', 'schedule') === undefined;
+  const runsOnce = ONE_OFF_KIND.test(object.kind) && valueAt(object, 'spec.schedule') === undefined;
   const conditions = Array.isArray(status['conditions']) ? listAt(status, 'conditions') : [];
   const states = [
     status['phase'],
@@ -178,7 +178,7 @@ function hasCustomResourceFinished(object: ClusterObject): boolean {
 function hasFinished(object: ClusterObject): boolean {
   if (isCustomResource(object)) return hasCustomResourceFinished(object);
   if (kindOf(object) === 'Pod')
-    return ['Succeeded', 'Failed'].includes(valueAt(object, 'status', 'phase') as string);
+    return ['Succeeded', 'Failed'].includes(valueAt(object, 'status.phase') as string);
   return (
     kindOf(object) === 'Job' &&
     listAt(object, 'status', 'conditions').some(

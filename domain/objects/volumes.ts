@@ -1,21 +1,22 @@
 /** Decides which volume a restored claim gets. A backup has no volume contents. */
-import { valueAt, withSpec, type ClusterObject } from './object.ts';
+import { valueAt } from '../unknown-values.ts';
+import { withSpec, type ClusterObject } from './object.ts';
 
 /** Finds an object by the name that `nameOf` gives it. */
 type ObjectLookup = (name: string) => ClusterObject | undefined;
 
 export const isRetained = (volume: ClusterObject): boolean =>
-  valueAt(volume, 'spec', 'persistentVolumeReclaimPolicy') === 'Retain';
+  valueAt(volume, 'spec.persistentVolumeReclaimPolicy') === 'Retain';
 
 /** The name of the claim that a volume is reserved for, as `nameOf` gives it. */
 export function claimOfVolume(volume: ClusterObject): string | undefined {
-  const claim = valueAt(volume, 'spec', 'claimRef') as { namespace: string; name: string } | undefined;
+  const claim = valueAt(volume, 'spec.claimRef') as { namespace: string; name: string } | undefined;
   return claim && `PersistentVolumeClaim ${claim.namespace}/${claim.name}`;
 }
 
 /** The name of the volume that a claim is bound to, as `nameOf` gives it. */
 export function volumeOfClaim(claim: ClusterObject): string | undefined {
-  const volume = valueAt(claim, 'spec', 'volumeName') as string | undefined;
+  const volume = valueAt(claim, 'spec.volumeName') as string | undefined;
   return volume && `PersistentVolume ${volume}`;
 }
 
@@ -27,7 +28,7 @@ export function isReleasedFromClaim(volume: ClusterObject, claim: string, live: 
   return (
     isRetained(volume) &&
     claimOfVolume(volume) === claim &&
-    valueAt(volume, 'spec', 'claimRef', 'uid') !== undefined &&
+    valueAt(volume, 'spec.claimRef.uid') !== undefined &&
     live(claim) === undefined
   );
 }
@@ -36,7 +37,7 @@ export function isReleasedFromClaim(volume: ClusterObject, claim: string, live: 
 export const isAvailableTo = (volume: ClusterObject, claim: string): boolean =>
   volume.metadata.deletionTimestamp === undefined &&
   (claimOfVolume(volume) ?? claim) === claim &&
-  (isRetained(volume) || valueAt(volume, 'spec', 'claimRef', 'uid') === undefined);
+  (isRetained(volume) || valueAt(volume, 'spec.claimRef.uid') === undefined);
 
 export const askingForNewVolume = (claim: ClusterObject): ClusterObject =>
   withSpec(claim, { volumeName: undefined, dataSource: undefined, dataSourceRef: undefined });

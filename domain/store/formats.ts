@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { InvalidInput, type InputIssue } from '../errors.ts';
 import { parse } from '../input/parse.ts';
+import { isRecord } from '../unknown-values.ts';
 
 /** A stored document before it is validated. */
 export type RawDocument = Readonly<Record<string, unknown>>;
@@ -53,7 +54,7 @@ export function parseStoredDocument<S extends z.ZodType>(
   readers.set(schema, reader);
   return parse(
     reader as S,
-    isJsonObject(value) ? migrated(withFormat(schema, value), format, what) : value,
+    isRecord(value) ? migrated(withFormat(schema, value), format, what) : value,
     what,
   );
 }
@@ -73,14 +74,11 @@ export function parseStoredJsonText<S extends z.ZodType>(schema: S, text: string
 /** Receives the error of a document that a listing has left out. The message names the document. */
 export type OnUnreadable = (error: InvalidInput) => void;
 
-export const isJsonObject = (value: unknown): value is RawDocument =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-
 const formatOf = (document: RawDocument): unknown => document['format'] ?? 1;
 
 /** Why this release cannot read a document, if the reason is a newer format. */
 export function newerFormatIssue(document: unknown, newest = 1): InputIssue | undefined {
-  const found = isJsonObject(document) ? formatOf(document) : undefined;
+  const found = isRecord(document) ? formatOf(document) : undefined;
   if (typeof found !== 'number' || found <= newest) return undefined;
   const expected = `at most ${newest}; a newer version wrote this document, so upgrade zonewright`;
   return { path: 'format', value: found, expected };

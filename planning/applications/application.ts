@@ -10,13 +10,7 @@ import {
   type BundledObject,
   type PackedBundle,
 } from '../../domain/applications/bundle.ts';
-import {
-  indexWorkloads,
-  mapAt,
-  mapReferences,
-  selects,
-  valueAt,
-} from '../../domain/applications/references.ts';
+import { indexWorkloads, mapAt, mapReferences, selects } from '../../domain/applications/references.ts';
 import { needsAwsAccess } from '../../domain/objects/isolation.ts';
 import type { ListedObject } from '../../domain/resources/service-objects.ts';
 import {
@@ -29,6 +23,7 @@ import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-reso
 import { readDeployment, METADATA_FIELDS } from './checks.ts';
 import type { ManifestObject } from './read.ts';
 import { SERVICE_NAME } from '../../domain/discovery/keys.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 import type { Digests } from './digests.ts';
 
 export interface BundledApplication {

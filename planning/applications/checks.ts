@@ -4,12 +4,13 @@ import { InvalidInput, type InputIssue } from '../../domain/errors.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { nearestWord } from '../../domain/text/spelling.ts';
 import { isDeployment, labelOf, type ManifestObject, parseIn, refusal } from './read.ts';
-import { mapAt, valueAt, isRecord } from '../../domain/applications/references.ts';
+import { mapAt } from '../../domain/applications/references.ts';
 import { z } from 'zod';
 import { podTemplateSchema } from '../../domain/services/spec/deployment.ts';
 import { systemNamespaceProblem } from '../../domain/services/spec/namespace.ts';
 import { isConfiguration } from '../../domain/applications/bundle.ts';
 import { DNS_LABEL } from '../../domain/kubernetes-names.ts';
+import { isRecord, valueAt } from '../../domain/unknown-values.ts';
 
 const DEPLOYMENT_FIELDS = ['apiVersion', 'kind', 'metadata', 'spec', 'status'];
 export const METADATA_FIELDS: readonly string[] = [

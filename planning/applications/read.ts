@@ -6,10 +6,11 @@ import { objectKey } from '../../domain/services/spec/deployment.ts';
 import type { KubernetesObject } from '../../domain/zone/kubernetes/initial-resources.ts';
 import type { ObjectWithOrigin } from '../kubernetes-manifests/files.ts';
 import { decodeKubernetesManifest, parseKubernetesManifests } from '../kubernetes-manifests/text.ts';
-import { mapAt, isRecord } from '../../domain/applications/references.ts';
+import { mapAt } from '../../domain/applications/references.ts';
 import { parse } from '../../domain/input/parse.ts';
 import { printable } from '../../domain/text/printable.ts';
 import { stringifyExactJson } from '../../domain/input/exact-json.ts';
+import { isRecord } from '../../domain/unknown-values.ts';
 
 export interface ManifestObject extends ObjectWithOrigin {
   readonly namespace: string;

@@ -8,7 +8,6 @@ import {
   type ChartRelease,
 } from '../../domain/applications/charts.ts';
 import { concealedPathsOf, concealedValuesOf, mapLeaves } from '../../domain/applications/concealed.ts';
-import { valueAt } from '../../domain/applications/references.ts';
 import { InvalidInput } from '../../domain/errors.ts';
 import { isEqualJson } from '../../domain/hash.ts';
 import { DNS_LABEL, DNS_NAME } from '../../domain/kubernetes-names.ts';
@@ -24,6 +23,7 @@ import { serviceNameFor, servicesInManifests } from '../applications/services.ts
 import type { ObjectWithOrigin } from '../kubernetes-manifests/files.ts';
 import type { RequestDependencies } from '../sources.ts';
 import { readZoneState } from '../zones/zone-state.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 import { Chart } from './chart.ts';
 import { renderConcealing, renderWithPlaceholders } from './looked-up-values.ts';
 import { hasValues, reusesValues, type ChartOptions } from './options.ts';

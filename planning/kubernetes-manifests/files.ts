@@ -15,7 +15,7 @@ import {
   type KubernetesManifestDocument,
 } from './text.ts';
 import { readPastLimit } from '../input/yaml-file.ts';
-import { isRecord } from '../../domain/applications/references.ts';
+import { isRecord } from '../../domain/unknown-values.ts';
 
 export interface ObjectWithOrigin extends Pick<KubernetesManifestDocument, 'anchorKeys'> {
   readonly object: KubernetesObject;

@@ -6,8 +6,8 @@
 import { Composer, isAlias, isMap, isScalar, isSeq, Lexer, Parser, type CST, type Scalar } from 'yaml';
 import { InvalidInput } from '../../domain/errors.ts';
 import { toNumberOrBigint, parseExactJson } from '../../domain/input/exact-json.ts';
-import { isRecord } from '../../domain/applications/references.ts';
 import { encodingOf } from '../../domain/input/yaml.ts';
+import { isRecord } from '../../domain/unknown-values.ts';
 
 export interface KubernetesManifestDocument {
   readonly value: unknown;

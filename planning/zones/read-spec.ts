@@ -18,6 +18,7 @@ import { parsePositiveDurationMs } from '../input/duration.ts';
 import { documentName, readYamlFile, type UserDocument } from '../input/yaml-file.ts';
 import { UNIT_THAT_TAKES_TOKEN_ISSUER } from '../../domain/machines/aws-roles.ts';
 import { isStoredTimeZone, isTimeZone } from '../../domain/local-time.ts';
+import { isRecord } from '../../domain/unknown-values.ts';
 import { assertComponentSettingsWork } from './component-settings.ts';
 
 export interface LoadedZoneSpec {
@@ -76,9 +77,6 @@ export async function zoneSpecFromDocument(
     ...(recipeFolder === undefined ? {} : { recipeFolder }),
   };
 }
-
-const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** The sections of an unvalidated zone file that describe a schedule, with their paths. */
 function scheduleSections(document: unknown): [path: string, section: Record<string, unknown>][] {

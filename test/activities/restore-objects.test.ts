@@ -10,7 +10,7 @@ import { readBackupObjects, type BackupObjects } from '../../activities/objects/
 import { planObjectRestore } from '../../activities/objects/compare.ts';
 import { userObjectQueries } from '../../activities/objects/user-object-queries.ts';
 import { writeObjects } from '../../activities/objects/write.ts';
-import { fieldsAt, listAt, managersOf, valueAt } from '../../domain/objects/object.ts';
+import { fieldsAt, listAt, managersOf } from '../../domain/objects/object.ts';
 import {
   objectPlanLines,
   type ObjectRestorePlan,
@@ -28,6 +28,7 @@ import {
 } from './objects-fixture.ts';
 import { inActivity } from './run-handler.ts';
 import { untilValue } from '../waiting.ts';
+import { valueAt } from '../../domain/unknown-values.ts';
 
 const PASSWORD = 'correct-horse-battery';
 
@@ -81,7 +82,7 @@ const fill = (namespace: string, ...objects: readonly string[]): Promise<void> =
 const configMap = (name: string, value: string, more = '', metadata = ''): string =>
   yamlOf('ConfigMap', name, `data: { value: "${value}" }, ${more}`, metadata);
 const valueOf = async (cluster: TestCluster, name: string): Promise<unknown> =>
-  valueAt(await cluster.get(name), 'data', 'value');
+  valueAt(await cluster.get(name), 'data.value');
 const userObjects = () =>
   inActivity(() => userObjectQueries(source.access.kubernetes)['objects.ofUsers']({}));
 
@@ -182,8 +183,8 @@ test('a whole cluster is restored into another zone, each object after what it n
     gadget.metadata.uid,
   );
   assert.equal(listAt(await other.get('Service app/web'), 'spec', 'ports')[0]?.['nodePort'], 30080);
-  assert.equal(valueAt(await other.get('Service app/headless'), 'spec', 'clusterIP'), 'None');
-  assert.equal(valueAt(await other.get('Pod app/bare'), 'spec', 'nodeName'), undefined);
+  assert.equal(valueAt(await other.get('Service app/headless'), 'spec.clusterIP'), 'None');
+  assert.equal(valueAt(await other.get('Pod app/bare'), 'spec.nodeName'), undefined);
   assert.equal((await other.get('Secret app/token'))['data'], undefined);
   await other.get('Job app/running');
   assert.deepEqual(skippedBecause(plan, /finished/), ['Job app/finished']);
@@ -219,7 +220,7 @@ test('a namespace is restored in its own zone, and what exists only there stays'
   assert.equal(await valueOf(source, 'ConfigMap default/mine'), '2');
   assert.partialDeepStrictEqual(await source.get('Service shop/web'), {
     metadata: { uid: service.metadata.uid },
-    spec: { clusterIP: valueAt(service, 'spec', 'clusterIP'), ports: [{ port: 80 }] },
+    spec: { clusterIP: valueAt(service, 'spec.clusterIP'), ports: [{ port: 80 }] },
   });
 });
 
@@ -342,13 +343,13 @@ test('a claim gets its retained volume back in its own zone, and a new one elsew
   const claims = Object.keys(policies).map((name) => `PersistentVolumeClaim data/${name}`);
   await source.remove([...claims, 'PersistentVolume forgotten', 'PersistentVolume deleted']);
   const volumesOf = (cluster: TestCluster) =>
-    Promise.all(claims.map(async (name) => valueAt(await cluster.get(name), 'spec', 'volumeName')));
+    Promise.all(claims.map(async (name) => valueAt(await cluster.get(name), 'spec.volumeName')));
 
   const plan = await restore(own);
   assert.deepEqual(plan.emptyClaims.first, ['PersistentVolumeClaim data/deleted']);
   assert.deepEqual(await volumesOf(source), ['released', 'forgotten', undefined]);
   for (const name of ['released', 'forgotten'])
-    assert.deepEqual(valueAt(await source.get(`PersistentVolume ${name}`), 'spec', 'claimRef'), {
+    assert.deepEqual(valueAt(await source.get(`PersistentVolume ${name}`), 'spec.claimRef'), {
       namespace: 'data',
       name,
     });
@@ -470,9 +471,9 @@ test('an isolated restore leaves out or disarms whatever points at the cloud', a
   const { id, database, commit } = Object.fromEntries(values);
   assert.deepEqual([id, database, commit], ['AKIAIOSFODNN7EXAMPLE', 'hunter2', COMMIT]);
   const service = await other.get('Service drill/web');
-  assert.equal(valueAt(service, 'spec', 'type'), 'ClusterIP');
+  assert.equal(valueAt(service, 'spec.type'), 'ClusterIP');
   assert.deepEqual(Object.keys(service.metadata.annotations ?? {}), ['team', 'zonewright.dev/restored-by']);
-  assert.equal(valueAt(await other.get('CronJob drill/bill'), 'spec', 'suspend'), true);
+  assert.equal(valueAt(await other.get('CronJob drill/bill'), 'spec.suspend'), true);
   const claim = await other.get('PersistentVolumeClaim drill/data');
   assert.equal(fieldsAt(claim, 'spec')['volumeName'], undefined);
   assert.equal(claim.metadata.annotations?.['zonewright.dev/recreatable'], 'true');
@@ -645,6 +646,6 @@ test('of two Ingresses for one host, the one that had it is the older in another
     );
   await restore({ ...backup, candidates });
   const createdAt = async (namespace: string) =>
-    Date.parse(String(valueAt(await other.get(`Ingress ${namespace}/web`), 'metadata', 'creationTimestamp')));
+    Date.parse(String(valueAt(await other.get(`Ingress ${namespace}/web`), 'metadata.creationTimestamp')));
   assert.ok((await createdAt('host-held')) < (await createdAt('host-asked')));
 });

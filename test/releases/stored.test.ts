@@ -33,7 +33,7 @@ import { formatServicesApplyPlan, planApply, type ApplyPlan } from '../../domain
 import type { RunningService } from '../../domain/services/state/record.ts';
 import { rollOptionsSchema } from '../../domain/services/spec/roll-options.ts';
 import type { ServiceSpec } from '../../domain/services/spec/service.ts';
-import { isJsonObject, parseStoredJsonText } from '../../domain/store/formats.ts';
+import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { instanceProfileStep } from '../../domain/zone/steps/access-steps.ts';
 import {
   resourceRefsByStep,
@@ -42,6 +42,7 @@ import {
 } from '../../domain/zone/state/zone-manifest.ts';
 import { requireProvenSnapshot } from '../../domain/plans/etcd/restore.ts';
 import { signCertificateRenewalRequests } from '../../workers/renewals.ts';
+import { isRecord } from '../../domain/unknown-values.ts';
 import { memoryCloud, withSnapshotObjects, type MemoryCloud } from './memory-cloud.ts';
 import { recordStoredSamples } from './record-stored.ts';
 import { documentsAmong, lostIn, readSamples, SCHEMAS } from './stored-documents.ts';
@@ -99,7 +100,7 @@ for (const release of releases) {
       for (const { path, text, schema } of documents) {
         const changed = (fields: object): string => JSON.stringify({ ...JSON.parse(text), ...fields });
         const read = parseStoredJsonText(schema, changed({ later: [1] }), path);
-        assert.deepEqual(isJsonObject(read) && read['later'], [1], path);
+        assert.deepEqual(isRecord(read) && read['later'], [1], path);
         const errorWith = (words: string) => (error: Error) =>
           error.message.includes(path) && error.message.includes(words);
         assert.throws(
@@ -418,7 +419,7 @@ function withMachines(samples: Samples): { readonly cloud: MemoryCloud; readonly
 }
 
 const keyPaths = (value: unknown): string[] =>
-  isJsonObject(value)
+  isRecord(value)
     ? Object.entries(value)
         .flatMap(([key, inner]) => [key, ...keyPaths(inner).map((path) => `${key}.${path}`)])
         .toSorted()

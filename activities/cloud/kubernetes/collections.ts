@@ -7,12 +7,12 @@ import {
   isCustomResource,
   kindOf,
   listAt,
-  valueAt,
   type ClusterObject,
   type ObjectIdentity,
 } from '../../../domain/objects/object.ts';
 import { RESTORE_FIELD_MANAGER } from '../../../domain/objects/portable.ts';
 import { assertMayMutate } from '../mutation-guard.ts';
+import { valueAt } from '../../../domain/unknown-values.ts';
 import { apiServerConnectionPool, type KubernetesAccess } from './client.ts';
 import { undefinedIf404 } from './errors.ts';
 
@@ -62,10 +62,10 @@ export const typesOfDefinition = (definition: ClusterObject): ResourceType[] =>
     .filter(({ served }) => served)
     .toSorted((a, b) => Number(b['storage']) - Number(a['storage']))
     .map(({ name }) => ({
-      apiVersion: `${valueAt(definition, 'spec', 'group') as string}/${name as string}`,
-      kind: valueAt(definition, 'spec', 'names', 'kind') as string,
-      plural: valueAt(definition, 'spec', 'names', 'plural') as string,
-      namespaced: valueAt(definition, 'spec', 'scope') === 'Namespaced',
+      apiVersion: `${valueAt(definition, 'spec.group') as string}/${name as string}`,
+      kind: valueAt(definition, 'spec.names.kind') as string,
+      plural: valueAt(definition, 'spec.names.plural') as string,
+      namespaced: valueAt(definition, 'spec.scope') === 'Namespaced',
     }));
 
 /** Keeps the first version of each kind. */
@@ -159,7 +159,7 @@ export function createCollectionClient(access: KubernetesAccess, signal: AbortSi
       const deadline = Date.now() + timeoutMs;
       // A definition that is being deleted has no "create" verb.
       const definitions = (await listAll(DEFINITIONS)).filter(
-        (one) => isEstablished(one) && !valueAt(one, 'metadata', 'deletionTimestamp'),
+        (one) => isEstablished(one) && !valueAt(one, 'metadata.deletionTimestamp'),
       );
       const wanted = definitions.flatMap(typesOfDefinition).map((type) => collectionPath(type));
       while (wanted.length > 0 && Date.now() < deadline) {

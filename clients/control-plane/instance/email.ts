@@ -3,10 +3,10 @@ import type { SharedContext } from '../../../domain/control-plane/installation.t
 import { parseArn } from '../../../domain/aws/identifiers.ts';
 import { alertTopicArn } from '../../../domain/control-plane/alarms.ts';
 import { InvalidInput } from '../../../domain/errors.ts';
-import { valueAt } from '../../../domain/input/edit-yaml.ts';
 import { parseYaml } from '../../../domain/input/yaml.ts';
 import { NOTIFICATION_EVENTS } from '../../notify/notification.ts';
 import { notifySchema } from '../../notify/settings.ts';
+import { valueAt } from '../../../domain/unknown-values.ts';
 
 /**
  * Returns a notification config file with one more receiver. It is the machine's copy of the user's file, so it is written from

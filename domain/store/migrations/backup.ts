@@ -1,5 +1,6 @@
 /** The documents in `zones/<zone>/backups/<backup>/`. */
-import { isJsonObject, type RawDocument } from '../formats.ts';
+import { type RawDocument } from '../formats.ts';
+import { isRecord } from '../../unknown-values.ts';
 
 /**
  * Release 0.1.0 measured keys and `hashes` at the nonce's revision, before and after the snapshot, and recorded no
@@ -8,7 +9,7 @@ import { isJsonObject, type RawDocument } from '../formats.ts';
  */
 export function withSingleHash(record: RawDocument): RawDocument {
   const { hashes, nonce } = record;
-  if ('hash' in record || !Array.isArray(hashes) || !isJsonObject(nonce)) return record;
+  if ('hash' in record || !Array.isArray(hashes) || !isRecord(nonce)) return record;
   return { ...record, alarms: [], revision: nonce['revision'], hash: hashes.at(-1) };
 }
 
@@ -16,8 +17,7 @@ export function withSingleHash(record: RawDocument): RawDocument {
 export function withPartialVerdict(proof: RawDocument): RawDocument {
   const { verdict, checks } = proof;
   const isPartial =
-    Array.isArray(checks) &&
-    checks.some((check) => isJsonObject(check) && check['outcome'] === 'not compared');
+    Array.isArray(checks) && checks.some((check) => isRecord(check) && check['outcome'] === 'not compared');
   return verdict === 'proven' && isPartial ? { ...proof, verdict: 'partly proven' } : proof;
 }
 

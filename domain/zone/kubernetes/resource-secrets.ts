@@ -4,6 +4,7 @@
  * them to the zone's border in the same way as the secrets of a service.
  */
 import { z } from 'zod';
+import { isRecord } from '../../unknown-values.ts';
 import type { KubernetesObject, InitialResourceSource } from './initial-resources.ts';
 
 /** The id that a border sends to the signer to get the initial resources' Secrets. It is not a valid service name. */
@@ -30,14 +31,11 @@ export const isKubernetesSecret = ({ apiVersion, kind, type, data, stringData }:
   !apiVersion.includes('/') &&
   (type !== 'kubernetes.io/service-account-token' || Boolean(data ?? stringData));
 
-const isMap = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-
 /** Helm's annotation for an object that stays in the cluster when its chart no longer has it. */
 export const KEEP_ANNOTATION = 'helm.sh/resource-policy';
 
 export const isAnnotatedToKeep = ({ metadata: { annotations } }: KubernetesObject): boolean =>
-  isMap(annotations) && annotations[KEEP_ANNOTATION] === 'keep';
+  isRecord(annotations) && annotations[KEEP_ANNOTATION] === 'keep';
 
 /**
  * Returns the redacted copy to store in place of an object, or `undefined` if the object has nothing to redact. Called
@@ -47,7 +45,7 @@ export const isAnnotatedToKeep = ({ metadata: { annotations } }: KubernetesObjec
 export function redactSecretData(object: KubernetesObject): KubernetesObject | undefined {
   if (!isKubernetesSecret(object)) return withoutDerived(object) as KubernetesObject | undefined;
   const { apiVersion, kind, metadata, type, data, stringData } = object;
-  const keys = [data, stringData].flatMap((map) => (isMap(map) ? Object.keys(map) : []));
+  const keys = [data, stringData].flatMap((map) => (isRecord(map) ? Object.keys(map) : []));
   const kept = isAnnotatedToKeep(object) ? { annotations: { [KEEP_ANNOTATION]: 'keep' } } : {};
   return {
     apiVersion,

@@ -1,6 +1,7 @@
 /** Converts between XML and plain objects, so rules can edit the emulator's responses. */
 import XMLBuilder from 'fast-xml-builder';
 import { XMLParser } from 'fast-xml-parser';
+import { isRecord } from '../../../domain/unknown-values.ts';
 
 export type XmlValue = string | XmlObject | readonly XmlValue[] | undefined;
 export interface XmlObject {
@@ -52,8 +53,7 @@ function escapeXml(text: string): string {
     .replaceAll('\r', '&#13;');
 }
 
-export const isXmlObject = (value: unknown): value is XmlObject =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
+export const isXmlObject = (value: unknown): value is XmlObject => isRecord(value);
 
 /** Reads a field as a list of objects: its `<item>` or `<member>` children, or repeated elements. Empty if missing. */
 export function xmlItems(fields: XmlObject | undefined, name: string): XmlObject[] {
