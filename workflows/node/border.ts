@@ -15,7 +15,7 @@ import {
   withBalancerTarget,
 } from '../../domain/zone/steps/border-steps.ts';
 import { PUBLIC_DNS_STEP } from '../../domain/zone/dns/dns-steps.ts';
-import { selectorForMachineResources } from '../../domain/zone/layout/machine-names.ts';
+import { selectorForMachineResources, roleOfMachine } from '../../domain/zone/layout/machine-names.ts';
 import { discoveryMemberStepId, instanceStep } from '../../domain/zone/steps/machine-steps.ts';
 import { manifestKey, type ManifestEntry } from '../../domain/zone/state/zone-manifest.ts';
 import { scheduleMutation } from '../runtime/activities.ts';
@@ -180,7 +180,7 @@ export async function registerDeferredBorders(
 ): Promise<void> {
   const name = { bucket: place.bucket, key: manifestKey(place.zone) };
   const { machines } = await operation.read['manifest.about'](name, 'reading the manifest');
-  const steps = machines.filter((machine) => machine.startsWith('border-')).map(discoveryMemberStepId);
+  const steps = machines.filter((machine) => roleOfMachine(machine) === 'border').map(discoveryMemberStepId);
   for (const entry of await readManifestEntries(
     operation,
     place,

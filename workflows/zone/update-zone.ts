@@ -35,7 +35,7 @@ import {
   isHistoryLong,
   collapseFinishedSteps,
 } from '../runtime/continue-as-new.ts';
-import { parseMachineName } from '../../domain/zone/layout/machine-names.ts';
+import { roleOfMachine } from '../../domain/zone/layout/machine-names.ts';
 import { allowingScaleUps, allowingScaleUpsWhileAsking } from '../node/allow-scale-ups.ts';
 import { EveryMachineMustJoin } from '../node/join/every-machine.ts';
 import { MAX_HISTORY_EVENTS_BEFORE_JOIN } from '../node/join/join.ts';
@@ -228,7 +228,7 @@ async function changeNextMachines(
   const [added, { join, remove }] = [addedAt(outline, at), outline.moves[at]!];
   const run = () => runMove(operation, input, outline, at);
   if (added > 1) await addWorkerNodes(operation, input, outline, at, added);
-  else if (parseMachineName(join ?? remove!)?.role === 'worker') await run();
+  else if (roleOfMachine(join ?? remove) === 'worker') await run();
   else await allowingScaleUpsWhileAsking(operation, run);
   return added;
 }
@@ -329,7 +329,7 @@ async function begin(operation: Update, input: Input, approved: ZoneUpdatePlanSu
   if (outline.kubernetes?.firstMoves === undefined) return { outline, done, labelled: 0 };
   const upgrade = outline.kubernetes;
   if (operation.mayHaveNewNodes) outline = await planRestAgain(operation, input, { outline, done });
-  const firstMoves = outline.moves.findIndex(({ join }) => join?.startsWith('director-')) + 1;
+  const firstMoves = outline.moves.findIndex(({ join }) => roleOfMachine(join) === 'director') + 1;
   const kubernetes = { ...upgrade, firstMoves, backup };
   await upgradeFirstDirector(operation, input, kubernetes, done, (at, onceUp) =>
     askingAtStart(operation, outline, () => runMove(operation, input, outline, at, onceUp)),
@@ -365,7 +365,7 @@ async function pauseBetweenMachines(
   // An abort could not change the zone manifest without the lock either.
   hasUntriedSettings = false;
   const revised = await wait();
-  if ((revised ?? outline).moves.slice(done).some(({ remove }) => remove?.startsWith('director-')))
+  if ((revised ?? outline).moves.slice(done).some(({ remove }) => roleOfMachine(remove) === 'director'))
     await backUpEtcd(operation, input, true);
   await createManifestEditor(operation, input).hold();
   // Only the workflow knows the backup from before a Kubernetes upgrade.
@@ -462,7 +462,7 @@ async function runMove(
   onceUp?: () => Promise<void>,
 ): Promise<void> {
   await changeMachine(operation, input, outline, at, onceUp);
-  const isLastDirector = at === outline.moves.findLastIndex(({ join }) => join?.startsWith('director-'));
+  const isLastDirector = at === outline.moves.findLastIndex(({ join }) => roleOfMachine(join) === 'director');
   if (outline.missingBorders?.directorsDown && isLastDirector)
     await registerDeferredBorders(operation, createManifestEditor(operation, input), input);
 }
