@@ -1,10 +1,7 @@
 import type { V1Service, V2HorizontalPodAutoscaler } from '@kubernetes/client-node';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
-import {
-  borderVersionDependentAttributes,
-  needsCurrentRouters,
-} from '../../domain/plans/service/border-support.ts';
+import { borderVersionDependentAttributes } from '../../domain/plans/service/border-support.ts';
 import type { ChangeTraces } from '../../domain/services/state/leftovers.ts';
 import { isPausedTarget } from '../../domain/store/migrations/stateful-set-services.ts';
 import type { ServicesAccess } from './access.ts';
@@ -17,13 +14,8 @@ import {
   SCALED_UP_ANNOTATION,
   type ServiceStatefulSet,
 } from './stateful-sets.ts';
-import { routersWithoutSplits } from './routing.ts';
-import { SPLITS_TRAFFIC } from '../../domain/discovery/traffic.ts';
 import { deploymentGenerations } from './describe-deployment.ts';
-import { RELEASES_APPLICATIONS } from '../../domain/applications/release.ts';
 import type { ServiceDescription } from '../../domain/services/state/description.ts';
-import { GUARDS_ROUTES } from '../../domain/services/health/route-guard.ts';
-import { CHECKS_CLAIMS } from '../../domain/approvals/confined-objects.ts';
 
 /** @param listed the service's pods, if the caller has just listed them */
 export async function describeService(
@@ -47,7 +39,6 @@ export async function describeService(
   const ofDeployment = await deploymentGenerations(api, service, pods, routing.hosts);
   const names = new Set(sets.map(({ name }) => name));
   const { definition, frozenSince } = routing;
-  const known = borderVersionDependentAttributes();
   return {
     generations: [
       ...sets.map(({ generation, version, first, replicas: count }) => {
@@ -71,10 +62,7 @@ export async function describeService(
       .filter(({ spec }) => names.has(spec?.scaleTargetRef.name ?? ''))
       .map(({ metadata }) => metadata?.name ?? ''),
     ...(frozenSince === undefined ? {} : { frozenSince }),
-    known:
-      routersWithoutSplits(routing).length === 0
-        ? [...known, SPLITS_TRAFFIC, RELEASES_APPLICATIONS, CHECKS_CLAIMS, GUARDS_ROUTES]
-        : known.filter((path) => !needsCurrentRouters(path)),
+    known: borderVersionDependentAttributes(),
     ...(selectors.some((one) => pods.some((pod) => selects(one, pod))) ? { hasKubernetesService: true } : {}),
   };
 }

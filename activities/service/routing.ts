@@ -198,10 +198,6 @@ export const registeredAddressMatchesPodIp = (ip: string, host: string | undefin
 export const outdatedRouters = ({ revision, routers }: ServiceRouting): string[] =>
   describeLateRouters(routers, (report) => report.revision >= revision, `revision ${revision}`);
 
-/** The routers of releases before 0.4.0, which ignore traffic splits. */
-export const routersWithoutSplits = ({ routers }: ServiceRouting): string[] =>
-  [...routers].flatMap(([id, report]) => (report !== undefined && report.draining === undefined ? id : []));
-
 /**
  * Returns a message for each router that may still have a connection to the instances, which `revision` has dropped. An
  * older router cannot tell them from other instances.

@@ -1,24 +1,16 @@
 import { Context } from '@temporalio/activity';
 import { truncate } from '../../domain/text/truncate.ts';
 import { NotYet } from '../../domain/errors.ts';
-import { formatTime } from '../../domain/text/time.ts';
-import {
-  formatServiceInstanceRange,
-  instanceNumbers,
-  type InstanceState,
-} from '../../domain/services/state/instances.ts';
-import type { HealthCheck } from '../../domain/services/kubernetes/shape.ts';
+import type { InstanceState } from '../../domain/services/state/instances.ts';
 import { whyPodIsDown } from '../cloud/kubernetes/pods.ts';
-import { temporalNow } from '../runtime/clock.ts';
 import { asActivity } from '../runtime/failures.ts';
 import type { ServicesAccess } from './access.ts';
-import { probeServiceInstance } from './probe-instance.ts';
 import { retryCheckOnPodChanges, retryCheckOnServiceChanges } from './watch-changes.ts';
 import { describeService } from './describe.ts';
 import type { ServiceDescription } from '../../domain/services/state/description.ts';
 import type { ServiceInstanceRange } from './instances.ts';
 import { registeredAddressMatchesPodIp } from './routing.ts';
-import { listInstancePods, type InstancePod } from './instance-pods.ts';
+import { listInstancePods } from './instance-pods.ts';
 import { connectKubernetesClients } from './stateful-sets.ts';
 import { readEffectiveRouting } from './current-routing.ts';
 import { metricGateQueries } from './metric-gate-queries.ts';
@@ -120,52 +112,5 @@ const serviceInstanceQueries = (access: ServicesAccess) => {
         });
       },
     ),
-
-    /** Monitors new instances up to the time `until`. Each check requires all of them to be healthy and registered. */
-    'service.steady': asActivity(
-      'watch instances',
-      async ({
-        until,
-        health,
-        ...instances
-      }: ServiceInstanceRange & { readonly until: string; readonly health: HealthCheck }) => {
-        await retryCheckOnPodChanges(access, instances, async (pods) => {
-          await requireSteady(access, instances, pods, health, signalOf());
-          const leftMs = Date.parse(until) - temporalNow();
-          if (leftMs > 0)
-            throw new NotYet(
-              `watching ${formatServiceInstanceRange(instances.service, instances)} until ${formatTime(until)}`,
-              Math.min(DELAY_MS, leftMs),
-            );
-        });
-      },
-    ),
   };
 };
-
-async function requireSteady(
-  access: ServicesAccess,
-  instances: ServiceInstanceRange,
-  pods: readonly InstancePod[],
-  health: HealthCheck,
-  signal: AbortSignal,
-): Promise<void> {
-  const { service } = instances;
-  const routing = await readEffectiveRouting(access, service);
-  const answers = await Promise.all(pods.map(({ ip }) => probeServiceInstance(ip, health, signal)));
-  const unregistered = instanceNumbers(instances).filter((number) => !routing.hosts.has(number));
-  const unhealthy = pods.flatMap(({ number }, at) =>
-    answers[at] === undefined ? [] : [`@${number}: ${answers[at]}`],
-  );
-  if (routing.frozenSince === undefined && unregistered.length + unhealthy.length === 0) return;
-  throw new NotYet(
-    `watching ${formatServiceInstanceRange(service, instances)}: ${[
-      ...(routing.frozenSince === undefined
-        ? []
-        : [`the service has lost all its registrations in service discovery (since ${routing.frozenSince})`]),
-      ...(unregistered.length === 0 ? [] : [`not registered: @${unregistered.join(', @')}`]),
-      ...(unhealthy.length === 0 ? [] : [`not healthy: ${unhealthy.join('; ')}`]),
-    ].join('; ')}`,
-    DELAY_MS,
-  );
-}

@@ -20,7 +20,6 @@ import {
   parseJsonOrText,
   readServiceRouting,
   registeredAddressMatchesPodIp,
-  routersWithoutSplits,
 } from './routing.ts';
 import { connectKubernetesClients, patchStatefulSet, readStatefulSet } from './stateful-sets.ts';
 import { retryCheckOnRoutingChanges } from './watch-changes.ts';
@@ -173,9 +172,6 @@ export async function requireApplied(
   const routing = await readServiceRouting(discovery, service);
   if (routing.traffic?.operation !== split.operation || routing.traffic.sequence < split.sequence)
     throw new NotYet('the border agent has not written the traffic split to the routing table yet', DELAY_MS);
-  const tooOld = routersWithoutSplits(routing).map(
-    (id) => `HAProxy router of ${id} is too old to split traffic`,
-  );
-  const late = [...outdatedRouters(routing), ...tooOld];
+  const late = outdatedRouters(routing);
   if (late.length > 0) throw new NotYet(`waiting for routers: ${late.join('; ')}`, DELAY_MS);
 }

@@ -13,9 +13,6 @@ import type { UnservedIngress } from './unserved.ts';
 import type { Port } from './service-changes.ts';
 import type { FieldPath, Stay } from './way-back.ts';
 
-/** In a service's description, says that the border releases applications. */
-export const RELEASES_APPLICATIONS = 'applications';
-
 export interface DeploymentName {
   readonly service: string;
   readonly name: string;

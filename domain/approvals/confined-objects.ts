@@ -213,9 +213,6 @@ function podProblem(object: KubernetesObject, rules: ZoneRules): string | undefi
   return issue && `with ${canonicalJson(issue.value)}, but the zone expects ${issue.expected}`;
 }
 
-/** In a service's description, says that the border checks `ClusterClaims`. */
-export const CHECKS_CLAIMS = 'claims';
-
 /** What only the cluster can judge about a release. */
 export interface ClusterClaims {
   /** The objects that are new in the manifests. Another installer may have objects of these names. */

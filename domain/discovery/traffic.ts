@@ -43,9 +43,6 @@ export const isOldInstance = (number: number, { first }: Pick<TrafficSplit, 'fir
     ? blockOf(number) !== first
     : number % FIRST_SURGE_POD_NUMBER < first;
 
-/** In a service's description, says that the border and all routers support traffic splits. */
-export const SPLITS_TRAFFIC = 'traffic splits';
-
 /**
  * The weight of each registered instance that gets traffic. The others are on standby. If one side has no registered
  * instance, the other gets everything, whatever the split says.

@@ -856,7 +856,7 @@ describe('what the watch remembers', () => {
       [replacement, 'withdrawn'],
       [question, 'done'],
       [restart, 'done'],
-    ])
+    ] as const)
       assert.deepEqual(counts(after(repair, result)), [0, 0, undefined], `${textOf(repair)}: ${result}`);
     assert.deepEqual(counts(after(replacement, 'done', after(restart, 'no help'))), [1, 0, undefined]);
   });

@@ -44,6 +44,7 @@ import { requireProvenSnapshot } from '../../domain/plans/etcd/restore.ts';
 import { signCertificateRenewalRequests } from '../../workers/renewals.ts';
 import { isRecord } from '../../domain/unknown-values.ts';
 import { memoryCloud, withSnapshotObjects, type MemoryCloud } from './memory-cloud.ts';
+import { PREVIOUS_RELEASE } from '../../domain/release.ts';
 import { recordStoredSamples } from './record-stored.ts';
 import { documentsAmong, lostIn, readSamples, SCHEMAS } from './stored-documents.ts';
 
@@ -315,27 +316,25 @@ describe('what this checkout stores', () => {
     );
   });
 
-  // Borders, agents and draining workers of 0.2.0 and later keep running after an upgrade.
-  for (const release of releases.filter((one) => one !== '0.1.0'))
-    test(`the readers of ${release} accept it`, () => {
-      const text = readFileSync(join(folderOf(release), 'readers.json'), 'utf8');
-      // Zod compiles the patterns of a JSON Schema without Unicode support, so those that need it cannot be checked.
-      const readers = JSON.parse(text, (key, value) =>
-        key === 'pattern' && /\\p\{/i.test(value) ? undefined : value,
-      ) as Record<string, z.core.JSONSchema.JSONSchema>;
-      for (const document of documentsAmong(samples)) {
-        const reader = readers[document.format];
-        // docs/releases/0.3.0.md lists the features that older releases do not understand.
-        const [feature = ''] = /^features\/[^/]+/.exec(document.path) ?? [];
-        const isLaterFeature = !existsSync(join(folderOf(release), feature));
-        if (reader === undefined || isLaterFeature) continue;
-        assert.deepEqual(
-          z.fromJSONSchema(reader).safeParse(JSON.parse(document.text)).error?.issues,
-          undefined,
-          document.path,
-        );
-      }
-    });
+  // The borders and agents of the previous release keep running after an upgrade.
+  test('the readers of the previous release accept it', () => {
+    const text = readFileSync(join(folderOf(PREVIOUS_RELEASE), 'readers.json'), 'utf8');
+    // Zod compiles the patterns of a JSON Schema without Unicode support, so those that need it cannot be checked.
+    const readers = JSON.parse(text, (key, value) =>
+      key === 'pattern' && /\\p\{/i.test(value) ? undefined : value,
+    ) as Record<string, z.core.JSONSchema.JSONSchema>;
+    for (const document of documentsAmong(samples)) {
+      const reader = readers[document.format];
+      const [feature = ''] = /^features\/[^/]+/.exec(document.path) ?? [];
+      const isLaterFeature = !existsSync(join(folderOf(PREVIOUS_RELEASE), feature));
+      if (reader === undefined || isLaterFeature) continue;
+      assert.deepEqual(
+        z.fromJSONSchema(reader).safeParse(JSON.parse(document.text)).error?.issues,
+        undefined,
+        document.path,
+      );
+    }
+  });
 
   // Samples cannot hold every optional field. This finds one that was renamed or removed.
   for (const release of releases.filter((one) => one !== '0.1.0'))
@@ -346,10 +345,10 @@ describe('what this checkout stores', () => {
       assert.deepEqual(gone, []);
     });
 
-  test('the first signing requires only the requests that a machine of the last release makes', () => {
+  test('the first signing requires only the requests that a machine of the previous release makes', () => {
     const profiles = (all: Samples): Set<string> =>
       new Set([...all.keys()].filter((path) => /^store\/.*\/csr\//.test(path)).map((path) => basename(path)));
-    assert.deepEqual(profiles(samples), profiles(readSamples(folderOf(releases.at(-1)!))));
+    assert.deepEqual(profiles(samples), profiles(readSamples(folderOf(PREVIOUS_RELEASE))));
   });
 });
 

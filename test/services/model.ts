@@ -1,6 +1,7 @@
 /**
  * A zone with a real API server and etcd. A loop simulates its controllers, nodes, projector and router with
- * delays, and records every moment at which a request could have been lost.
+ * delays, and records every moment at which a request could have been lost. It serves no request, so a published service needs
+ * `error_threshold: off`.
  */
 import type { V1Pod, V1StatefulSet } from '@kubernetes/client-node';
 import type { Etcd3 } from 'etcd3';
@@ -12,7 +13,9 @@ import {
   sendApiServerGetRequest,
   type KubernetesAccess,
 } from '../../activities/cloud/kubernetes/client.ts';
+import { TRAFFIC_SPLITS_PREFIX } from '../../domain/discovery/keys.ts';
 import { serviceRouteEtcdEntries } from '../../domain/discovery/layout.ts';
+import { instanceWeights, type TrafficSplit } from '../../domain/discovery/traffic.ts';
 import {
   definitionSchema,
   INSTANCE_NUMBER_LABEL,
@@ -95,7 +98,7 @@ export class ModelZone implements TestZone {
     await this.#plane?.stop();
   }
 
-  /** The instance numbers that the router has for a service. */
+  /** The instance numbers to which the router sends the traffic of a service. */
   routed(service: string): number[] {
     return numbersIn(this.#processes.at(-1)?.hosts ?? new Map(), service);
   }
@@ -196,7 +199,11 @@ export class ModelZone implements TestZone {
       const now = serving.map((pod) => [`${service}/${numberOf(pod)}`, pod.metadata?.uid ?? ''] as const);
       for (const [name, uid] of isSilent ? kept : now) hosts.set(name, uid);
     }
-    const projected = new Map(kvs.flatMap(({ key, value }) => [...projectedKeys(lastOf(key), value, hosts)]));
+    const stored = await this.#client().getAll().prefix(TRAFFIC_SPLITS_PREFIX).json();
+    const splitOf = (service: string) => stored[TRAFFIC_SPLITS_PREFIX + service] as TrafficSplit | undefined;
+    const projected = new Map(
+      kvs.flatMap(({ key, value }) => [...projectedKeys(lastOf(key), value, hosts, splitOf(lastOf(key)))]),
+    );
     if (isEqualJson([[...projected], [...hosts]], [[...this.#projected], [...this.#hosts]])) return;
     const gone = [...this.#projected.keys()].filter((key) => !projected.has(key));
     const ops = [
@@ -210,7 +217,13 @@ export class ModelZone implements TestZone {
       .commit();
     this.#projected = projected;
     this.#hosts = hosts;
-    this.#pending.push({ revision: Number(header.revision), hosts, at: Date.now() });
+    const weighted = [...defined].flatMap((service) =>
+      [...instanceWeights(numbersIn(hosts, service), splitOf(service)).keys()].map(
+        (number) => `${service}/${number}`,
+      ),
+    );
+    const routed = new Map([...hosts].filter(([name]) => weighted.includes(name)));
+    this.#pending.push({ revision: Number(header.revision), hosts: routed, at: Date.now() });
   }
 
   /** Simulates the router: it reloads after a delay, and the old process exits after draining. */
@@ -227,7 +240,13 @@ export class ModelZone implements TestZone {
     const drained = this.#processes[0]?.revision ?? 0;
     if (isEqualJson([revision, drained], this.#reported)) return;
     this.#reported = [revision, drained];
-    const report = { revision, drained, at: new Date().toISOString() };
+    const newest = this.#processes.at(-1)?.hosts;
+    const draining: Record<string, number[]> = {};
+    for (const name of new Set(this.#processes.flatMap(({ hosts }) => [...hosts.keys()]))) {
+      const [service = '', number] = name.split('/');
+      if (!newest?.has(name)) (draining[service] ??= []).push(Number(number));
+    }
+    const report = { revision, drained, draining, at: new Date().toISOString() };
     await this.#client().put(`/routers/${BORDER}`).value(JSON.stringify(report));
   }
 
@@ -283,11 +302,22 @@ export async function waitForApiServer(access: KubernetesAccess): Promise<void> 
 const lastOf = (key: Buffer): string => key.toString().split('/').at(-1) ?? '';
 
 /** The keys that routers read for a service: its definition and its hosts. */
-function projectedKeys(service: string, definition: Buffer, all: Hosts): ReadonlyMap<string, string> {
+function projectedKeys(
+  service: string,
+  definition: Buffer,
+  all: Hosts,
+  traffic?: TrafficSplit,
+): ReadonlyMap<string, string> {
   const { scheme, publicNames, hostPort } = definitionSchema.parse(JSON.parse(definition.toString()));
   const hosts = Object.fromEntries(numbersIn(all, service).map((number) => [number, '127.0.0.1:1']));
   const port = hostPort === undefined ? {} : { hostPort };
-  return serviceRouteEtcdEntries(service, { scheme, names: publicNames, hosts, ...port });
+  return serviceRouteEtcdEntries(service, {
+    scheme,
+    names: publicNames,
+    hosts,
+    ...port,
+    ...(traffic && { traffic }),
+  });
 }
 const numbersIn = (hosts: Hosts, service: string): number[] =>
   [...hosts.keys()]

@@ -45,6 +45,8 @@ suite('rolls in a model of a zone', { concurrency: 6 }, () => {
         [service]: {
           num_instances: N,
           drain_seconds: 20,
+          // The old instances stop before the soak, so that an abort has to start them again.
+          strategy: { keep_old_instances: false, error_threshold: 'off' },
           // Each version has different credentials.
           service_credentials: [{ name: image.replace(':', '-') }],
           public_endpoints: [{ name: service, port: lab.zone.port, scheme: 'http' }],

@@ -21,7 +21,7 @@ const PHASES: Readonly<Record<string, string>> = {
   'service-withdrawal.create': 'deregisters old instances',
   'service.drained': 'drains old instances',
   'service-shrink.create': 'stops old instances',
-  'service.steady': 'waits for the soak time',
+  'service.watch': 'waits for the soak time',
   'service.settle': 'deletes the old generation',
   'service-generation.delete': 'rolls back',
 };
@@ -87,13 +87,13 @@ suite('the strategy of a service', { timeout: deadlineMs(600) }, () => {
       if (phase !== undefined && !seen.has(phase)) seen.set(phase, await probeControls(run));
       else if (aborts && activity === 'service.announced') await control(run, 'abort');
     };
-    const { handle } = await roll('told', 'web:2', { canary: {} });
+    const { handle } = await roll('told', 'web:2', { canary: {}, keep_old_instances: false });
     const { id } = await waitForQuestion(run);
     seen.set(CANARY, await probeControls(run));
     await continueRoll(run, id);
     await handle.result();
     aborts = true;
-    await assert.rejects((await roll('told', 'web:3')).handle.result());
+    await assert.rejects((await roll('told', 'web:3', { keep_old_instances: false })).handle.result());
     lab.beforeActivity = async () => undefined;
     assert.deepEqual([...seen.keys()].toSorted(), [...table.keys()].toSorted());
     for (const [phase, answers] of seen)

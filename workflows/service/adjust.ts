@@ -17,7 +17,7 @@ import {
   type Found,
 } from './instances.ts';
 import type { RollResult } from '../../domain/operations/services.ts';
-import { soakByPolling, soakOnBorder, splitsTraffic } from './soak.ts';
+import { soakOnBorder } from './soak.ts';
 import { soakSecondsOf } from '../../domain/plans/service/rollout-settings.ts';
 import { serviceDefinitionUpdateStep, addInstancesStep, servicePlacementSteps } from './steps.ts';
 import {
@@ -40,7 +40,7 @@ export async function updateServiceInPlace(
   await recorder.beginAdjustment(plan);
   if (toStart.count > 0) {
     await start(operation, plan, toStart, registeredCount(found.generations));
-    await soak(operation, plan, toStart, found);
+    await soak(operation, plan, toStart);
   }
   if (!isEqualJson(plan.definition, plan.definedAs)) {
     await applyPlan(operation, [serviceDefinitionUpdateStep(plan)]);
@@ -122,16 +122,10 @@ async function repairInstancesThatStay(
   });
 }
 
-async function soak(
-  operation: Operation,
-  plan: InPlaceServiceChange,
-  added: Generation,
-  found: ServiceDescription,
-): Promise<void> {
+async function soak(operation: Operation, plan: InPlaceServiceChange, added: Generation): Promise<void> {
   const { zone, service, health, options, spec } = plan;
   const seconds = soakSecondsOf(spec.strategy, options);
   if (seconds === 0) return;
-  if (!splitsTraffic(found)) return soakByPolling(operation, plan, added, health, seconds);
   const step = `watch ${formatServiceInstanceRange(service, added)}`;
   await operation.askOnFailure(step, () =>
     operation.asStep(step, () => soakOnBorder(operation, plan, { zone, service, health, ...added }, seconds)),

@@ -17,8 +17,6 @@ interface Growth {
   /** The total number of instances after each batch. */
   readonly batches: readonly number[];
   readonly health: HealthCheck;
-  /** An extra check after each batch, given the number of instances so far. */
-  readonly prove?: (count: number) => Promise<void>;
 }
 
 /** Starts instances in batches. Each batch must be healthy before the next starts. */
@@ -26,7 +24,7 @@ export async function startServiceInstancesInBatches(
   operation: Operation,
   target: ServiceWaitParams,
   { generation, first }: Generation,
-  { batches, health, prove }: Growth,
+  { batches, health }: Growth,
 ): Promise<void> {
   const { service } = target;
   for (const count of batches) {
@@ -36,7 +34,6 @@ export async function startServiceInstancesInBatches(
       { ...batch, health },
       { ...serviceWaitOptions(target, `${text} to run and be healthy`), summary: `starting ${text}` },
     );
-    await prove?.(count);
   }
 }
 

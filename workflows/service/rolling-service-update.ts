@@ -27,9 +27,7 @@ import { hashWithLivePlans, type LivePlan } from '../../domain/applications/rele
 import type { ReleasePlan, ServiceReleasePlan } from '../../domain/plans/application/plan.ts';
 import type { Operation } from '../runtime/operation.ts';
 import type { RollPlan } from '../../domain/plans/service/roll.ts';
-import { rollWithoutSplit } from '../compat/roll-without-split.ts';
 import { StatefulSetRoll } from './stateful-set-roll.ts';
-import { splitsTraffic } from './soak.ts';
 import { planChange, readService, resultIfUpToDate, type ServiceChange } from './plan-change.ts';
 import type { CheckResult } from '../../domain/services/health/check-results.ts';
 import { unservedField } from '../../domain/applications/unserved.ts';
@@ -103,7 +101,6 @@ export async function rollService(
   recorder: ServicesRecorder,
 ): Promise<RollResult> {
   prepareRoll(operation, plan, found);
-  if (!splitsTraffic(found)) return rollWithoutSplit(operation, plan, found, recorder);
   const roll = new StatefulSetRoll(operation, plan, found, recorder);
   const checks = await withRollPolicy(operation, plan, () => rollOut(roll));
   return commitRoll(operation, plan, recorder, roll, checks);

@@ -19,7 +19,7 @@ import { RollTraffic } from './traffic.ts';
 import { serviceWaitOptions, waitUntilInstancesDrained, waitUntilInstancesRegistered } from './waits.ts';
 import type { ServiceChecks } from '../../domain/plans/service/checks.ts';
 import { inParallel } from '../runtime/parallel.ts';
-import { GUARDS_ROUTES, publishedRoute } from '../../domain/services/health/route-guard.ts';
+import { publishedRoute } from '../../domain/services/health/route-guard.ts';
 import { RolloutChecks } from './checks.ts';
 import { RouteGuard } from './route-guard.ts';
 import type { ServicesRecorder } from './record.ts';
@@ -227,11 +227,11 @@ export class StatefulSetRoll implements Workload {
 function routeGuardOf(
   operation: Operation,
   plan: RollPlan,
-  { known = [], definition }: ServiceDescription,
+  { definition }: ServiceDescription,
   threshold: number | undefined,
 ): RouteGuard | undefined {
   const wasPublished = (definition?.scheme ?? 'tcp') !== 'tcp';
-  if (threshold === undefined || !wasPublished || !known.includes(GUARDS_ROUTES)) return undefined;
+  if (threshold === undefined || !wasPublished) return undefined;
   const route = { ...publishedRoute(plan.service), threshold };
   const routes = [
     plan.spec.strategy?.synthetic_requests === false

@@ -2,10 +2,9 @@
 import { ApplicationFailure, sleep } from '@temporalio/workflow';
 import { compareInstances, instanceFailureText } from '../../domain/services/health/instance-changes.ts';
 import type { InstanceState } from '../../domain/services/state/instances.ts';
-import type { Generation } from '../../domain/services/state/record.ts';
 import { scheduleReadOnlyActivity } from '../runtime/activities.ts';
 import { SHORT_ACTIVITY_OPTIONS } from '../runtime/retries.ts';
-import { FIRST_SURGE_POD_NUMBER } from '../../domain/discovery/traffic.ts';
+import { isSurgePodNumber } from '../../domain/discovery/traffic.ts';
 
 interface ServiceInZone {
   readonly zone: string;
@@ -15,13 +14,10 @@ interface ServiceInZone {
 /** Compares a service's instances from one poll to the next. */
 export class InstanceHistory {
   readonly #target: ServiceInZone;
-  readonly #range: Pick<Generation, 'first' | 'count'> | undefined;
   #last: readonly InstanceState[] | undefined;
 
-  /** @param range default: all instances */
-  constructor(target: ServiceInZone, range?: Pick<Generation, 'first' | 'count'>) {
+  constructor(target: ServiceInZone) {
     this.#target = target;
-    this.#range = range;
   }
 
   /**
@@ -31,13 +27,10 @@ export class InstanceHistory {
    * @throws {ApplicationFailure} `GateFailed` if an instance has restarted or lost its health
    */
   async look(isExcused = false): Promise<boolean> {
-    const [{ zone, service }, { first = 0, count = FIRST_SURGE_POD_NUMBER } = {}] = [
-      this.#target,
-      this.#range,
-    ];
+    const { zone, service } = this.#target;
     const options = { ...SHORT_ACTIVITY_OPTIONS, summary: `checking the instances of ${service}` };
     const all = await scheduleReadOnlyActivity['service.instances']({ service }, options, zone);
-    const now = all.filter(({ instance }) => instance >= first && instance < first + count);
+    const now = all.filter(({ instance }) => !isSurgePodNumber(instance));
     const { failed, isDisturbed } = compareInstances(this.#last ?? now, now);
     this.#last = now;
     if (failed === undefined || isExcused) return !isDisturbed && failed === undefined;

@@ -51,10 +51,6 @@ export function borderVersionDependentAttributes(): readonly string[] {
 }
 let later: readonly string[] | undefined;
 
-/** Whether an attribute needs every router of the zone, also those on worker nodes, to be of release 0.4.0 or later. */
-export const needsCurrentRouters = (path: string): boolean =>
-  /^from$|^router\.|^strategy\.(canary\.traffic_percent|error_threshold|keep_old_instances)$/.test(path);
-
 /** The values at an attribute path. A new attribute must have no default, or every service would seem to use it. */
 function givenAt(
   value: unknown,

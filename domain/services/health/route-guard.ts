@@ -3,9 +3,6 @@ import type { RequestCount, RouteCount } from '../../discovery/values.ts';
 import type { ObjectRef } from '../../zone/kubernetes/initial-resources.ts';
 import { errorRateProblem, formatErrorRate, rateOf, sumRequestCounts } from './error-rates.ts';
 
-/** In a service's description, says that the border has the route guard. */
-export const GUARDS_ROUTES = 'route guard';
-
 export const SYNTHETIC_USER_AGENT = 'zonewright-route-check';
 /** On an Ingress, the value "false" turns the synthetic requests off. */
 export const SYNTHETIC_REQUESTS_ANNOTATION = 'zonewright.dev/synthetic-requests';

@@ -95,7 +95,7 @@ async function open(t: TestContext, options: ConnectOptions = { actor: 'alice' }
 const services = (): Record<string, unknown> => ({
   web: {
     num_instances: 1,
-    strategy: { soak_seconds: 0 },
+    strategy: { soak_seconds: 0, error_threshold: 'off' },
     public_endpoints: [{ name: 'web', port: lab.zone.port, scheme: 'http' }],
     containers: [{ name: 'web', image: 'web:1', port: lab.zone.port }],
   },

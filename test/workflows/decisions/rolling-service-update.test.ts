@@ -19,18 +19,13 @@ const queued = (wanted: ServiceSpec) => {
 };
 
 const olderBorder = { 'service.look': { known: [] } };
-const instance = (restarts, address = '10.64.0.2') => [
-  { instance: 4, node: 'a', address, healthy: true, routed: true, restarts },
-];
 
 const phases = ['service.grow', 'service.shift', 'service.watch', 'service.drained'];
-const phasesWithOlderBorder = [
-  'service.grow',
+const phasesWithoutStandby = [
   'service.announced',
   'service-withdrawal.create services/web/g1/withdrawal',
   'service.drained',
   'service-shrink.create services/web/g1/stop',
-  'service.steady',
 ];
 
 decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', spec: spec! } }, [
@@ -99,27 +94,12 @@ decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', sp
     aborted: during,
     then: 'Aborted',
   })),
-  ...phasesWithOlderBorder.map((during) => ({
-    when: `it is aborted during ${during} with an older border`,
-    answers: olderBorder,
-    input: { options: { soakSeconds: 1 } },
+  ...phasesWithoutStandby.map((during) => ({
+    when: `it is aborted during ${during}, and keeps no old instances on standby`,
+    input: { spec: { ...spec, strategy: { ...spec.strategy, keep_old_instances: false } } },
     aborted: during,
     then: 'Aborted',
   })),
-  {
-    when: 'an instance restarts during the soak with an older border',
-    answers: { ...olderBorder, 'service.instances': inSequence(instance(0), instance(1)) },
-    asks: { 'failure-1': 'roll-back' },
-    then: 'GateFailed',
-    message: /web@4 did not stay healthy: it restarted.*service logs zone03 web --instance 4 --previous/,
-  },
-  {
-    when: 'an instance moves during the soak with an older border',
-    answers: { ...olderBorder, 'service.instances': inSequence(instance(0), instance(1, '10.64.0.3')) },
-    input: { options: { soakSeconds: 1 } },
-    then: 'done',
-    ...rolled,
-  },
   {
     when: 'gRPC is asked of an older border',
     answers: olderBorder,

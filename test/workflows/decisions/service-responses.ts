@@ -3,8 +3,6 @@ import type { PlanOf } from '../../../domain/resources/index.ts';
 import { borderVersionDependentAttributes } from '../../../domain/plans/service/border-support.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
-import { SPLITS_TRAFFIC } from '../../../domain/discovery/traffic.ts';
-import { RELEASES_APPLICATIONS } from '../../../domain/applications/release.ts';
 
 /** Describes a service with all requested instances registered and healthy. */
 function describeService(world: World, service: string): ServiceDescription {
@@ -17,7 +15,7 @@ function describeService(world: World, service: string): ServiceDescription {
   return {
     generations,
     autoscalers: [],
-    known: [...borderVersionDependentAttributes(), SPLITS_TRAFFIC, RELEASES_APPLICATIONS],
+    known: borderVersionDependentAttributes(),
     ...(definition ? { definition: definition.definition } : {}),
   };
 }
@@ -41,7 +39,6 @@ export const serviceResponses: Pick<
   'service.instances': () => [],
   'service.grow': nothing,
   'service.gate': nothing,
-  'service.steady': nothing,
   'service.watch': nothing,
   'service.shift': nothing,
   'service.retire': nothing,
