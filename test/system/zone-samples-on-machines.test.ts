@@ -67,6 +67,7 @@ async function restore(release: string, sample: ZoneSample): Promise<string> {
 for (const release of SAMPLED_RELEASES)
   test(`the backup of ${release} comes back, and its services answer`, ifSampled(release), async (t) => {
     // Every sample has the same zone, so each needs an empty account. Baked images stay.
+    await good('sandbox', 'down');
     await good('sandbox', 'up', '--speed=5');
     t.after(() => good('sandbox', 'down'));
     const sample = readZoneSample(zoneSampleFolder(release));
