@@ -29,7 +29,7 @@ import {
 import { ContainerEngine, run } from './compose/engine.ts';
 import { buildImage, qualified } from './compose/build-image.ts';
 import { loadStandIns } from './compose/images.ts';
-import { Cli } from './old-release.ts';
+import { Cli } from './compose/cli.ts';
 import { createStrayVpc } from './stray-vpc.ts';
 import { until } from '../waiting.ts';
 
@@ -160,7 +160,7 @@ suite('docker-compose.yml', { skip }, () => {
       AWS_ACCESS_KEY_ID: ADMIN.accessKeyId,
       AWS_SECRET_ACCESS_KEY: ADMIN.secretAccessKey,
     };
-    cli = new Cli(ROOT, { ...env, ZONEWRIGHT_HOME: home() });
+    cli = new Cli({ ...env, ZONEWRIGHT_HOME: home() });
     Object.assign(variables, {
       CONTEXT_HOME: home(),
       POSTGRES_PASSWORD: 'password1',

@@ -1,42 +1,13 @@
-/** A runnable checkout of an earlier release in the tool cache, and the variables that give it today's tools. */
+/** A runnable checkout of a release in the tool cache. Tests run the previous release, and a benchmark its baseline. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { cacheRoot } from '../../toolchain/cache-folder.ts';
 import { ensureCacheFolder, cacheFolderOfPackage } from '../../toolchain/cache.ts';
-import { envVariableForToolPath } from '../../toolchain/engine.ts';
-import { obtainAllTools } from '../../toolchain/index.ts';
 import { runCommand } from '../../toolchain/run.ts';
 import { RELEASE_COMMITS } from '../releases/commits.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
-/** The Kubernetes version of each release's example zone. It is the only one that 0.1.0 and 0.2.0 can run. */
-const KUBERNETES = {
-  '0.1.0': '1.36.3',
-  '0.2.0': '1.36.3',
-  '0.3.0': '1.34.3',
-  '0.4.0': '1.34.3',
-  '0.5.0': '1.34.3',
-  '0.6.0': '1.34.3',
-  '0.7.0': '1.34.3',
-} as const;
-
-export type Release = keyof typeof KUBERNETES;
-
-const SANDBOX_TOOLS = ['debian-packages', 'base-root', 'temporal', 'moto', 'versitygw', 'unbound'] as const;
-const IMAGE_TOOLS = [
-  'coredns',
-  'etcd',
-  'etcdctl',
-  'etcdutl',
-  'kube-apiserver',
-  'kube-controller-manager',
-  'kube-proxy',
-  'kube-scheduler',
-  'kubectl',
-  'kubelet',
-  'node',
-] as const;
+type Release = keyof typeof RELEASE_COMMITS;
 
 /**
  * Unpacks the release from git, once, and installs the npm packages of its own lock file.
@@ -67,19 +38,4 @@ async function unpack(release: Release, folder: string): Promise<void> {
   }
   await runCommand('tar', ['-xf', archive, '-C', folder]);
   rmSync(archive);
-}
-
-/** The `ZONEWRIGHT_<TOOL>` variables, so that the release builds no tool itself, and a cache folder of its own. */
-export async function toolVariables(release: Release): Promise<Record<string, string>> {
-  const paths = {
-    ...(await obtainAllTools(SANDBOX_TOOLS)),
-    ...(await obtainAllTools(IMAGE_TOOLS, {
-      pinned: true,
-      kubernetes: KUBERNETES[release],
-    })),
-  };
-  return {
-    ...Object.fromEntries(Object.entries(paths).map(([tool, path]) => [envVariableForToolPath(tool), path])),
-    ZONEWRIGHT_CACHE: join(cacheRoot(), 'releases', release),
-  };
 }
