@@ -83,11 +83,11 @@ async function assertShopServes(version) {
   assert.equal(await response.text(), `shop ${version} correct-horse\n`);
 }
 
-/** Runs the commands under load, and returns the versions that answered. No request may fail. */
-async function withoutLoss(t, ...commands) {
+/** Runs `body` under load, and returns the versions that answered. No request may fail. */
+async function withoutLoss(t, body) {
   const load = startHttpLoadGenerator({ url: shopUrl(), rate: REQUESTS_PER_SECOND, keepAlive: true });
   t.after(() => load.stop());
-  for (const command of commands) await alice.run(command);
+  await body();
   const report = await load.stop();
   t.diagnostic(`${report.sent} requests, ${report.failed} failed`);
   assertRequests(report, { minSent: 2 * REQUESTS_PER_SECOND });
@@ -130,17 +130,17 @@ suite(`a running zone of ${OLD}`, () => {
 
   test('the upgrade is refused while the release is open', async () => {
     const refusal = await alice.run(UPGRADE, 3);
-    assert.match(refusal, new RegExp(`must end on ${OLD}.*\\s+- ${release} [^]*op abort`));
+    assert.match(refusal, new RegExp(`must end on ${OLD}[^]*- ${release} [^]*op abort`));
     assert.doesNotMatch(refusal, /baked from|cannot list|supports only/);
   });
 
   test('once the release has ended, the upgrade replaces the instance without a failed request', async (t) => {
     const old = await alice.json('zonewright control-plane status');
-    const finish = [
-      `zonewright op decide ${release} continue`,
-      `zonewright op show ${release} --follow --wait 5m`,
-    ];
-    await withoutLoss(t, ...finish, UPGRADE);
+    await withoutLoss(t, async () => {
+      await alice.run(`zonewright op decide ${release} continue`);
+      await until('the release to end', 300, isIdle, 2_000);
+      await alice.run(UPGRADE);
+    });
     const now = await alice.json('zonewright control-plane status');
     assert.deepEqual([old.release, now.release, now.address], [OLD, ZONEWRIGHT_VERSION, old.address]);
     assert.notEqual(now.instanceId, old.instanceId);
@@ -183,7 +183,7 @@ suite(`a running zone of ${OLD}`, () => {
     await alice.run('zonewright migrate zone01 --yes');
     border = await findBorder();
     await eventually(() => assertShopServes('v2'), 60, 1_000);
-    assert.deepEqual(await withoutLoss(t, `zonewright ${APPLY}`), ['v2', 'v3']);
+    assert.deepEqual(await withoutLoss(t, () => alice.run(`zonewright ${APPLY}`)), ['v2', 'v3']);
     await alice.run('zonewright zone health zone01');
     await alice.run('zonewright zone drift zone01');
   });
