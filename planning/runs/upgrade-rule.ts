@@ -134,7 +134,7 @@ export async function waitForUpgradeRule(server: StartingServer): Promise<void> 
   for (let checks = 0; ; checks++) {
     const reason = await whyServerMustWait(server).catch(
       (error: unknown) =>
-        `Cannot check whether zonewright ${ZONEWRIGHT_VERSION} may take over: ${reasonOf(error)}`,
+        `Cannot check whether zonewright ${ZONEWRIGHT_VERSION} may take over: ${reasonOf(error)}\nCorrect that, or start the previous release again.`,
     );
     signal?.throwIfAborted();
     if (reason === undefined) return;

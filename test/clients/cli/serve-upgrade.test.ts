@@ -64,6 +64,8 @@ function installation(root: string, variables: NodeJS.ProcessEnv = {}) {
       const flags = (['health', 'metrics', 'worker-metrics'] as const).map(
         (one) => `--${one}=${addresses[one]}`,
       );
+      // A failed test has left it running.
+      server?.kill('SIGKILL');
       log = '';
       server = spawn(process.execPath, [main, 'serve', ...flags], { cwd: folder, env });
       for (const stream of [server.stdout, server.stderr])
@@ -116,8 +118,9 @@ test('serve lists the open operations and the old machines, changes nothing, and
     );
   }
   await stopServing();
-  // Neither an image nor a report says which release these machines run.
-  await writeObjectText(cloud.clients, bucket, manifestKey('zone03'), JSON.stringify(activeZone().manifest));
+  const { manifest } = activeZone({}, { bucket });
+  const made = manifest.made.map((entry) => ({ ...entry, owner: { ...entry.owner, version: '0.6.0' } }));
+  await writeObjectText(cloud.clients, bucket, manifestKey('zone03'), JSON.stringify({ ...manifest, made }));
 
   await today.serve(WAITING);
   assert.match(
