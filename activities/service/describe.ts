@@ -1,7 +1,6 @@
 import type { V1Service, V2HorizontalPodAutoscaler } from '@kubernetes/client-node';
 import { SERVICE_LABEL } from '../../domain/discovery/values.ts';
 import { instanceNumbers } from '../../domain/services/state/instances.ts';
-import { borderVersionDependentAttributes } from '../../domain/plans/service/border-support.ts';
 import type { ChangeTraces } from '../../domain/services/state/leftovers.ts';
 import { isPausedTarget } from '../../domain/store/migrations/stateful-set-services.ts';
 import type { ServicesAccess } from './access.ts';
@@ -62,7 +61,6 @@ export async function describeService(
       .filter(({ spec }) => names.has(spec?.scaleTargetRef.name ?? ''))
       .map(({ metadata }) => metadata?.name ?? ''),
     ...(frozenSince === undefined ? {} : { frozenSince }),
-    known: borderVersionDependentAttributes(),
     ...(selectors.some((one) => pods.some((pod) => selects(one, pod))) ? { hasKubernetesService: true } : {}),
   };
 }

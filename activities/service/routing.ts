@@ -198,10 +198,7 @@ export const registeredAddressMatchesPodIp = (ip: string, host: string | undefin
 export const outdatedRouters = ({ revision, routers }: ServiceRouting): string[] =>
   describeLateRouters(routers, (report) => report.revision >= revision, `revision ${revision}`);
 
-/**
- * Returns a message for each router that may still have a connection to the instances, which `revision` has dropped. An
- * older router cannot tell them from other instances.
- */
+/** Returns a message for each router that may still have a connection to the instances, which `revision` has dropped. */
 export const undrainedRouters = (
   { routers, service }: ServiceRouting,
   revision: number,
@@ -209,11 +206,9 @@ export const undrainedRouters = (
 ): string[] =>
   describeLateRouters(
     routers,
-    ({ draining, ...report }) =>
-      draining === undefined
-        ? report.drained >= revision
-        : report.revision >= revision &&
-          !(Object.hasOwn(draining, service) && draining[service]?.some((one) => numbers.includes(one))),
+    ({ draining = {}, ...report }) =>
+      report.revision >= revision &&
+      !(Object.hasOwn(draining, service) && draining[service]?.some((one) => numbers.includes(one))),
     `the point where connections opened before revision ${revision} are closed`,
   );
 

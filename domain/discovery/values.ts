@@ -167,10 +167,7 @@ export const routerReportSchema = z.object({
   error: z.string().optional(),
   /** Service ports that another program on the border has bound. Everything else is routed. */
   taken: z.array(port).readonly().optional(),
-  /**
-   * By service, the instances that are no longer routed but may still have connections. Routers before 0.4.0 omit this,
-   * and know neither traffic splits nor proxy settings.
-   */
+  /** By service, the instances that are no longer routed but may still have connections. */
   draining: z.record(z.string(), z.array(z.number())).optional(),
   /** The requests of running rolls, by the `countAs` of their traffic splits. */
   counts: z.record(z.string(), rollCountsSchema).optional(),

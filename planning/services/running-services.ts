@@ -53,8 +53,7 @@ export async function withRunningServices(
   const recorded = { ...state.recorded };
   const running: Record<string, RunningService> = { ...recorded };
   for (const [service, found] of Object.entries(await describeRunningServices(temporal, state.zone, names))) {
-    // The operation checks what the border supports.
-    running[service] = { ...runningServiceOf(found), known: undefined };
+    running[service] = runningServiceOf(found);
     const corrected = recorded[service] && correctedRecord(recorded[service], found);
     if (corrected) recorded[service] = corrected;
     else delete recorded[service];

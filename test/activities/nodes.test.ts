@@ -360,8 +360,12 @@ suite('draining a node', () => {
       then: {},
       pods: Object.fromEntries([1, 2, 3].map((number) => [`web-${number}`, numbered(number)])),
     };
-    /** Writes what the projector and a router would. `drained` is the router's drained revision (default: the latest). */
-    async function route(hosts: readonly number[], drainSeconds: number, drained?: number): Promise<number> {
+    /** Writes what the projector and a router would. `draining` has the instances to which the router still has connections. */
+    async function route(
+      hosts: readonly number[],
+      drainSeconds: number,
+      draining: number[] = [],
+    ): Promise<void> {
       return withDiscoveryEtcd(plane.access.discovery, async (client) => {
         const definition = { scheme: 'http', port: 80, drainSeconds };
         await client.put('/definitions/web').value(JSON.stringify(definition));
@@ -371,9 +375,13 @@ suite('draining a node', () => {
         const { header } = await client.put('/projector/changed').value('now').exec();
         const revision = Number(header.revision);
         await client.put('/borders/i-0b0').value('{"name":"border-0"}');
-        const report = { revision, drained: drained ?? revision, at: new Date().toISOString() };
+        const report = {
+          revision,
+          drained: revision,
+          draining: { web: draining },
+          at: new Date().toISOString(),
+        };
         await client.put('/routers/i-0b0').value(JSON.stringify(report));
-        return revision;
       });
     }
     test("is listed with the node's other pods, regardless of page size", async () => {
@@ -426,13 +434,13 @@ suite('draining a node', () => {
         assert.match(drained.blocked[1]?.because ?? '', /web needs 2 healthy pods and has 2 currently/);
       }
       // A long request is in flight: a router process still has its connection open.
-      const before = await route([2, 3], 300, 1);
+      await route([2, 3], 300, [1]);
       const draining = await drain(target);
       assert.deepEqual(blockers(draining), ['web-2 eviction', 'web-3 eviction']);
       assert.ok(Date.parse(draining.until ?? '') > Date.now() + 290_000);
       assert.equal((await drain(target)).until, draining.until);
       assert.equal((await podsOf(own)).length, 3);
-      await route([2, 3], 300, before);
+      await route([2, 3], 300);
       await drain(target);
       assert.deepEqual(
         (await podsOf(own)).map(({ metadata }) => metadata?.name),
@@ -450,7 +458,7 @@ suite('draining a node', () => {
       const annotationKeys = async () =>
         (await podsOf(own)).flatMap(({ metadata }) => Object.keys(metadata?.annotations ?? {}));
       await drain({ ...target, operation: owner.operation });
-      await route([2, 3], 0, 1);
+      await route([2, 3], 0, [1]);
       await drain({ ...target, operation: owner.operation });
       assert.deepEqual(await annotationKeys(), [UNROUTED_ANNOTATION, DEREGISTERED_ANNOTATION]);
       await withdrawal.delete(input);

@@ -92,7 +92,7 @@ suite('services on a real API server and etcd', () => {
   async function route(
     service: string,
     numbers: readonly number[],
-    router?: { revision?: number; drained?: number },
+    router?: { revision?: number; draining?: object },
   ) {
     const client = await connectToRespondingEtcdVoters(plane.access.discovery);
     try {
@@ -301,14 +301,14 @@ suite('services on a real API server and etcd', () => {
       namespace: SERVICES_NAMESPACE,
     });
     assert.ok(setSpec?.template.metadata?.annotations?.[DEREGISTERED_ANNOTATION]);
-    await route('b', [1, 2], { revision: 1, drained: 1 });
+    await route('b', [1, 2], { revision: 1 });
     await assert.rejects(generations().delete(input), /waiting for routers/);
-    await route('b', [1, 2], { drained: 1 });
+    await route('b', [1, 2], { draining: { b: [3] } });
     await assert.rejects(generations().delete(input), /b-g2: draining until/);
     // A lagging agent registers an instance again, so draining starts over.
     await route('b', [1, 2, 3]);
     await assert.rejects(generations().delete(input), stillRegistered);
-    await route('b', [1, 2], { drained: 1 });
+    await route('b', [1, 2], { draining: { b: [3] } });
     await assert.rejects(generations().delete(input), /b-g2: draining until \S+$/);
     await assert.rejects(
       generations().delete(input),

@@ -252,16 +252,10 @@ suite('the rules of the zone apply to translated options', () => {
     assert.equal(plan({ ...ZONE, hostVolumes: ['/var/log/app'] }, { web }).rolls.length, 1);
   });
 
-  test('a published port must be free, and known to the border', () => {
+  test('a published port must be free', () => {
     const web = written('-p 9000:8080');
     assert.equal(plan(ZONE, { web }).rolls[0]?.definition.workerPort, 9000);
     assert.throws(() => plan(ZONE, { web, other: written(undefined, { host_port: 9000 }) }), /9000/);
-    const request = buildChangeRequest(
-      ZONE,
-      { service: 'web', spec: specOf('-p 9000:8080'), options },
-      { generations: [], known: [] },
-    );
-    assert.throws(() => planServiceChangeOrThrow(request), /has an older image/);
   });
 });
 

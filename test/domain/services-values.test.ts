@@ -276,8 +276,6 @@ suite('plans', () => {
       running: version === undefined ? [] : [{ generation: 1, version, first: 1, count: 1 }],
       workers: someWorkers(1),
       options: rollOptionsSchema.parse({}),
-      // A border of 0.2.0: it creates the StatefulSet that the plan holds.
-      known: [],
     });
 
   test('a new service shows its arguments, variables and volumes', async () => {

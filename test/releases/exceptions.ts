@@ -44,6 +44,11 @@ export const EXCEPTIONS: readonly Exception[] = [
   },
   {
     section: 'json-fields',
+    lines: /^result of (LookAtApplication \.namespace|LookAtGenerations \.\*\.known)$/,
+    reason: 'They only told a client what an old border lacks. No command prints them.',
+  },
+  {
+    section: 'json-fields',
     lines: /^plan of MigrateZone \.(bootstrap|oldKeeper|oldOperations)\b/,
     reason: 'They described steps that only zones of 0.1.0 needed.',
   },

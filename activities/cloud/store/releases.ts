@@ -22,7 +22,7 @@ export async function requireSupportedZone(
   if (found === undefined) return;
   await assertZoneCanRun(type, found.manifest, {
     imageTags: (ids) => describeImageTags({ ec2 }, ids, signal),
-    text: async (name) => (await readObject(s3, name, signal))?.text,
+    text: async ({ key }) => (await readObject(s3, { bucket, key }, signal))?.text,
   });
 }
 

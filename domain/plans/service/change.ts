@@ -21,7 +21,6 @@ import {
   type RecordedService,
   type RunningService,
 } from '../../services/state/record.ts';
-import { assertBorderSupportsService } from './border-support.ts';
 import { displayedSpecDifferences } from '../../services/spec/difference.ts';
 import { placementNodesText, placementAfterScaling } from '../../services/spec/placement.ts';
 import {
@@ -87,8 +86,6 @@ export const queuedChangeHash = (
   );
 
 export interface ChangeRequest extends RollRequest {
-  /** The newer attributes of `services.yml` that the zone's border supports; absent if it was not queried. */
-  readonly known?: readonly string[] | undefined;
   /** Replace the instances even if they already have the right version. */
   readonly restart?: boolean;
   /** True if an earlier operation has left instances in a state that only a roll ends. */
@@ -114,7 +111,6 @@ export const buildChangeRequest = (
   isMonitored: zoneState.isMonitored,
   running: running?.generations.filter(({ first }) => !isDeploymentNumber(first)) ?? [],
   definedAs: running?.definition,
-  known: running?.known,
   specified: zoneState.recorded[desired.service]?.spec,
   committedVersion: zoneState.recorded[desired.service]?.committed?.version,
   isUnfinished:
@@ -159,8 +155,7 @@ export const isRoll = (change: ServiceChange): change is RollPlan => 'next' in c
  * @throws {InvalidInput} if the service cannot run in this zone
  */
 export function planServiceChange(request: ChangeRequest): ServiceChange | undefined {
-  const { zone, service, spec, running, known, restart = false } = request;
-  assertBorderSupportsService(zone, service, withDockerOptionsAsAttributes(spec), known);
+  const { service, spec, running, restart = false } = request;
   assertNoMachineImpersonation(service, spec);
   assertUsableNamespace(service, spec, request.specified);
   refuseContainersInItsPlace(request.zone, service, request.specified);

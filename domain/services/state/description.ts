@@ -11,6 +11,4 @@ export interface ServiceDescription extends ChangeTraces {
   readonly frozenSince?: string;
   /** Set if a Kubernetes Service selects the pods, so that some of their traffic does not pass the routers. */
   readonly hasKubernetesService?: true;
-  /** Names of the recently added `services.yml` features that this Temporal worker supports. Older ones omit this. */
-  readonly known?: readonly string[];
 }

@@ -26,8 +26,6 @@ export const generationsOf = (found: readonly Generation[]): Generation[] =>
 export interface RunningService {
   readonly generations: readonly Generation[];
   readonly definition?: ServiceDefinition | undefined;
-  /** The newer attributes of `services.yml` that the zone's border supports; absent if it was not queried. */
-  readonly known?: readonly string[] | undefined;
   /** Set if a scale-down or a roll has deregistered instances, and has neither stopped them nor been undone. */
   readonly hasDeregisteredInstances?: true | undefined;
 }
@@ -36,12 +34,10 @@ export interface RunningService {
 export const runningServiceOf = ({
   generations,
   definition,
-  known = [],
   hasDeregisteredInstances,
 }: RunningService): RunningService => ({
   generations: generationsOf(generations),
   definition,
-  known,
   ...(hasDeregisteredInstances && { hasDeregisteredInstances }),
 });
 

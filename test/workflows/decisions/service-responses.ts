@@ -1,6 +1,5 @@
 import type { ServiceDescription } from '../../../domain/services/state/description.ts';
 import type { PlanOf } from '../../../domain/resources/index.ts';
-import { borderVersionDependentAttributes } from '../../../domain/plans/service/border-support.ts';
 import type { Responses } from './response-types.ts';
 import type { World } from './world.ts';
 
@@ -15,7 +14,6 @@ function describeService(world: World, service: string): ServiceDescription {
   return {
     generations,
     autoscalers: [],
-    known: borderVersionDependentAttributes(),
     ...(definition ? { definition: definition.definition } : {}),
   };
 }

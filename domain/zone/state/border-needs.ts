@@ -1,1 +1,0 @@
-export { zoneMigrationCommandLine } from './supported-machines.ts';
