@@ -89,8 +89,8 @@ export const planMutations = (
     const inputsHash = recorder.hash(plannerInput);
     const { text, texts } = serializePlanSplittingUserData(plan, { bucket: store.bucket, operation });
     if (stored !== undefined && !supersedesStoredPlan(stored, plan, part)) {
-      if (stored !== text && !appliesSameChanges(stored, plan))
-        await requireSameInputs(store, operation, inputsHash, signal);
+      const isSame = stored === text || (type === 'ApplyServices' && appliesSameChanges(stored, plan));
+      if (!isSame) await requireSameInputs(store, operation, inputsHash, signal);
       return textPageAt(planJsonAtPath(stored, part), 0);
     }
     await mapWrites(texts, ([name, content]) => store.write(name, content, signal), BOUNDED_CONCURRENCY);

@@ -76,7 +76,7 @@ export interface ApplyOutline {
 const hashOfChanges = ({ left: _left, ...plan }: Omit<ApplyPlan, 'hash'>): string =>
   sha256Hex(canonicalJson({ ...plan, gone: plan.prune ? plan.gone : [] }));
 
-/** True if both are plans of an apply, and differ at most in services that it leaves alone. */
+/** True if two plans of an apply differ at most in services that it leaves alone. */
 export function appliesSameChanges(stored: string, fresh: object): boolean {
   const hashOf = (plan: object) => (plan as { outline?: ApplyOutline }).outline?.hash;
   return hashOf(fresh) !== undefined && hashOf(fresh) === hashOf(JSON.parse(stored) as object);
