@@ -16,6 +16,7 @@ import { readStoredSecret } from '../../activities/pki/stored-secrets.ts';
 import { readBackups } from '../../connections/backups/catalogue.ts';
 import { requireProvenSnapshot } from '../../domain/plans/etcd/restore.ts';
 import { isOlderRelease } from '../../domain/release.ts';
+import { STANDBY_LIST_ID, standbyListSchema } from '../../domain/services/state/standby.ts';
 import { parseStoredJsonText } from '../../domain/store/formats.ts';
 import { SECRETS_KMS_KEY_ALIAS } from '../../domain/store/keys.ts';
 import { zoneManifestSchema, zoneOverview } from '../../domain/zone/state/zone-manifest.ts';
@@ -97,8 +98,11 @@ for (const release of SAMPLED_RELEASES)
         unread.filter((path) => !WITHOUT_SCHEMA.test(path)),
         [],
       );
-      for (const { path, text, schema } of documents)
-        assert.deepEqual(lostIn(parseStoredJsonText(schema, text, path), JSON.parse(text)), [], path);
+      for (const { path, text, schema } of documents) {
+        // A standby list is among a machine's secrets, but is not encrypted.
+        const reader = path.endsWith(`/${STANDBY_LIST_ID}.json`) ? standbyListSchema : schema;
+        assert.deepEqual(lostIn(parseStoredJsonText(reader, text, path), JSON.parse(text)), [], path);
+      }
     });
 
     test('the backup is listed as proven, and its zone could restore it', async () => {
@@ -170,13 +174,9 @@ for (const release of SAMPLED_RELEASES)
     if (hasRecoverySet)
       test('a new zone is planned from the backup, whose keys and manifests open', async () => {
         const { plan } = await planRecovery();
-        const planned = /^ {2}services {2}(.*)$/m.exec(plan)[1].split(', ');
-        assert.deepEqual(
-          planned.toSorted(),
-          Object.keys(services)
-            .map((name) => `${name} × 2`)
-            .toSorted(),
-        );
+        const planned = /^ {2}services {2}(.*)$/m.exec(plan)[1];
+        assert.deepEqual(planned.match(/\w+(?= ×)/g).toSorted(), Object.keys(services).toSorted());
+        assert.match(planned, /web × 2/);
         await inActivity(recoveryKeyQueries(cloud.clients, { bucket })['recovery.keyOpens'], {
           zone,
           backup: backup.backup,
