@@ -23,7 +23,7 @@ import { withSettings } from '../../domain/zone/layout/former-settings.ts';
 import { manifestWithRequest, withSettingsFinished } from '../../domain/plans/zone/update-settings.ts';
 import { planUpdate, summarizeUpdatePlan } from '../../domain/plans/zone/update.ts';
 import type { ZoneSpecInput } from '../../domain/zone/spec/spec.ts';
-import { manifestKey, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
+import { manifestKey, withManifestEntry, type ZoneManifest } from '../../domain/zone/state/zone-manifest.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { obtainToolByName } from '../../toolchain/index.ts';
 import { startCloud, type Cloud } from '../activities/emulator.ts';
@@ -116,13 +116,14 @@ async function update(
   await request.provide?.();
   const sent: unknown = JSON.parse(JSON.stringify({ ...request.input, actor: 'alice' }));
   const { zone: _, ...input } = parse(operations.UpdateZone.input, sent, 'the input');
-  assert.equal(
-    planUpdate(manifest, input, nodeUserData).hash,
-    request.hash,
-    'a worker computes the same plan',
-  );
+  const { hash, settings } = planUpdate(manifest, input, nodeUserData);
+  assert.equal(hash, request.hash, 'a worker computes the same plan');
   const started = manifestWithRequest(manifest, input);
-  await store(until === 'started' ? started : withSettingsFinished(started));
+  const finished = [...(settings?.first ?? []), ...(settings?.last ?? [])].reduce(
+    (all, one) => withManifestEntry(all, { ...one, former: [] }, all.updatedAt),
+    withSettingsFinished(started),
+  );
+  await store(until === 'started' ? started : finished);
   const lines = /^resources:\n((?: {2}.*\n)+)/m.exec(request.plan)?.[1] ?? '';
   return { ...request, lines: lines.split('\n').flatMap((line) => line.trim() || []) };
 }
