@@ -11,10 +11,31 @@ export interface Exception {
 }
 
 const DEPRECATED = 'It was deprecated. The release notes name its replacement.';
+const STATEFUL_SETS = 'Only Kubernetes manifests that ran as StatefulSets had it.';
 
 export const EXCEPTIONS: readonly Exception[] = [
   { section: 'commands', lines: /^zonewright op skip\b/, reason: DEPRECATED },
   { section: 'commands', lines: /^zonewright service list --zone /, reason: DEPRECATED },
+  { section: 'workflows', lines: /^workflow LookAtPodTemplates$/, reason: STATEFUL_SETS },
+  { section: 'json-fields', lines: /^result of LookAtPodTemplates /, reason: STATEFUL_SETS },
+  {
+    section: 'json-fields',
+    lines: /^plan of (ApplyServices \.plan\.\w+\[\]|RollingServiceUpdate \.plan)\.former\b/,
+    reason: STATEFUL_SETS,
+  },
+  {
+    section: 'json-fields',
+    lines:
+      /^plan of (ApplyServices|RollingServiceUpdate) \S+\.object\.spec\.template\.spec\.(serviceAccountName|subdomain|volumes\[\]\.(image|persistentVolumeClaim)|containers\[\]\.(ports\[\]\.(hostPort|protocol)|securityContext\.capabilities\.add)|initContainers\[\]\.(ports|volumeMounts\[\]\.readOnly))\b/,
+    reason: STATEFUL_SETS,
+  },
+  {
+    section: 'json-fields',
+    lines:
+      /^plan of (CreateZone|MigrateZone|NodeJoin|NodeReplace|UpdateZone) \S+\[\]\.plan\.(former|stage|wanted)\b/,
+    reason:
+      'The type of a step allowed the fields of the kind "service-objects", which these plans never had.',
+  },
   { section: 'file-keys', lines: /^slack-policy \.temporalUi$/, reason: DEPRECATED },
   { section: 'json-fields', lines: /^backups\/1 \.backups\[\]\.snapshot\.hashes\b/, reason: DEPRECATED },
   { section: 'json-fields', lines: /^outcomes\/1 \.joins\b/, reason: DEPRECATED },
