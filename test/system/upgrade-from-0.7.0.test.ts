@@ -91,7 +91,7 @@ async function withoutLoss(t, body) {
   const report = await load.stop();
   t.diagnostic(`${report.sent} requests, ${report.failed} failed`);
   assertRequests(report, { minSent: 2 * REQUESTS_PER_SECOND });
-  return [...new Set(Object.keys(report.answers).map((answer) => answer.split(' ')[1]))].toSorted();
+  return [...new Set(Object.keys(report.answers).map((answer) => answer.split(' ')[1] ?? ''))].toSorted();
 }
 
 /** The instance ids of the nodes that have a label. */
