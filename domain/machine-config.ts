@@ -222,6 +222,8 @@ export const machineSoftwareSchema = z.object({
   release: z.string().regex(/^\d+\.\d+\.\d+[\w.+-]*$/),
   /** The names of the agents that the machine starts. */
   agents: z.array(z.string()),
+  /** The activities of a border's Temporal worker. Stored reports can have them, and no code reads them. */
+  activities: z.array(z.string()).optional(),
   /** The last rotation step whose keys the machine has loaded. */
   rotationStep: z.string().optional(),
 });

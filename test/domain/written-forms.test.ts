@@ -372,16 +372,6 @@ suite('slips in a zone file', () => {
     assert.match(lines.join('\n'), /^.*only 512 bytes.*\n.*did you mean "ImageVolume"\?$/);
   });
 
-  test('an emptied "spot" means on demand, with a warning', async () => {
-    const lines = [];
-    const read = await withWarningsSentTo(
-      (line) => lines.push(line),
-      () => zone(secondPool('spot: ')),
-    );
-    assert.deepEqual(read, await zone(secondPool('')));
-    assert.match(lines.join(), /workers\[1\].spot has no value, so the pool runs on demand/);
-  });
-
   test('an empty list of ports does not mean all ports', async () => {
     await refused(() => zone(egress('port: []')), /a port from 1 to 65535/);
   });

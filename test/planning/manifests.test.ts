@@ -135,7 +135,14 @@ test('a line break in a name adds no line to a plan', async () => {
     { before: { labels: [] }, after: { labels: [] } },
     [{ label: 'Secret key', reason: role.metadata.name }],
   ];
-  const lines = formatReleasePlan(release, { deployments: [], changes: [], hooks, deletions, spared });
+  const lines = formatReleasePlan(release, {
+    deployments: [],
+    changes: [],
+    hooks,
+    deletions,
+    spared,
+    stays: [],
+  });
   assert.doesNotMatch(lines.join(), /\n/);
   assert.match(lines.join('\n'), /delete +ClusterRole reader\\n\\nweb: no change$/m);
 });

@@ -88,7 +88,7 @@ for (const release of SAMPLED_RELEASES)
 
     // The zone goes on from the release's own file.
     const services = join(zoneSampleFolder(release), 'services.yml');
-    await good('service', 'apply', services, `--zone=${zone}`, '--soak=1s', ...UNATTENDED);
+    await good('service', 'apply', services, '--zone', zone, '--soak=1s', ...UNATTENDED);
     assert.match(await page('web'), answer);
     if (shop) assert.equal(await page('shop'), 'shop v1 correct-horse\n');
   });
