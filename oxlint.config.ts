@@ -98,7 +98,6 @@ const SCOPES: readonly Scope[] = [
       'These workflows join or replace machines, so they may import node/, but no other workflow folder.',
     ],
   },
-  { files: 'workflows/compat/**' },
   { files: PATCH_TABLE },
   {
     files: 'planning/**',
@@ -124,7 +123,7 @@ const SCOPES: readonly Scope[] = [
   },
   { files: S3_CLIENT },
   { files: 'domain/**', deny: [/^(\.\.?\/)+plans\//, 'The planners are above the rest of domain/.'] },
-  { files: 'domain/{plans,compat}/**' },
+  { files: 'domain/plans/**' },
 ];
 
 /** An override replaces the options of an earlier override, so each scope repeats the patterns of its layer. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ARCHITECTURE_PAGE, renderDiagram } from '../../docs/pictures/architecture.ts';
@@ -28,10 +28,15 @@ test('files have no import cycles, including dynamic imports', () => {
 });
 
 test('the subfolders of a top-level folder have no import cycles', () => {
-  // A compat folder holds pieces of several subjects, each of which calls its own.
-  const current = imports.filter(({ to }) => !to.includes('/compat/'));
+  // The migrations are pieces of several subjects, and each imports its own.
+  const current = imports.filter(({ from }) => !from.startsWith('domain/store/migrations/'));
   for (const folder of TOP_LEVEL_FOLDERS)
     assert.deepEqual([...findCycles(subfolderImports(current, folder))], [], folder);
+});
+
+test('no folder keeps code for older programs', () => {
+  const patterns = [...TOP_LEVEL_FOLDERS, 'schema'].map((folder) => `${folder}/**/compat`);
+  assert.deepEqual(globSync(patterns, { cwd: root }), [], 'stored data is read in domain/store/migrations/');
 });
 
 test('every path on the architecture page exists', () => {

@@ -85,7 +85,6 @@ const VIOLATIONS: ReadonlyArray<readonly [file: string, imports: string, reason:
   ['activities/bad.ts', '../connections/contexts.ts', /Of connections/],
   ['sandbox/bad.ts', '../connections/contexts.ts', /Of connections/],
   ['sandbox/hollow-zone/bad.ts', '../../workers/main.ts', /must not import workers/],
-  ['workflows/compat/bad.ts', 'node:fs', /is deterministic/],
   ['domain/bad.ts', './plans/hash.ts', /planners are above/],
   ['domain/zone/state/bad.ts', '../../plans/hash.ts', /planners are above/],
   ...['domain', 'machine', 'agents', 'activities', 'workflows', 'connections'].map(
@@ -110,8 +109,6 @@ const ALLOWED: ReadonlyArray<readonly [file: string, text: string]> = [
   ['clients/good.ts', typeImportOf('../workflows/index.ts')],
   ['clients/cli/good.ts', importOf('../../sandbox/up.ts')],
   ['workers/good.ts', `${importOf('../activities/index.ts')}\n${typeImportOf('../connections/contexts.ts')}`],
-  ['workflows/compat/good.ts', importOf('../service/roll.ts')],
-  ['domain/compat/good.ts', importOf('../plans/hash.ts')],
   ['toolchain/good.ts', importOf('../domain/errors.ts')],
   ...['clients', 'workers', 'sandbox'].map(
     (folder) => [`${folder}/good.ts`, importOf('../toolchain/index.ts')] as const,
