@@ -2,7 +2,10 @@
 
 type Field = readonly [number: number, value: number | string | Buffer];
 
-const [VARINT, FIXED_64, BYTES, FIXED_32] = [0, 1, 2, 5];
+const VARINT = 0;
+const FIXED_64 = 1;
+const BYTES = 2;
+const FIXED_32 = 5;
 
 const varint = (value: number): number[] =>
   value < 128 ? [value] : [(value % 128) + 128, ...varint(Math.floor(value / 128))];

@@ -10,13 +10,11 @@ export function headlineTable({ benchmarks }: Results): string[][] {
       const figure = benchmarks[bench]?.figures[key];
       return figure ? formatValue(figure.median, figure.unit) : 'not measured';
     };
-  const [roll, restore, bad, bake, ingress] = [
-    figuresOf('node-roll'),
-    figuresOf('cluster-restore'),
-    figuresOf('bad-release'),
-    figuresOf('bake'),
-    figuresOf('ingress'),
-  ];
+  const roll = figuresOf('node-roll');
+  const restore = figuresOf('cluster-restore');
+  const bad = figuresOf('bad-release');
+  const bake = figuresOf('bake');
+  const ingress = figuresOf('ingress');
   const reboots = (tool: string): string =>
     `${roll(`${tool}/failed requests, one-pod`)} failed requests, in ${roll(`${tool}/time`)}`;
   return [

@@ -10,7 +10,8 @@ import {
   instanceRegistrationKey,
 } from '../domain/discovery/keys.ts';
 
-const [NODE, SERVICE] = ['i-0bench.worker.zone.local', 'announced'];
+const NODE = 'i-0bench.worker.zone.local';
+const SERVICE = 'announced';
 
 /** @returns the latency of each registration in seconds, in ascending order */
 export async function measureRegistrations(access: EtcdAccess, count: number): Promise<number[]> {

@@ -79,7 +79,8 @@ function renderSection(name: string, { method, tables }: Section, entry: Entry):
 function renderConditions({ month, release, computer, load, figures }: Entry): string {
   const date = new Date(month).toLocaleDateString('en', { month: 'long', year: 'numeric', timeZone: 'UTC' });
   const counts = Object.values(figures).map(({ samples }) => samples);
-  const [fewest, most] = [Math.min(...counts), Math.max(...counts)];
+  const fewest = Math.min(...counts);
+  const most = Math.max(...counts);
   return [
     `${date}, before ${release}`,
     `${computer.cores} cores of ${withoutMarks(computer.processor)}, ${computer.memoryGiB} GiB, Node ${computer.node}`,

@@ -63,10 +63,8 @@ export async function withServerAws<T>(
   context: ZonewrightContext,
   body: (aws: AwsClients) => Promise<T>,
 ): Promise<T> {
-  const [own, asRole] = [
-    withReloadedCredentials(awsConnectionOf(context)),
-    withReloadedCredentials(awsConnectionOf(context, 'aws')),
-  ];
+  const own = withReloadedCredentials(awsConnectionOf(context));
+  const asRole = withReloadedCredentials(awsConnectionOf(context, 'aws'));
   const credentials: typeof own.credentials = () =>
     asRole
       .credentials()

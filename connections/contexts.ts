@@ -58,7 +58,8 @@ const EXTENSION = /\.ya?ml$/;
 
 /** Returns the path of a context's file, whether or not it exists. If both exist, `.yaml` is preferred to `.yml`. */
 export function contextPath(name: string): string {
-  const [yaml, yml] = [join(contextsFolder(), `${name}.yaml`), join(contextsFolder(), `${name}.yml`)];
+  const yaml = join(contextsFolder(), `${name}.yaml`);
+  const yml = join(contextsFolder(), `${name}.yml`);
   return !existsSync(yaml) && existsSync(yml) ? yml : yaml;
 }
 

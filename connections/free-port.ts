@@ -6,7 +6,8 @@ import { isPortFree, tryListen } from './tcp.ts';
  * The kernel could give a port of its ephemeral range to an outgoing connection before the program listens on it. These
  * ports are below that range and those of sandboxes, and above those of Kubernetes' components.
  */
-const [FIRST_PORT, END_PORT] = [11_000, 20_000];
+const FIRST_PORT = 11_000;
+const END_PORT = 20_000;
 const ATTEMPTS = 200;
 /** Long enough for any program to start. */
 const RESERVED_MS = 10 * 60_000;

@@ -90,7 +90,8 @@ function readCertificate(path: string): X509Certificate | undefined {
 }
 
 function needsRenewal({ validFrom, validTo }: X509Certificate, now: number): boolean {
-  const [from, to] = [Date.parse(validFrom), Date.parse(validTo)];
+  const from = Date.parse(validFrom);
+  const to = Date.parse(validTo);
   return now < from || now > (from + to) / 2;
 }
 

@@ -147,7 +147,8 @@ export function shortestCronGapMs(cron: Cron): number {
 /** Counts the runs after `from` and up to `to`, which are milliseconds since the epoch. */
 export function countCronRuns(cron: Cron, timeZone: string, from: number, to: number): number {
   const toLocal = wallClock(timeZone);
-  const [start, end] = [toLocal(from), toLocal(to)];
+  const start = toLocal(from);
+  const end = toLocal(to);
   const times = timesOfDay(cron);
   let runs = 0;
   for (let day = start - (start % DAY); day <= end; day += DAY)

@@ -88,7 +88,8 @@ export async function createBuilderRole(
   place: PolicyAccountContext,
 ): Promise<void> {
   const iam = new IAMClient(connection);
-  const [RoleName, Path] = [builderRoleName(place.region), '/zonewright/'];
+  const RoleName = builderRoleName(place.region);
+  const Path = '/zonewright/';
   const Statement = [
     { Effect: 'Allow', Principal: { Service: ec2Principal(place.region) }, Action: 'sts:AssumeRole' },
   ];

@@ -117,7 +117,9 @@ export async function unpackPackages(
 
 /** The host's other settings, such as its proxy, still apply. */
 function writeAptSettings(state: string, sources: string | undefined): string {
-  const [file, status, none] = [join(state, 'apt.conf'), join(state, 'status'), '/dev/null'];
+  const file = join(state, 'apt.conf');
+  const status = join(state, 'status');
+  const none = '/dev/null';
   const settings = {
     'Dir::State': state,
     'Dir::State::status': status,

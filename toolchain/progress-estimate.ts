@@ -27,7 +27,8 @@ export function createProgressEstimator(
   now: () => number = () => performance.now(),
 ): (progress: ToolProgress) => void {
   const tools = new Map<string, TrackedProgress>();
-  let [writtenAt, countedAt] = [-Infinity, now()];
+  let writtenAt = -Infinity;
+  let countedAt = now();
   return (progress) => {
     const running = [...tools.values()].filter(isRunning);
     for (const one of running) one.spent += (((now() - countedAt) / 1000) * processors) / running.length;

@@ -57,7 +57,8 @@ export const inspectCluster: InspectCluster = async (
 
 /** A backup's proof decrypts nothing, so a wrong key would otherwise show only in a restore. */
 async function wrongKeyWarnings(etcd: EtcdAccess, file: string): Promise<string[]> {
-  const [present, { signal }] = [await readKeys(file), new AbortController()];
+  const present = await readKeys(file);
+  const { signal } = new AbortController();
   const used = await withEtcdVoters(etcd, (client) =>
     Promise.all(['secrets', 'configmaps'].map((one) => readUsedKeys(client, signal, `/registry/${one}`))),
   );

@@ -42,7 +42,8 @@ export class StandbyLists {
   }
 
   async #updateZone(zone: string, signal: AbortSignal): Promise<void> {
-    const [before, stored] = [this.#stored.get(zone), new Map<string, string>()];
+    const before = this.#stored.get(zone);
+    const stored = new Map<string, string>();
     let writes = 0;
     for (const [key, text] of await this.#wantedLists(zone, signal)) {
       const name = { bucket: this.#bucket, key };

@@ -26,7 +26,8 @@ export async function pruneStore(
   now: number = Date.now(),
 ): Promise<number> {
   const list = (folder: string) => listDatedObjectVersions(s3, bucket, folder, signal);
-  const [manifests, zones] = [await list(BUNDLES_FOLDER), await list('zones/')];
+  const manifests = await list(BUNDLES_FOLDER);
+  const zones = await list('zones/');
   const named =
     manifests.length === 0
       ? new Set<string>()

@@ -89,7 +89,8 @@ async function describeCluster(cluster: ApplicationCluster, query: ChartQuery): 
     sendApiServerGetRequest(cluster.access.kubernetes, path, Context.current().cancellationSignal);
   const { gitVersion } = bodyOf<{ gitVersion: string }>('/version', await get('/version'));
   const apis = await servedApis(get);
-  const [previous, isRestricted] = [await previousRelease(cluster, query), query.restriction !== undefined];
+  const previous = await previousRelease(cluster, query);
+  const isRestricted = query.restriction !== undefined;
   const hidesValues = isRestricted && Object.keys(previous?.values ?? {}).length > 0;
   return {
     kubernetesVersion: gitVersion,

@@ -82,7 +82,8 @@ export async function planDeployment(
   const numbered = generationsOf(
     statefulSets.filter(({ isOurs }) => isOurs).map((one) => ({ ...one, count: one.replicas })),
   );
-  const [marked = target.name, namespace] = [markedDeployment(marker), markedNamespace(marker)];
+  const marked = markedDeployment(marker) ?? target.name;
+  const namespace = markedNamespace(marker);
   const replaced =
     marked === target.name ? undefined : { ...deploymentRef({ ...target, name: marked }), digest: '' };
   const former = replaced && (await cluster.read<Deployment>(replaced));

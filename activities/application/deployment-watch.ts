@@ -46,10 +46,8 @@ async function currentPods(
   version: CountedVersion,
   images: readonly string[] = [],
 ): Promise<Partial<ReleaseWatch>> {
-  const [ref, set] = [
-    deploymentRef(version),
-    await cluster.read<ReplicaSet>(replicaSetRef(version, version.hash)),
-  ];
+  const ref = deploymentRef(version);
+  const set = await cluster.read<ReplicaSet>(replicaSetRef(version, version.hash));
   const live = set && isTrial(set) ? undefined : await cluster.read<Deployment>(ref);
   if (live === undefined) return {};
   if (live.spec.replicas === 0) return { count: 0 };

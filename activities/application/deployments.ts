@@ -86,7 +86,8 @@ export class WantedDeployments {
 
   /** @param numberedCount how many pods of the service belong to StatefulSets */
   async of(target: DeploymentTarget, numberedCount: number): Promise<WantedDeployment> {
-    const [{ name, namespace, template }, ref] = [target, deploymentRef(target)];
+    const { name, namespace, template } = target;
+    const ref = deploymentRef(target);
     const live = await this.#cluster.read<Deployment>(ref);
     const written = template
       ? deploymentAround(template, target, live)

@@ -60,7 +60,8 @@ function replacedInPlace({ objects, stages }: Hooks, stage: number): BundledObje
 
 /** An object whose type or immutable data changes must still be deleted first. */
 async function replaceHook(cluster: ApplicationCluster, one: BundledObject): Promise<void> {
-  const [live, installed] = [await cluster.read(bundledRef(one)), asInstalled(one)];
+  const live = await cluster.read(bundledRef(one));
+  const installed = asInstalled(one);
   if (live && !live.metadata['deletionTimestamp']) {
     const refusal = await refusalOf('Secret', cluster.api.replace(one.content, one.namespace));
     // The unchanged fields would still be Helm's, and every later release would count as the takeover.

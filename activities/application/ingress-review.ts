@@ -94,7 +94,8 @@ export class IngressReview {
           reason: `${hostText(host)} requires HTTPS, and answers 403 until it has a certificate`,
         });
     }
-    const [label, secret] = [`Ingress ${namespacedName(entry)}`, await this.#certificateProblem(ingress)];
+    const label = `Ingress ${namespacedName(entry)}`;
+    const secret = await this.#certificateProblem(ingress);
     const unserved = unservedPartOf(ingress, entry, table, obstacles);
     return {
       notes: [
@@ -106,7 +107,8 @@ export class IngressReview {
   }
 
   async #ofOtherClass(ingress: Ingress): Promise<IngressFindings> {
-    const [name, wanted] = [namespacedName(ingress.metadata), classOf(ingress)];
+    const name = namespacedName(ingress.metadata);
+    const wanted = classOf(ingress);
     const lack =
       wanted === INGRESS_CLASS
         ? 'the zone serves no Ingresses'

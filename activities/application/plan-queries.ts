@@ -171,7 +171,9 @@ class Comparison {
   }
 
   async plan(operation: string): Promise<LivePlan> {
-    const [cluster, request, bundle] = [this.#cluster, this.#request, this.#bundle];
+    const cluster = this.#cluster;
+    const request = this.#request;
+    const bundle = this.#bundle;
     const indices = indicesInScope(request, bundle);
     const changes = await this.#changesOf(indices);
     const routesPlan = await RoutesPlan.read(cluster, request, bundle, {
@@ -255,11 +257,9 @@ class Comparison {
   }
 
   async #planDeployments(operation: string, routes: RoutesPlan | undefined): Promise<PlannedDeployment[]> {
-    const [cluster, { deployments, restart, scope, poolsScale, isRollback }, bundle] = [
-      this.#cluster,
-      this.#request,
-      this.#bundle,
-    ];
+    const cluster = this.#cluster;
+    const { deployments, restart, scope, poolsScale, isRollback } = this.#request;
+    const bundle = this.#bundle;
     const wanted = new WantedDeployments(cluster, bundle, restart ? 'now' : undefined);
     const shared = { wanted, bundle, operation, scope, poolsScale, isRollback };
     const planned = await pMap(
@@ -429,7 +429,8 @@ class Comparison {
 
   /** Hooks belong to a new version of the manifests. A repair, a restart or a new image runs none. */
   async #hooks(isFirst: boolean): Promise<LivePlan['hooks']> {
-    const [{ scope, bundle, isRollback }, record] = [this.#request, this.#record];
+    const { scope, bundle, isRollback } = this.#request;
+    const record = this.#record;
     const action = isRollback ? 'rollback' : isFirst && record.bundle === undefined ? 'install' : 'upgrade';
     const isDue =
       scope === 'application' && (bundle !== record.bundle || (isRollback && record.operations.length > 0));
@@ -456,7 +457,9 @@ class Comparison {
   }
 
   #check(one: BundledObject, prediction: Prediction): void {
-    const [ref, { content }, obstacle] = [bundledRef(one), one, this.#obstacleOf(one, prediction)];
+    const ref = bundledRef(one);
+    const { content } = one;
+    const obstacle = this.#obstacleOf(one, prediction);
     if (obstacle !== undefined) this.#refuse(ref, obstacle);
     const pods = isBuiltIn(content) ? podSpecSchema.safeParse(podSpecIn(content)).data : undefined;
     for (const { path, value, expected } of pods

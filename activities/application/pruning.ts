@@ -55,7 +55,8 @@ async function readUnlisted<T extends Ref>(
 ): Promise<Candidate<T>[]> {
   if (refs.length === 0) return [];
   const listed = [...(await cluster.objectsOfOtherApplications()), ...wanted];
-  const [keys, names] = [new Set(listed.map(objectKey)), new Set(listed.map(keyInAnyNamespace))];
+  const keys = new Set(listed.map(objectKey));
+  const names = new Set(listed.map(keyInAnyNamespace));
   const read = async (ref: T): Promise<Candidate<T>[]> => {
     const live = keys.has(objectKey(ref)) ? undefined : await cluster.read(ref);
     if (live === undefined) return [];

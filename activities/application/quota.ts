@@ -23,7 +23,8 @@ export async function retryRefusedPods(
   if (quotas.length === 0) return;
   const state = sha256Hex(quotas.map(({ metadata }) => metadata.resourceVersion).join()).slice(0, 10);
   for (const set of await cluster.list<ReplicaSet>(replicaSetRef(deployment, ''))) {
-    const [hash, { metadata }] = [templateHashOf(set), set];
+    const hash = templateHashOf(set);
+    const { metadata } = set;
     if (
       metadata.name === `${name}-${hash}` &&
       quotaRefusalOf(set) &&

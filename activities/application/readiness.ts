@@ -134,7 +134,8 @@ export class ReleaseReadiness {
   /** Only for a trial that can serve all requests, and that needs no approval for them. */
   async #applyServicesOfReadyTrials(waiting: readonly Waiting[]): Promise<void> {
     for (const one of this.#running.deployments) {
-      const [{ service, count, maxUnavailable }, { switched = [] }] = [one, this.#progress];
+      const { service, count, maxUnavailable } = one;
+      const { switched = [] } = this.#progress;
       if ([...switched, ...this.#canaries, ...waiting.map((other) => other.service)].includes(service))
         continue;
       if ((this.#trials[service] ?? -1) < count - maxUnavailable) continue;
@@ -144,8 +145,10 @@ export class ReleaseReadiness {
   }
 
   async #waitingOf(deployment: ReleasedDeployment): Promise<Waiting[]> {
-    const [{ cluster }, { service, target, hash }] = [this.#running, deployment];
-    const [ref, set] = [deploymentRef(target), await cluster.read<ReplicaSet>(replicaSetRef(target, hash))];
+    const { cluster } = this.#running;
+    const { service, target, hash } = deployment;
+    const ref = deploymentRef(target);
+    const set = await cluster.read<ReplicaSet>(replicaSetRef(target, hash));
     const trial = set && isTrial(set) ? set : undefined;
     const live = trial ? undefined : await cluster.read(ref);
     if (deployment.method === 'trial' && set === undefined) await this.#requireHandedOver(deployment);
@@ -218,14 +221,14 @@ export class ReleaseReadiness {
     trial: ReplicaSet,
     pods: readonly InstancePod[],
   ): Promise<void> {
-    const [{ service, numbered }, { noRoomSince, shrunk }] = [deployment, this.#progress];
+    const { service, numbered } = deployment;
+    const { noRoomSince, shrunk } = this.#progress;
     const placed = pods.filter((pod) => !isUnschedulable(pod)).length;
-    const [pending, overQuota] = [pods.find(isUnschedulable), quotaRefusalOf(trial)];
+    const pending = pods.find(isUnschedulable);
+    const overQuota = quotaRefusalOf(trial);
     if (!overQuota && (await this.#mayGetNewNode(pending))) return;
-    const [isCanary, reason] = [
-      this.#canaries.includes(service),
-      pending ? whyPodIsNotReady(pending.status) : overQuota,
-    ];
+    const isCanary = this.#canaries.includes(service);
+    const reason = pending ? whyPodIsNotReady(pending.status) : overQuota;
     noRoomSince[service] = reason ? (noRoomSince[service] ?? temporalNow()) : undefined;
     if (temporalNow() - (noRoomSince[service] ?? Infinity) < (isCanary ? NO_ROOM_FOR_CANARY_MS : NO_ROOM_MS))
       return;

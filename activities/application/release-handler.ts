@@ -96,7 +96,8 @@ async function untilPodsAreBack(
   versions: readonly Versioned[],
   saved: readonly Snapshot[],
 ): Promise<Stay[]> {
-  const [waiting, stays] = [[] as string[], [] as Stay[]];
+  const waiting = [] as string[];
+  const stays = [] as Stay[];
   for (const one of saved) {
     const { awaited, stay } = await replacePodsOfRelease(cluster, one);
     if (awaited !== undefined) waiting.push(`${objectLabel(one.ref)} has its earlier pods back: ${awaited}`);
@@ -112,7 +113,8 @@ async function deleteCreatedObjects(
   cluster: ApplicationCluster,
   saved: readonly Snapshot[],
 ): Promise<Stay[]> {
-  const [record, refused] = [await cluster.record(), [] as Stay[]];
+  const record = await cluster.record();
+  const refused = [] as Stay[];
   // A migration that is still running may need what the release has created. The next release deletes those objects.
   const mustStay = (await hasRunningJob(cluster, record))
     ? ({ ref }: Snapshot) => !['Deployment', 'Service'].includes(ref.kind)

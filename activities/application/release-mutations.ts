@@ -182,7 +182,8 @@ async function shift(
   deployment: ReleasedDeployment,
   wanted: Shift,
 ): Promise<number[] | undefined> {
-  const [{ cluster, release }, version] = [running, countedVersionOf(deployment)];
+  const { cluster, release } = running;
+  const version = countedVersionOf(deployment);
   if (!(await shiftRouters(cluster, version, wanted))) return undefined;
   if (wanted.split?.percent !== 100) return [];
   await running.applyServicesOf(deployment);
@@ -194,7 +195,8 @@ async function shift(
  * the Deployment or edited its template, Kubernetes rolls it instead, and the old pods must serve meanwhile.
  */
 async function prepareOldPods(running: RunningRelease, deployment: ReleasedDeployment): Promise<void> {
-  const [{ cluster, release }, version] = [running, countedVersionOf(deployment)];
+  const { cluster, release } = running;
+  const version = countedVersionOf(deployment);
   const set = await cluster.read<ReplicaSet>(replicaSetRef(version, version.hash));
   if (set === undefined || !isTrial(set)) return;
   const { wanted } = await running.versionOf(deployment);

@@ -51,7 +51,8 @@ export class ObjectUndo {
    * @param noteErased is called before a write that removes fields of other writers
    */
   async run(noteErased: (fields: readonly string[]) => Promise<void>): Promise<Stay | undefined> {
-    const [cluster, { ref }] = [this.#cluster, this.#snapshot];
+    const cluster = this.#cluster;
+    const { ref } = this.#snapshot;
     const stay = await retryOnConflict(async () => {
       const live = await cluster.read(ref);
       if (live === undefined) return undefined;
@@ -98,7 +99,8 @@ export class ObjectUndo {
   async #keepingWhatOthersNeed(change: RefusedChange): Promise<Outcome | undefined> {
     const kept = await findRefusedFields({ ...change, isWhole: (path) => isAddedItem(change, path) });
     if (!kept?.every((path) => fieldAt(this.#before, path) === undefined)) return undefined;
-    const [object, needed] = [withLiveFields(change.wanted, change.live, kept), needsOf(this.#before)];
+    const object = withLiveFields(change.wanted, change.live, kept);
+    const needed = needsOf(this.#before);
     for (const need of [...needsOf(object)].filter((one) => !needed.has(one))) {
       const [kind = '', name = ''] = need.split(' ');
       const ref = { apiVersion: 'v1', kind, name, namespace: this.#snapshot.ref.namespace };

@@ -30,7 +30,8 @@ export async function planPartialRollback(
   { live, reason }: { readonly live: LiveObject | undefined; readonly reason: string },
   bundle: readonly BundledObject[],
 ): Promise<PartialRollback> {
-  const [label, wanted] = [objectLabel(bundledRef(one)), one.content];
+  const label = objectLabel(bundledRef(one));
+  const wanted = one.content;
   const predict = async (kept: readonly FieldPath[]): Promise<Prediction> => {
     const prediction = await predictObject(
       cluster,

@@ -173,7 +173,8 @@ export class RoutesPlan {
     const wanted = routesByKey(this.table);
     const services = new Set(changed.map(bundledRef).map((one) => `${one.kind} ${namespacedName(one)}`));
     return planned.flatMap(({ ingress, key, mustWork }) => {
-      const [before, after] = [this.#stored.get(key), wanted.get(key)];
+      const before = this.#stored.get(key);
+      const after = wanted.get(key);
       if (!mustWork || before?.backend === undefined || after?.backend === undefined) return [];
       const { namespace = '', service: name = '' } = this.table.backends.get(after.backend) ?? {};
       const released = this.#behind(after).find(({ service }) => service)?.service;

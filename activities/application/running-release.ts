@@ -158,7 +158,8 @@ export class RunningRelease {
     const deferred: ObjectChange[] = [];
     for (const change of this.release.live.changes) {
       if (!this.deployments.some((one) => this.#isServiceOf(one, change))) continue;
-      const [{ content }, ref] = [this.objectOf(change), bundledRef(this.objectOf(change))];
+      const { content } = this.objectOf(change);
+      const ref = bundledRef(this.objectOf(change));
       const live = await this.cluster.read(ref);
       if (live === undefined || !takesEndpoints(live, content)) continue;
       deferred.push(change);
@@ -174,7 +175,8 @@ export class RunningRelease {
           { service: content, deployment: wanted.content },
         );
       }
-      const [ports, { resourceVersion }] = [portsWithAdditions(live, content), live.metadata];
+      const ports = portsWithAdditions(live, content);
+      const { resourceVersion } = live.metadata;
       if (ports === undefined) continue;
       await this.snapshots.save({ ref, before: live, movesTraffic: true });
       await this.cluster.api.patch(ref, { metadata: { resourceVersion }, spec: { ports } });
@@ -209,10 +211,8 @@ export class RunningRelease {
 
   /** A Job gets its digest only once it exists, because a recorded Job that is missing counts as finished. */
   async #recordObjects(areApplied: boolean): Promise<void> {
-    const [record, changed] = [
-      await this.cluster.record(),
-      new Set(this.release.live.changes.map(({ index }) => index)),
-    ];
+    const record = await this.cluster.record();
+    const changed = new Set(this.release.live.changes.map(({ index }) => index));
     const objects = indicesInScope(this.release, this.bundle).map((index) => {
       const listed = listedObject(this.objectOf({ index }));
       return isJob(listed) && changed.has(index) && !areApplied ? { ...listed, digest: '' } : listed;
@@ -269,7 +269,8 @@ export class RunningRelease {
   }
 
   async #startDeployment(deployment: ReleasedDeployment, trialSize: number): Promise<void> {
-    const [{ cluster, snapshots, release }, { target, method, hash }] = [this, deployment];
+    const { cluster, snapshots, release } = this;
+    const { target, method, hash } = deployment;
     if (release.live.isUnfinished) await this.#freeFromEarlierRelease(deployment);
     if (method === 'none') return;
     const marker = await cluster.read(markerOf(target.service));
@@ -293,7 +294,8 @@ export class RunningRelease {
 
   /** A release that was terminated can have left the Deployment paused, or its pods out of their Services. */
   async #freeFromEarlierRelease(deployment: ReleasedDeployment): Promise<void> {
-    const [{ cluster }, { target }] = [this, deployment];
+    const { cluster } = this;
+    const { target } = deployment;
     const { live, content } = (await this.versionOf(deployment)).wanted;
     if (live?.spec.paused && !content.spec.paused && !startsNewPods(deployment))
       await resume(cluster, target);

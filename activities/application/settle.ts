@@ -31,7 +31,8 @@ export async function settleRelease(running: RunningRelease): Promise<readonly s
     await removeService(cluster, one, !wanted.has(objectKey(deploymentRef(one))));
   await readmitServices(cluster, await deleteUnlessNeeded(cluster, deletions));
   await snapshots.discard('all');
-  const [record, deleted] = [await cluster.record(), new Set(deletions.map(objectKey))];
+  const record = await cluster.record();
+  const deleted = new Set(deletions.map(objectKey));
   const formerCopies = release.formerObjects.filter(({ role }) => role === 'copy');
   // What a rollback leaves is still the application's, for a later release to delete.
   const dropsUnwanted = release.isComplete && !release.live.stays.length;

@@ -12,7 +12,8 @@ interface ServiceAndDeployment {
 }
 
 function targetPortsOf({ service, deployment }: ServiceAndDeployment): Map<string, number | undefined> {
-  const [{ data }, pod] = [INGRESS_SOURCES.services.schema.safeParse(service), podOfWorkload(deployment, '')];
+  const { data } = INGRESS_SOURCES.services.schema.safeParse(service);
+  const pod = podOfWorkload(deployment, '');
   if (!data || !pod) return new Map();
   const ports = data.spec.ports.filter(({ protocol }) => protocol === 'TCP');
   return new Map(

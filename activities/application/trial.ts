@@ -71,7 +71,8 @@ export async function createReplicaSet(
   replicas: number,
 ): Promise<void> {
   const { target, hash, wanted } = version;
-  const [ref, { namespace }] = [replicaSetRef(target, hash), target];
+  const ref = replicaSetRef(target, hash);
+  const { namespace } = target;
   if (await cluster.read(ref)) return;
   // The template must equal the Deployment's template after the handover, including defaults and other managers' fields.
   if (formerInstaller(wanted.content, wanted.live) !== undefined) await saveDeployment(snapshots, version);

@@ -33,7 +33,8 @@ export function watchWorkload(
   access: ApplicationAccess,
   { application, workload, seconds = Infinity }: WorkloadWatch,
 ): Promise<WatchResult> {
-  const [cluster, { label }] = [new ApplicationCluster(access, application), workload];
+  const cluster = new ApplicationCluster(access, application);
+  const { label } = workload;
   const progress = (lastHeartbeatDetails() as Progress | undefined) ?? { since: temporalNow(), seen: {} };
   return pollCheck(access, async () => {
     const live = await cluster.read(workload);

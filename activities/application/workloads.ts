@@ -94,10 +94,8 @@ export async function replaceStuckPods(
 ): Promise<void> {
   const set = hasRevisions(ref) ? await cluster.read(ref) : undefined;
   if (set === undefined || !isObserved(set) || (ref.kind === 'DaemonSet' && !isRollback)) return;
-  const [latest, down] = [
-    await latestRevisionOf(cluster, set),
-    (await listPodsOf(cluster, set)).filter(isDown),
-  ];
+  const latest = await latestRevisionOf(cluster, set);
+  const down = (await listPodsOf(cluster, set)).filter(isDown);
   const stuck = down.filter((pod) => pod.labels[REVISION_LABEL] !== latest && !pod.isLeaving);
   if (isRollback) {
     // A pod below a partition would come back with the same revision.
@@ -128,7 +126,8 @@ export async function countRunningPodsThatStay(
 ): Promise<number> {
   if (!hasRevisions(live) || isEqualJson(valueAt(live, 'spec.template'), valueAt(wanted, 'spec.template')))
     return 0;
-  const [latest, pods] = [await latestRevisionOf(cluster, live), await listPodsOf(cluster, live)];
+  const latest = await latestRevisionOf(cluster, live);
+  const pods = await listPodsOf(cluster, live);
   return pods.filter(
     (pod) => !isDown(pod) && pod.labels[REVISION_LABEL] === latest && !isRolledByKubernetes(wanted, pod),
   ).length;
@@ -183,16 +182,15 @@ export async function replacePodsOfRelease(
   if (!isObserved(set))
     throw new NotYet(`waiting until Kubernetes has seen the earlier ${ref.kind} "${ref.name}"`, DELAY_MS);
   const earlier = [await latestRevisionOf(cluster, set), valueAt(before, 'status.currentRevision')];
-  const [all, lost] = [await listPodsOf(cluster, set), await silentNodes(cluster.clients)];
+  const all = await listPodsOf(cluster, set);
+  const lost = await silentNodes(cluster.clients);
   const pods = new PodsInUndo(set, all, lost, notReadyReason(ref, before) === undefined);
   const isBad = ({ labels, createdAt }: InstancePod): boolean =>
     !earlier.includes(labels[REVISION_LABEL]) && createdAt >= Date.parse(savedAt);
   await deletePods(cluster, pods.toDelete(isBad));
-  const [label, bad, stranded] = [
-    objectLabel(ref),
-    pods.replaceable.filter(isBad),
-    pods.stranded.filter(isBad),
-  ];
+  const label = objectLabel(ref);
+  const bad = pods.replaceable.filter(isBad);
+  const stranded = pods.stranded.filter(isBad);
   if (bad.length > 0) return { awaited: `${bad.length} of its pods have the release's template` };
   if (stranded.length > 0) {
     const reason = `it starts no pod after ${pods.obstacle?.name}, whose node does not respond. Replace that node, and then these pods`;
@@ -255,7 +253,8 @@ class PodsInUndo {
 
   /** The stuck pods, or else the next working pod once the pod before it has started. */
   toDelete(isBad: (pod: InstancePod) => boolean): InstancePod[] {
-    const [set, pods] = [this.#set, this.replaceable];
+    const set = this.#set;
+    const pods = this.replaceable;
     const stuck = pods
       .filter(({ isUp, isLeaving }) => !isUp && !isLeaving)
       .filter((pod) => isBad(pod) || (isOutdated(set, pod) && isRolledByKubernetes(set, pod)));

@@ -89,7 +89,8 @@ export async function readClusterSnapshot(cluster: KubernetesApis): Promise<Clus
     ),
   ]);
   const pods = await listPods(cluster, volumes);
-  const [byNode, readyPods] = [Map.groupBy(pods, ({ node }) => node), new Map(deployments)];
+  const byNode = Map.groupBy(pods, ({ node }) => node);
+  const readyPods = new Map(deployments);
   const byService = Map.groupBy(pods, ({ serves }) => serves);
   const byWorkload = Map.groupBy(pods, ({ readyFor }) => readyFor);
   const describe = (node: V1Node): ClusterNode => {

@@ -170,6 +170,7 @@ export function createZoneLockCheckCache(
  * the wall clock can jump back and the monotonic clock stops while the machine is suspended.
  */
 function stopwatch(): () => number {
-  const [wall, monotonic] = [Date.now(), performance.now()];
+  const wall = Date.now();
+  const monotonic = performance.now();
   return () => Math.max(Date.now() - wall, performance.now() - monotonic);
 }

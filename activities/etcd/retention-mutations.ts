@@ -123,7 +123,8 @@ async function removeOldBackups(
   input: AssessmentInput,
   alsoKeep?: Retention,
 ): Promise<RetentionOutcome> {
-  const [{ bucket }, signal] = [input, Context.current().cancellationSignal];
+  const { bucket } = input;
+  const signal = Context.current().cancellationSignal;
   const { assessment, removed, locked } = await expireBackups(
     s3BackupStore(s3, bucket, signal),
     { ...requestOf(input), alsoKeep },

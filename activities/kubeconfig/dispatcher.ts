@@ -63,7 +63,8 @@ export class KubeconfigDispatcher extends undici.Dispatcher {
     if (this.#pool !== undefined && this.#pool.cert === cert) return this.#pool.agent;
     void this.#pool?.agent.close();
     const { cluster, server } = this.#kubeconfig;
-    const [ca, servername] = [caOf(cluster), cluster['tls-server-name']];
+    const ca = caOf(cluster);
+    const servername = cluster['tls-server-name'];
     const tls = {
       ...(ca && { ca }),
       ...(cert && key && { cert, key }),

@@ -74,7 +74,8 @@ export const kubeconfigRefusal = (file: string, why: string): ZonewrightError =>
 /** Of several files, the first that has an entry or a current context wins. */
 export function readKubeconfig(choice: KubeconfigChoice): Kubeconfig {
   const paths = choice.file === undefined ? defaultPaths() : [resolve(choice.file)];
-  const [files, all] = [paths.join(delimiter), paths.map(readOneFile)];
+  const files = paths.join(delimiter);
+  const all = paths.map(readOneFile);
   const context = choice.context ?? all.map((one) => one['current-context']).find(Boolean) ?? '';
   const contexts = all.flatMap((one) => one.contexts ?? []);
   const names = contexts.find(({ name }) => name === context)?.context;

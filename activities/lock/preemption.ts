@@ -53,7 +53,8 @@ export async function passOrPreemptHolders(
   if (holders.some(({ workflowId }) => workflowId === request.under)) return found;
   const isByWatch = request.interrupts === 'idle' && request.repairs?.isNeeded;
   const details = lastHeartbeatDetails() as { readonly holders?: Record<string, HolderState> } | undefined;
-  const [seen, nowMs]: [Record<string, HolderState>, number] = [{}, temporalNow()];
+  const seen: Record<string, HolderState> = {};
+  const nowMs: number = temporalNow();
   // A holder that waits for a repair which an earlier holder keeps out could be what that holder waits for.
   let isKeptOut = false;
   for (const holder of holders) {

@@ -58,7 +58,8 @@ export class UserCommands {
 
   /** A check runs every few seconds, so its output is shown only when it changes. */
   async check(program: string, node: V1Node): Promise<string | undefined> {
-    const [lines, key] = [[] as string[], `${program} ${node.metadata?.name}`];
+    const lines = [] as string[];
+    const key = `${program} ${node.metadata?.name}`;
     const failure = await this.#spawn(program, node, {
       onLine: (line) => lines.push(line),
       timeoutMs: CHECK_TIMEOUT_MS,
@@ -125,8 +126,11 @@ async function followLines(
   ended: Promise<unknown>,
   onLine: (line: string) => void,
 ): Promise<void> {
-  const [decoder, buffer] = [new StringDecoder(), Buffer.alloc(2 ** 16)];
-  let [position, rest, hasEnded] = [0, '', false];
+  const decoder = new StringDecoder();
+  const buffer = Buffer.alloc(2 ** 16);
+  let position = 0;
+  let rest = '';
+  let hasEnded = false;
   void ended.then(() => (hasEnded = true));
   for (let isLast = false; !isLast;) {
     await sleep(FOLLOW_MS);

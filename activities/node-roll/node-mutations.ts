@@ -112,7 +112,8 @@ export const rolledNodeMutations = (session: RollSession) => {
 
 /** A skipped node stays cordoned if its action has started, or if it is not ready. */
 async function leaveOut(session: RollSession, name: string, reason: 'gone' | 'skipped'): Promise<void> {
-  const [{ access, store }, signal] = [session, activitySignal()];
+  const { access, store } = session;
+  const signal = activitySignal();
   const own = (await store.read()).active.find((one) => one.name === name);
   const untouched = own && own.bootId === undefined && (await readOwnNode(session, own));
   if (untouched && factsOf(untouched).notReady === undefined) await uncordon(access, name, signal);
@@ -141,7 +142,8 @@ async function readOwnNode(
 }
 
 async function cordonAndDescribe(session: RollSession, name: string): Promise<CordonedNode | undefined> {
-  const [{ access, store, settings }, signal] = [session, activitySignal()];
+  const { access, store, settings } = session;
+  const signal = activitySignal();
   const node = await readOwnNode(session, (await store.readNode(name)).node);
   if (node === undefined) return undefined;
   await cordon(access, name, signal);
@@ -180,7 +182,8 @@ async function cordonAndDescribe(session: RollSession, name: string): Promise<Co
 
 /** The annotations are those of Karpenter and of Kubernetes' Cluster Autoscaler. */
 function isProtectedJob(pod: V1Pod): boolean {
-  const [{ annotations = {} } = {}, view] = [pod.metadata, summarizePod(pod)];
+  const annotations = pod.metadata?.annotations ?? {};
+  const view = summarizePod(pod);
   const isAnnotated = annotations[DO_NOT_DISRUPT] === 'true' || annotations[SAFE_TO_EVICT] === 'false';
   return (
     isAnnotated &&
@@ -242,7 +245,9 @@ async function startAction(
   own: ActiveNode,
   despitePods: boolean,
 ): Promise<ActionOutcome | undefined> {
-  const [{ access, store, lease, settings, runs }, { name }, signal] = [session, own, activitySignal()];
+  const { access, store, lease, settings, runs } = session;
+  const { name } = own;
+  const signal = activitySignal();
   if (own.isControlPlane) await requireQuorumWithout(access, name, 'it has not started, because ');
   const node = await readOwnNode(session, own);
   if (node === undefined) return { state: 'gone' };
@@ -288,7 +293,8 @@ async function listArrivedPods({ access }: RollSession, node: string): Promise<s
 }
 
 async function noteReturn({ access, store, settings }: RollSession, name: string): Promise<void> {
-  const [signal, { node: own }] = [activitySignal(), await store.readNode(name)];
+  const signal = activitySignal();
+  const { node: own } = await store.readNode(name);
   if (!hasReached(own.stage, 'started'))
     throw new ZonewrightError('Conflict', `Cannot wait for "${name}": its action has not run`);
   let { returned } = own;
@@ -309,7 +315,8 @@ async function noteReturn({ access, store, settings }: RollSession, name: string
 }
 
 async function probe({ access, store, settings }: RollSession, name: string): Promise<void> {
-  const [signal, record] = [activitySignal(), await store.read()];
+  const signal = activitySignal();
+  const record = await store.read();
   const own = record.active.find((one) => one.name === name);
   const target = own ? own.returned?.name : name;
   if (target === undefined) return;

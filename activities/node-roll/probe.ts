@@ -110,7 +110,8 @@ export async function probeNetwork(
   const peers = peersOf(node, await listNodeFacts(access, signal), record);
   const peerNode = peers[attempt % peers.length]?.name;
   if (peerNode === undefined) throw new NotYet('no other node is ready to exchange traffic with it', 2_000);
-  const [cluster, created] = [connectKubernetes(access, signal), [] as V1Pod[]];
+  const cluster = connectKubernetes(access, signal);
+  const created = [] as V1Pod[];
   const start = async (body: V1Pod, isDone: (pod: V1Pod) => boolean): Promise<V1Pod> => {
     const pod = await cluster.core.createNamespacedPod({ namespace, body }).catch(asCause);
     created.push(pod);

@@ -41,7 +41,8 @@ export async function surveyCluster(
     readEtcdPods(access, signal),
   ]);
   const pods = await surveyPods(access, signal, volumes, budgets);
-  const [byNode, local] = [Map.groupBy(pods, ({ node }) => node), volumes.filter(isLocalVolume)];
+  const byNode = Map.groupBy(pods, ({ node }) => node);
+  const local = volumes.filter(isLocalVolume);
   const dataOn = (name: string): string[] => [
     ...dataHeldByNode(name, [], local).map(({ what }) => what),
     ...(byNode.get(name) ?? []).flatMap(({ hostPaths }) => hostPaths),
@@ -81,10 +82,8 @@ async function surveyPods(
       spec?.selector ? [{ namespace: metadata?.namespace, matchLabels: spec.selector }] : [],
     ).then((all) => Map.groupBy(all, ({ namespace }) => namespace)),
   ]);
-  const [byClaim, budgetsIn] = [
-    volumesByClaim(volumes),
-    Map.groupBy(budgets, ({ budget }) => budget.split('/')[0]),
-  ];
+  const byClaim = volumesByClaim(volumes);
+  const budgetsIn = Map.groupBy(budgets, ({ budget }) => budget.split('/')[0]);
   return listRawAs(access, UNFINISHED_PODS, signal, (pod: V1Pod) => {
     const labelled = labelledPod(pod, byClaim);
     const { namespace, labels } = labelled;
@@ -105,10 +104,8 @@ async function surveyPods(
 }
 
 function hostPathsOf(pod: V1Pod): { readonly hostPaths: string[]; readonly daemonPaths: string[] } {
-  const [hostPaths, workload] = [
-    dataHeldByNode('', [pod], []).map(({ what }) => what),
-    workloadNameOfPod(pod),
-  ];
+  const hostPaths = dataHeldByNode('', [pod], []).map(({ what }) => what);
+  const workload = workloadNameOfPod(pod);
   const others = workload?.startsWith('DaemonSet ')
     ? writtenHostPaths(pod).filter(({ what }) => !hostPaths.includes(what))
     : [];

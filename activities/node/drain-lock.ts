@@ -6,7 +6,8 @@ import { withDiscoveryEtcd } from '../cloud/etcd/discovery.ts';
 
 /** How long a killed Temporal worker keeps a lock. */
 const TTL_SECONDS = 20;
-const [TRIES, PAUSE_MS] = [50, 100];
+const TRIES = 50;
+const PAUSE_MS = 100;
 
 /**
  * Runs a few requests while no other drain does so under the same name, on any border. One operation can drain many

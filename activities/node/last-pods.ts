@@ -37,7 +37,8 @@ export async function holdLastPods(
     .filter((pod) => serves(pod) && workloadOfPod(pod) && summarizePod(pod).service === undefined)
     .toSorted((a, b) => podNameOf(a).name.localeCompare(podNameOf(b).name, 'en', { numeric: true }));
   // An operator's workload has no selector, so its whole namespace is read, but only once.
-  const [names, namespaces] = [new Set(leaving.map(workloadNameOfPod)), new Map<string, Promise<V1Pod[]>>()];
+  const names = new Set(leaving.map(workloadNameOfPod));
+  const namespaces = new Map<string, Promise<V1Pod[]>>();
   const listPods: PodLister = async (workload, owner) => {
     if (owner?.spec?.selector.matchLabels) return listPodsOfWorkload(cluster, workload, owner);
     const { namespace } = workload;

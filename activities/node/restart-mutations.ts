@@ -65,7 +65,8 @@ async function isRefusedByQuota(cluster: KubernetesApis, path: string): Promise<
   for (const end = performance.now() + FIRST_POD_MS; performance.now() < end;) {
     const deployment = await readDeployment(cluster, path);
     if (deployment === undefined) return false;
-    const [{ metadata, status }, refusal] = [deployment, podCreationRefusal(deployment)];
+    const { metadata, status } = deployment;
+    const refusal = podCreationRefusal(deployment);
     if (status?.observedGeneration === metadata?.generation && (status?.updatedReplicas || refusal))
       return !status?.updatedReplicas && isQuotaRefusal(refusal);
     await Context.current().sleep(100);

@@ -6,7 +6,8 @@ import { listEvents, podNameOf, type KubernetesApis } from '../cloud/kubernetes/
 /** Explains why another team's pod does not serve. It leaves out what the pod has printed, which can hold a secret. */
 export async function whyNotReady({ core }: KubernetesApis, pod: V1Pod | undefined): Promise<string> {
   if (pod === undefined) return 'Kubernetes has not created the pod';
-  const [{ namespace, uid }, status] = [podNameOf(pod), structuredClone(pod.status ?? {})];
+  const { namespace, uid } = podNameOf(pod);
+  const status = structuredClone(pod.status ?? {});
   for (const { state, lastState } of [
     ...(status.initContainerStatuses ?? []),
     ...(status.containerStatuses ?? []),

@@ -27,7 +27,8 @@ export interface WorkloadCheck extends WorkloadBaseline, ScaleDownOptions {
 }
 
 /** Together they keep a baseline below Temporal's payload limit. */
-const [MAX_EXEMPT, MAX_CUSTOM] = [1_000, 60];
+const MAX_EXEMPT = 1_000;
+const MAX_CUSTOM = 60;
 const MAX_NAMED = 5;
 const POLL_MS = 2_000;
 /** A longer break between two readings is no time of health. */
@@ -80,7 +81,8 @@ export async function requireHealthyWorkloads(
   check: WorkloadCheck,
   alsoRequire?: () => Promise<void>,
 ): Promise<Workload[]> {
-  const [{ steadyMs = 0 }, signal] = [check, Context.current().cancellationSignal];
+  const { steadyMs = 0 } = check;
+  const signal = Context.current().cancellationSignal;
   const saved = (lastHeartbeatDetails() ?? {}) as HealthyPeriod;
   const before = temporalNow() - (saved.readAt ?? 0) < UNWATCHED_MS ? saved : {};
   const { workflowExecution, activityId } = Context.current().info;
@@ -132,7 +134,8 @@ async function readHealthyWorkloads(
   check: WorkloadCheck,
   atStart?: ReadonlyMap<string, number>,
 ): Promise<Workload[]> {
-  const [{ newestMs, unhealthy, scaleDownSince }, signal] = [check, Context.current().cancellationSignal];
+  const { newestMs, unhealthy, scaleDownSince } = check;
+  const signal = Context.current().cancellationSignal;
   if (scaleDownSince) await assertNewPodsFindNodes(connectKubernetes(access, signal), scaleDownSince);
   const expendable = scaleDownSince ? await listExpendableWorkloads(access, signal) : [];
   const all = await withEarlierSizes(access, await readWorkloads(access, signal), check);

@@ -98,7 +98,9 @@ async function listCountedPods(access: KubernetesAccess, signal: AbortSignal): P
     ]),
   );
   return listRawAs(access, UNFINISHED_PODS, signal, (pod: V1Pod) => {
-    const [workload, view, node] = [workloadOfPod(pod), summarizePod(pod), pod.spec?.nodeName];
+    const workload = workloadOfPod(pod);
+    const view = summarizePod(pod);
+    const node = pod.spec?.nodeName;
     if (workload === undefined) return [];
     const readyOn = isPodServing(view) && isReady.get(node) ? node : undefined;
     const isOrphan = node !== undefined && !isReady.has(node);

@@ -24,7 +24,8 @@ function deletesClaims(live: ClusterObject, wanted: ClusterObject): boolean {
   const policy = valueAt(wanted, 'spec.persistentVolumeClaimRetentionPolicy.whenScaled');
   const hasClaims = kindOf(live) === 'StatefulSet' && listAt(live, 'spec', 'volumeClaimTemplates').length > 0;
   if (!hasClaims || policy !== 'Delete' || replicasOf(live) === 0) return false;
-  const [first, wantedFirst] = [firstOrdinalOf(live), firstOrdinalOf(wanted)];
+  const first = firstOrdinalOf(live);
+  const wantedFirst = firstOrdinalOf(wanted);
   return wantedFirst > first || wantedFirst + replicasOf(wanted) < first + replicasOf(live);
 }
 

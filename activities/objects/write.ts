@@ -225,7 +225,8 @@ async function overwrite(
   live: ClusterObject,
   wanted: ClusterObject,
 ): Promise<Refusal | undefined> {
-  const [{ api }, { type, action }] = [writer, write];
+  const { api } = writer;
+  const { type, action } = write;
   // The controller manager adds an empty "default" ServiceAccount to a namespace as soon as that is created.
   if (isCreation(action) && !isEmptyServiceAccount(live))
     return unforeseen('it was created after the plan was made, and is not overwritten');

@@ -25,7 +25,8 @@ export const windowMutations = (
   /** Replaces the unfinished machine changes in an update's stored plan. Returns an index in the plan's `revisions`. */
   'update.replan': asActivity('plan the update again', async ({ operation, input, done }: ReplanRequest) => {
     const signal = Context.current().cancellationSignal;
-    const [store, checks] = [planStore(clients.s3, bucket), createCompatibilityChecks(clients, bucket)];
+    const store = planStore(clients.s3, bucket);
+    const checks = createCompatibilityChecks(clients, bucket);
     const approved = await readPlan<'UpdateZone'>(store, operation, signal);
     await checks.beforePlanning('UpdateZone', input.zone);
     const fresh = await planners.UpdateZone(

@@ -30,7 +30,8 @@ export async function completeBundle(
   bucket: string,
   { zone, draft, committed }: Completion,
 ): Promise<string> {
-  const [{ s3, kms }, signal] = [clients, Context.current().cancellationSignal];
+  const { s3, kms } = clients;
+  const signal = Context.current().cancellationSignal;
   const written = await openVerified(clients, bucket, draft);
   if (!(await readObject(s3, { bucket, key: bundleReceiptKey(zone, written) }, signal)))
     throw new ZonewrightError(

@@ -38,10 +38,8 @@ export const bundleQueries = (clients: Clients, { bucket }: { readonly bucket: s
           `Cannot use the manifests ${bundle.slice(0, 12)} in ${zone}: they were not uploaded for this zone; apply their file with zonewright 0.5.0 or later`,
         );
       if (replaces === undefined) return {};
-      const [committed, wanted] = [
-        unpack(await openVerified(clients, bucket, replaces.bundle)),
-        unpack(text),
-      ];
+      const committed = unpack(await openVerified(clients, bucket, replaces.bundle));
+      const wanted = unpack(text);
       if (committed === undefined || wanted === undefined)
         return { beyondService: 'has manifests that cannot be compared with the committed manifests' };
       const reach = widestReach(reachOfObjects(committed, wanted, replaces));

@@ -122,7 +122,9 @@ async function advanceKeyset(
   plan: PlanOf<'authority'>,
   readPhase: () => Promise<RotationPhase>,
 ): Promise<SealedKeyset> {
-  const [{ s3 }, signal, names] = [clients, signalOf(), caObjectNames(plan)];
+  const { s3 } = clients;
+  const signal = signalOf();
+  const names = caObjectNames(plan);
   const { certificate, sealedKey } = await readStoredCa(s3, plan, signal);
   if (sealedKey === undefined)
     throw new ZonewrightError('GateFailed', `Cannot rotate "${names.sealedKey.key}": it does not exist`);
@@ -173,7 +175,8 @@ async function deliverOrder(
 ): Promise<string | undefined> {
   const entry = entryOf(manifest, certificatesStep(machine));
   const plan = parseStoredDocument(machineCertificates.plan, entry.plan, `the plan of step "${entry.step}"`);
-  const [{ bucket }, keys] = [plan, machineStoreKeys(plan)];
+  const { bucket } = plan;
+  const keys = machineStoreKeys(plan);
   const report = parseJoinReport(
     (await readObject(clients.s3, { bucket, key: keys.phase }, signalOf()))?.text,
   );

@@ -145,7 +145,9 @@ class Judge {
   }
 
   async #judgeClients(): Promise<Record<string, RouteCount>> {
-    const [{ seconds, excused = [] }, routes, progress] = [this.#input, this.#routes, this.#progress];
+    const { seconds, excused = [] } = this.#input;
+    const routes = this.#routes;
+    const progress = this.#progress;
     const counts = {
       ...(await this.counts.read()),
       ...(await readNodeCounts(this.#access.discovery, excused)),
@@ -186,7 +188,8 @@ class Judge {
 
   /** @param overtimeMs how much longer than planned the period has lasted */
   #isDecided(group: string, count: RouteCount, overtimeMs: number): boolean {
-    const [comparison, { cleanFrom = {} } = {}] = [this.#comparisonOf(group), this.#progress.period];
+    const comparison = this.#comparisonOf(group);
+    const cleanFrom = this.#progress.period?.cleanFrom ?? {};
     const isLast = overtimeMs >= EXTENSION_MS;
     if (comparison.isClearlyWorse(count, overtimeMs >= 0) || (isLast && comparison.failsMostly(count)))
       throw brokenRoute(`${routesText(this.#routes, group)} ${comparison.text(count)}`);
@@ -198,7 +201,8 @@ class Judge {
   }
 
   async #judgeSyntheticRequests(clients: Record<string, RouteCount>): Promise<void> {
-    const [{ routes, baseline }, progress] = [this.#input, this.#progress];
+    const { routes, baseline } = this.#input;
+    const progress = this.#progress;
     const pending = (): GuardedRoute[] =>
       routes.filter(({ name }) => hasAnswered(baseline.answers[name]) && !progress.passed.includes(name));
     if (pending().length > 0 && temporalNow() >= progress.nextRoundAt) {
@@ -219,11 +223,10 @@ class Judge {
   }
 
   async #judgeRound(route: GuardedRoute, round: Answers, clients: RouteCount): Promise<void> {
-    const [{ name }, { rounds, passed }] = [route, this.#progress];
-    const [before, comparison] = [
-      this.#input.baseline.answers[name] as Answers,
-      this.#comparisonOf(groupOf(route)),
-    ];
+    const { name } = route;
+    const { rounds, passed } = this.#progress;
+    const before = this.#input.baseline.answers[name] as Answers;
+    const comparison = this.#comparisonOf(groupOf(route));
     const isWrong = isMisdirected(before, round) && (route.isRerouted || comparison.rejectsMostly(clients));
     const judged = isWrong ? { ...round, failed: round.requests, failure: `HTTP ${round.status}` } : round;
     const all = (rounds[name] = [...(rounds[name] ?? []), judged].slice(-MAX_ROUNDS));
@@ -272,7 +275,8 @@ class Judge {
   }
 
   #noteOn({ name }: GuardedRoute, clients: RouteCount | undefined): string | undefined {
-    const [before, now] = [this.#input.baseline.answers[name], this.#progress.rounds[name]?.at(-1)];
+    const before = this.#input.baseline.answers[name];
+    const now = this.#progress.rounds[name]?.at(-1);
     const isRejected = (now?.status ?? 0) >= 400;
     if (isRejected && (before?.status ?? 0) < 400)
       return `${name} answered ${before?.status} before, and now answers ${now?.status}`;

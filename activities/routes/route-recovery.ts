@@ -29,10 +29,8 @@ export interface RouteRecovery extends RouteWatch {
 /** False unless every route shows that it works. */
 export async function haveRoutesRecovered(access: ServicesAccess, input: RouteRecovery): Promise<boolean> {
   const { routes, baseline, outages } = input;
-  const [clients, signal] = [
-    new ClientCounts(access.discovery, input.countAs, routes),
-    Context.current().cancellationSignal,
-  ];
+  const clients = new ClientCounts(access.discovery, input.countAs, routes);
+  const signal = Context.current().cancellationSignal;
   await clients.ask();
   let first = await clients.read();
   for (let period = 0; period < PERIODS; period++) {

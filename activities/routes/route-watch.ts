@@ -60,8 +60,10 @@ export async function watchRoutes(
   const clients = new ClientCounts(access.discovery, countAs, routes);
   await clients.ask();
   return pollCheck(access, async () => {
-    const [counts, progress] = [await clients.read(), lastHeartbeatDetails() as Progress | undefined];
-    const [latest, open] = [{ since: temporalNow(), start: counts }, {} as Record<string, Period>];
+    const counts = await clients.read();
+    const progress = lastHeartbeatDetails() as Progress | undefined;
+    const latest = { since: temporalNow(), start: counts };
+    const open = {} as Record<string, Period>;
     for (const group of new Set(routes.map(groupOf))) {
       const { since, start } = progress?.open[group] ?? progress?.latest ?? latest;
       const isOver = temporalNow() - since >= PERIOD_MS;

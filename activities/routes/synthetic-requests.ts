@@ -105,7 +105,8 @@ export class SyntheticRequests {
     size: keyof typeof ROUND_SIZES,
     usualMs = 0,
   ): Promise<Answers> {
-    const [target, end] = [targetOf(route, this.#state), performance.now() + ROUND_MS];
+    const target = targetOf(route, this.#state);
+    const end = performance.now() + ROUND_MS;
     let answers: Answers = { requests: 0, failed: 0, slowestMs: 0 };
     const [least, most] = ROUND_SIZES[size];
     const goesOn = ({ requests, failure }: Answers): boolean =>
@@ -113,7 +114,8 @@ export class SyntheticRequests {
         ? failure !== NO_RESPONSE
         : requests < most && failure === undefined && performance.now() < end;
     while (goesOn(answers)) {
-      const [began, { requests, failed, slowestMs }] = [performance.now(), answers];
+      const began = performance.now();
+      const { requests, failed, slowestMs } = answers;
       const outcome = await this.#outcomeOf(target, Math.max(TIMEOUT_MS, 3 * usualMs));
       answers =
         typeof outcome === 'number'

@@ -109,7 +109,8 @@ async function nodeRoutersOf(client: Etcd3): Promise<Pick<DiscoveryState, 'nodeR
     return data === undefined ? [] : [[key.slice(NODE_ROUTER_REPORTS_PREFIX.length), data] as const];
   });
   const late = reports.filter(([, { revision, error }]) => revision < changed || error !== undefined);
-  const [count, upToDate] = [reports.length, reports.length - late.length];
+  const count = reports.length;
+  const upToDate = reports.length - late.length;
   if (count === 0) return {};
   return { nodeRouters: { count, upToDate, late: Object.fromEntries(late.slice(0, MAX_LISTED_ROUTERS)) } };
 }

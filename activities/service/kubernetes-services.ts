@@ -25,10 +25,8 @@ export const isEndpoint = (pod: InstancePod): boolean =>
 const requireEndpoints =
   (among: boolean) =>
   async (connection: ApiServerConnection, instances: ServiceInstanceRange, wanted: number): Promise<void> => {
-    const [pods, numbers] = [
-      await listInstancePods(connection, instances.service),
-      instanceNumbers(instances),
-    ];
+    const pods = await listInstancePods(connection, instances.service);
+    const numbers = instanceNumbers(instances);
     const { length } = pods.filter(
       (pod) => isEndpoint(pod) && !isSurgePodNumber(pod.number) && numbers.includes(pod.number) === among,
     );

@@ -46,7 +46,8 @@ export async function judgePod(
   pod: InstancePod,
   hasStarted: boolean,
 ): Promise<'unchanged' | 'new' | 'node lost' | { readonly failure: string }> {
-  const [last, now] = [seen[idOf(pod)], observationOf(pod)];
+  const last = seen[idOf(pod)];
+  const now = observationOf(pod);
   const mustBeUp = last === undefined ? hasStarted : last !== null;
   if (pod.isUp ? last && last.join() !== now.join() : mustBeUp) {
     if (!(await hasNodeFailed(core, pod))) return { failure: await whatHappened(core, pod, last) };

@@ -85,7 +85,8 @@ export const readServiceRouting = (access: EtcdAccess, service: string): Promise
     const [serviceEntries, changed, frozen, borders, routers, defined, problems, nodes] = responses.map(
       (one) => (one.response_range as IRangeResponse).kvs,
     );
-    const [reports, nodeReports] = [reportsIn(routers), reportsIn(nodes)];
+    const reports = reportsIn(routers);
+    const nodeReports = reportsIn(nodes);
     const view = readServices((serviceEntries ?? []).map(textsOf)).services.get(service);
     const definition = defined?.[0] && definitionOf(service, defined[0].value.toString());
     return {

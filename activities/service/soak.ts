@@ -134,7 +134,8 @@ class Soak {
 
   /** @throws {NotYet} until the period has passed */
   async check(all: readonly InstancePod[], lacksCapacity?: CapacityCheck): Promise<WatchResult> {
-    const [watch, progress] = [this.#watch, this.#progress];
+    const watch = this.#watch;
+    const progress = this.#progress;
     const { service, first, count, seconds = Infinity } = watch;
     const isWatched = ({ number }: InstancePod): boolean =>
       watch.templateHash !== undefined || (number >= first && number < first + count);
@@ -181,7 +182,8 @@ class Soak {
 
   /** Checks the instances directly, because Kubernetes needs most of a minute to notice a dead node. */
   async #probe(pods: readonly InstancePod[]): Promise<void> {
-    const [{ health, service }, progress] = [this.#watch, this.#progress];
+    const { health, service } = this.#watch;
+    const progress = this.#progress;
     if (temporalNow() - progress.probedAt < PROBE_EVERY_MS) return;
     const answers = await Promise.all(
       pods.map(({ ip }) => probeServiceInstance(ip, health, this.#cluster.signal)),
@@ -189,7 +191,8 @@ class Soak {
     const before = progress.failing;
     [progress.failing, progress.probedAt] = [{}, temporalNow()];
     for (const [at, pod] of pods.entries()) {
-      const [because, times] = [answers[at], (before[idOf(pod)]?.times ?? 0) + 1];
+      const because = answers[at];
+      const times = (before[idOf(pod)]?.times ?? 0) + 1;
       if (because === undefined) continue;
       progress.failing[idOf(pod)] = { times, because };
       if (times < Math.max(MIN_FAILED_PROBES, health.failures)) continue;
@@ -200,7 +203,8 @@ class Soak {
 
   /** Fails if a router keeps failing on an instance that it had reached, unless a dead node could explain that. */
   #requireNoneLost(pods: readonly InstancePod[], unreached: readonly FailedCheck[]): void {
-    const [{ zone, service }, progress] = [this.#watch, this.#progress];
+    const { zone, service } = this.#watch;
+    const progress = this.#progress;
     const answering = new Set(pods.filter((pod) => !progress.failing[idOf(pod)]).map(({ number }) => number));
     // The pods of a node that shuts down refuse connections too, but then other instances usually still answer.
     const lost = unreached.find(

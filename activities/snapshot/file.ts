@@ -169,9 +169,11 @@ class Search {
   }
 
   async #save(content: AsyncIterable<Buffer>, limit: number): Promise<string> {
-    const [workDir, step] = [this.#workDir, 64 * MEBIBYTE];
+    const workDir = this.#workDir;
+    const step = 64 * MEBIBYTE;
     async function* guarded(): AsyncGenerator<Buffer, void> {
-      let [bytes, checked] = [0, step];
+      let bytes = 0;
+      let checked = step;
       for await (const chunk of content) {
         bytes += chunk.length;
         if (bytes > limit)

@@ -25,7 +25,8 @@ export const clusterResourceQueries = (access: KubernetesAccess) => ({
       ]);
       const names = new Set(recreatable.map(({ metadata }) => metadata?.name));
       const found = volumes.items.map((volume) => {
-        const [name, claim] = [volume.metadata?.name ?? '', boundPvcName(volume)];
+        const name = volume.metadata?.name ?? '';
+        const claim = boundPvcName(volume);
         return {
           volume: name,
           ...(claim === undefined ? {} : { claim }),

@@ -59,7 +59,8 @@ export const driftQueries = (
       const { manifest } = await readManifestOrThrow(s3, { bucket, key: manifestKey(zone) }, signal);
       assertZoneActive(manifest);
       const all = manifest.made.filter(({ kind }) => !SKIPPED_KINDS.includes(kind));
-      const [survey, end] = [new Map(), performance.now() + PAGE_LIMITS.ms];
+      const survey = new Map();
+      const end = performance.now() + PAGE_LIMITS.ms;
       const differences: ResourceDrift[] = [];
       let next = from;
       for (const batch of chunksOf(all.slice(from), PAGE_LIMITS.atOnce)) {

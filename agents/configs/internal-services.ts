@@ -9,7 +9,8 @@ const apiVersion = 'admissionregistration.k8s.io/v1';
 const name = 'zonewright-internal-services';
 const annotation = (key: string): string =>
   `object.metadata.?annotations[?'service.beta.kubernetes.io/${key}'].orValue('')`;
-const [INTERNAL, RANGES] = ['aws-load-balancer-internal', 'load-balancer-source-ranges'];
+const INTERNAL = 'aws-load-balancer-internal';
+const RANGES = 'load-balancer-source-ranges';
 
 export function internalServicesPolicy(vpcCidrs: readonly string[]): MachineFile {
   const networks = JSON.stringify([

@@ -17,7 +17,9 @@ export class BorderLock {
 
   /** Acquires or keeps the lock, and returns whether this border holds it. */
   async tryToHold(): Promise<boolean> {
-    const [client, key, instanceId] = [this.#client, this.#key, this.#instanceId];
+    const client = this.#client;
+    const key = this.#key;
+    const instanceId = this.#instanceId;
     const holder = await client.get(key).string();
     if (holder !== null && holder !== instanceId) return (this.#isHeld = false);
     if (this.#isHeld && holder !== null) return true;

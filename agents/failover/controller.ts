@@ -114,7 +114,8 @@ class Failover {
     from: string | null,
     to: string | null,
   ): Promise<void> {
-    const [path, key] = [`/api/v1/nodes/${name}`, servicePlacementLabelKey(service)];
+    const path = `/api/v1/nodes/${name}`;
+    const key = servicePlacementLabelKey(service);
     const { resourceVersion, labels } = versionedNodeSchema.parse(
       await this.#api.get(path, this.#signal),
     ).metadata;

@@ -56,7 +56,8 @@ export function createSigningRequest(keyPem: string, profileId: string): string 
 /** When a certificate is due for renewal: after two thirds of its lifetime. */
 export function renewalTimeOf(certificatePem: string): number {
   const { validFrom, validTo } = new X509Certificate(certificatePem);
-  const [from, to] = [Date.parse(validFrom), Date.parse(validTo)];
+  const from = Date.parse(validFrom);
+  const to = Date.parse(validTo);
   return to - (to - from) / 3;
 }
 

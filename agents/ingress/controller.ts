@@ -83,7 +83,9 @@ class IngressController {
   }
 
   async #runSession(session: EtcdSession, hasSynced: () => boolean): Promise<void> {
-    const [{ client, signal }, { instanceId }, trigger] = [session, this.#options, this.#trigger];
+    const { client, signal } = session;
+    const { instanceId } = this.#options;
+    const trigger = this.#trigger;
     const lease = await grantAndKeepAliveEtcdLease(session, LEASE_SECONDS);
     await lease.put(`${INGRESS_CONTROLLERS_PREFIX}${instanceId}`).value('{}').exec();
     const lock = new BorderLock(client, lease, INGRESS_LOCK_KEY, instanceId);
@@ -130,9 +132,12 @@ class IngressController {
   }
 
   #withJustLost({ backends }: IngressTable): ReadonlyMap<string, IngressBackend> {
-    const [now, kept, lostAt] = [Date.now(), new Map(backends), new Map<string, number>()];
+    const now = Date.now();
+    const kept = new Map(backends);
+    const lostAt = new Map<string, number>();
     for (const [id, { problem }] of backends) {
-      const [before, since] = [this.#table.backends.get(id), this.#lostAt.get(id) ?? now];
+      const before = this.#table.backends.get(id);
+      const since = this.#lostAt.get(id) ?? now;
       if (!problem || !before || before.problem || now >= since + GRACE_MS) continue;
       kept.set(id, before);
       lostAt.set(id, since);

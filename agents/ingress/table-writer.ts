@@ -16,7 +16,8 @@ import { deleteOp, putOp } from '../discovery/transactions.ts';
 import type { CertificateBundle } from './tls-secrets.ts';
 
 /** etcd takes at most 128 operations and 1.5 MiB in one transaction. */
-const [MAX_OPERATIONS, MAX_BYTES] = [100, 2 ** 20];
+const MAX_OPERATIONS = 100;
+const MAX_BYTES = 2 ** 20;
 
 export class TableWriter {
   readonly #client: Etcd3;
@@ -71,7 +72,8 @@ export class TableWriter {
 }
 
 function* inBatches(operations: readonly IRequestOp[]): Generator<IRequestOp[]> {
-  let [batch, bytes]: [IRequestOp[], number] = [[], 0];
+  let batch: IRequestOp[] = [];
+  let bytes: number = 0;
   for (const one of operations) {
     const size = one.request_put?.value?.length ?? 0;
     if (batch.length === MAX_OPERATIONS || bytes + size > MAX_BYTES) {

@@ -29,10 +29,8 @@ function bundleOf(certificates: string, privateKey: string): Content {
     const parsedKey = createPrivateKey(privateKey);
     if (!chain[0].checkPrivateKey(parsedKey))
       return { problem: '"tls.key" is not the key of the certificate' };
-    const [cert, key] = [
-      chain.map((one) => one.toString()).join(''),
-      parsedKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
-    ];
+    const cert = chain.map((one) => one.toString()).join('');
+    const key = parsedKey.export({ type: 'pkcs8', format: 'pem' }).toString();
     // Debian's HAProxy refuses weak keys and signatures.
     createSecureContext({ cert, key, ciphers: 'DEFAULT:@SECLEVEL=2' });
     return { pem: cert + key, digest: hash('sha256', cert).slice(0, 32) };

@@ -12,7 +12,8 @@ import { API_SERVER_FLAGS_VARIABLE } from '../../domain/machines/api-server.ts';
 import { commandOfUnit } from '../host/systemd.ts';
 import type { JoinDependencies } from './machine.ts';
 
-const [ETCD, API_SERVER] = ['etcd.service', 'kube-apiserver.service'];
+const ETCD = 'etcd.service';
+const API_SERVER = 'kube-apiserver.service';
 const DATA = '/var/lib/etcd/member';
 /** On the root volume, so that a terminated machine leaves nothing behind. */
 const COPY = '/var/lib/etcd-trial';

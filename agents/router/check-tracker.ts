@@ -43,7 +43,8 @@ export class CheckTracker {
   unreached: Record<string, Record<string, UnreachedInstance>> = {};
 
   update({ current }: HaproxyState, services: ServiceRoutes): void {
-    const [before, known] = [this.#known, new Map<string, UnreachedInstance | null>()];
+    const before = this.#known;
+    const known = new Map<string, UnreachedInstance | null>();
     const resultFor = (name: string, target: string): InstanceResult => {
       const key = `${name} ${target}`;
       const result = resultOf(current?.servers.get(name)?.check ?? NO_SERVER, before.get(key));

@@ -212,7 +212,8 @@ function parseCounters(response: string): Pick<RouterProcess, 'servers' | 'unser
       Number(count),
     ]),
   );
-  const [servers, unserved] = [new Map<string, HaproxyServerState>(), new Map<string, number>()];
+  const servers = new Map<string, HaproxyServerState>();
+  const unserved = new Map<string, number>();
   for (const text of parseStatRows(response)) {
     const sum = (...names: string[]): number => names.reduce((all, name) => all + Number(text(name)), 0);
     if (text('svname') === 'BACKEND') unserved.set(text('pxname'), sum('econ'));
@@ -236,7 +237,8 @@ function parseCounters(response: string): Pick<RouterProcess, 'servers' | 'unser
 
 /** The status alone is not enough, because a new server is UP before its first check. */
 function checkOf(text: StatRow): ServerCheck {
-  const [result, detail] = [text('check_status'), text('last_chk')];
+  const result = text('check_status');
+  const detail = text('last_chk');
   if (!text('status').startsWith('DOWN')) return result.endsWith('OK') ? 'passed' : 'undecided';
   const isRefused = result.endsWith('L6RSP') || detail.includes('refused');
   return { failure: (detail || text('check_desc')).slice(0, 200), ...(isRefused ? { isRefused } : {}) };

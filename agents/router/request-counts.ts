@@ -114,7 +114,8 @@ export class RequestCounter {
     this.#readings = [...this.#readings.filter((one) => at - one.at < EARLIER_MS), reading];
     const unservedBefore = this.#unserved;
     this.#unserved = new Map();
-    const [known, counts] = [this.#rolls, {} as Record<string, RollCounts>];
+    const known = this.#rolls;
+    const counts = {} as Record<string, RollCounts>;
     this.#rolls = new Map();
     for (const [service, { traffic }] of services) {
       if (traffic?.countAs === undefined) continue;
@@ -162,7 +163,8 @@ export class RequestCounter {
         ([name]) => instanceOfServer(name).service === service && speaksHttp(name, services),
       );
       return [...Map.groupBy(own, ([name]) => backendOfServer(name))].flatMap(([backend, all]) => {
-        const [key, requests] = [`${pid} ${service} ${backend}`, unserved.get(backend) ?? 0];
+        const key = `${pid} ${service} ${backend}`;
+        const requests = unserved.get(backend) ?? 0;
         const routed = all.flatMap(([name, server]) =>
           getsNoTraffic(server) ? [] : instanceOfServer(name).number,
         );
@@ -174,7 +176,8 @@ export class RequestCounter {
   }
 
   #unservedSinceLastReading({ current, former }: HaproxyState): Map<string, number> {
-    const [before, since] = [this.#unservedOfBackends, new Map<string, number>()];
+    const before = this.#unservedOfBackends;
+    const since = new Map<string, number>();
     this.#unservedOfBackends = new Map();
     for (const { pid, unserved } of [current ?? [], former].flat())
       for (const [backend, total] of unserved) {
@@ -187,7 +190,8 @@ export class RequestCounter {
   }
 
   #activitiesSinceLastReading({ current, former }: HaproxyState, services: ServiceRoutes): Activity[] {
-    const [before, totals] = [this.#totals, new Map<string, Totals>()];
+    const before = this.#totals;
+    const totals = new Map<string, Totals>();
     this.#totals = totals;
     return [current ?? [], former].flat().flatMap(({ pid, servers }) =>
       [...servers].flatMap(([name, server]) => {

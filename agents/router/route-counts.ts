@@ -56,7 +56,8 @@ export class RouteCounter {
 
   /** Call it once after each reading. */
   update(wanted: ReadonlyMap<string, CountedRoutes>, readings: readonly Reading[]): Counts {
-    const [known, latest] = [this.#counted, readings.at(-1) as Reading];
+    const known = this.#counted;
+    const latest = readings.at(-1) as Reading;
     this.#counted = new Map();
     for (const [id, routes] of wanted) {
       const counted = known.get(id);

@@ -14,7 +14,8 @@ const SMALL_ROUNDS = 3;
 const { repeat } = JSON.parse(process.argv[2] ?? '') as { readonly repeat: number };
 
 function manifests(name: string, replicas: number, tag: string): object[] {
-  const [metadata, selector] = [{ name }, { app: name }];
+  const metadata = { name };
+  const selector = { app: name };
   const spec = {
     replicas,
     selector: { matchLabels: selector },
@@ -49,7 +50,8 @@ try {
 process.send?.(figures.all(), () => process.exit(0));
 
 async function measureReleases(pods: number, rounds: number, soakSeconds: number): Promise<void> {
-  const [name, group] = [`released-${pods}`, `n = ${pods}`];
+  const name = `released-${pods}`;
+  const group = `n = ${pods}`;
   await updates.begin(DEFAULT_DEPLOYMENT, pods);
   await app.apply(manifests(name, pods, '0'), settingsOf(name));
   for (let round = 1; round <= rounds; round++) {
@@ -81,7 +83,8 @@ async function measure(group: string, tool: string, update: () => Promise<Outcom
 
 /** The time ends at the same point as that of a plain update: when Kubernetes reports the Deployment as rolled out. */
 async function release(name: string, pods: number, round: number, soakSeconds: number): Promise<Outcome> {
-  const [load, began] = [app.load(name, RATE), performance.now()];
+  const load = app.load(name, RATE);
+  const began = performance.now();
   const handle = await app.start(manifests(name, pods, String(round)), settingsOf(name, soakSeconds));
   const planSeconds = (performance.now() - began) / 1_000;
   await handle.result();

@@ -58,7 +58,8 @@ class MemoryStore implements BackupStore {
   }
 
   async costOf(work: () => Promise<unknown>): Promise<{ seconds: number; requests: number }> {
-    const [began, requests] = [performance.now(), this.#requests];
+    const began = performance.now();
+    const requests = this.#requests;
     await work();
     return { seconds: (performance.now() - began) / 1_000, requests: this.#requests - requests };
   }
@@ -66,7 +67,8 @@ class MemoryStore implements BackupStore {
   /** Adds a proven backup an hour after the previous one, and returns its name. */
   async addBackup(): Promise<string> {
     this.now += HOUR;
-    const [backup, startedAt] = [`backup-${this.now}`, new Date(this.now).toISOString()];
+    const backup = `backup-${this.now}`;
+    const startedAt = new Date(this.now).toISOString();
     const keys = backupKeys(backupFolder(ZONE, backup));
     const common = { backup, startedAt, endedAt: startedAt };
     const { claim, snapshot } = sampleBackup({}, common);

@@ -22,7 +22,8 @@ async function measure({ repeat, say }: BenchOptions): Promise<readonly Measurem
   const { kubectl } = await import('../../test/system/machines.ts');
   const { applyOn, dedicatedPool, deploymentFor } = await import('../../test/zone/demand.ts');
   const { OwnZone } = await import('../../test/zone/own-zone.ts');
-  const [zone, figures] = [new OwnZone(2), new Measurements()];
+  const zone = new OwnZone(2);
+  const figures = new Measurements();
   const pool = dedicatedPool('batch', { instanceType: 't3.small', max: 1 });
   await runCli(['zone', 'create', zone.file({ 'workers.1': pool }), '--yes']);
   const border = await zone.machine('border-0');

@@ -54,7 +54,8 @@ const input = { bucket, zone, folder: backupFolder(zone, backup), backup, lease:
 const before = process.memoryUsage.rss();
 let peak = before;
 const timer = setInterval(() => (peak = Math.max(peak, process.memoryUsage.rss())), 20);
-const [began, cpu] = [performance.now(), process.cpuUsage()];
+const began = performance.now();
+const cpu = process.cpuUsage();
 const record = await inActivity(() => mutations['etcd.snapshot'](input));
 if (!snapshotKeyFile) await inActivity(() => recoverySetMutations({ s3 })['backup.collect'](input));
 const { user, system } = process.cpuUsage(cpu);

@@ -145,7 +145,8 @@ async function measureEtcdutl(
   bucket: string,
   round: number,
 ) {
-  const [file, data] = [join(etcd.folder, 'downloaded.db'), join(etcd.folder, 'restored')];
+  const file = join(etcd.folder, 'downloaded.db');
+  const data = join(etcd.folder, 'restored');
   const etcdutl = await obtainToolByName('etcdutl');
   await figures.time(RESTORE_BASELINE, async () => {
     const { Body } = await s3.send(new GetObjectCommand({ Bucket: bucket, Key: `saved-${round}.db` }));

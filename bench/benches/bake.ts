@@ -50,7 +50,8 @@ export const bake: Bench = {
         const ec2 = ec2Client(state);
         const target = await createLaunchTarget(ec2, state);
         ec2.destroy();
-        const [baseline, own] = [packer(state, target, folder), zonewright(folder, figures)];
+        const baseline = packer(state, target, folder);
+        const own = zonewright(folder, figures);
         for (let round = 1; round <= repeat; round++) {
           const ofPacker = await measureBuild(state, baseline, `whole-${round}`, figures);
           const ofOwn = await measureBuild(state, own, `whole-${round}`, figures);

@@ -72,7 +72,8 @@ async function measure(home: string, address: string, runs: number): Promise<rea
   for (const [group, args] of Object.entries(COMMANDS)) {
     for (const program of [current, previous]) await secondsOf(program, args);
     for (let run = 0; run < runs; run++) {
-      const [seconds, baseline] = [await secondsOf(current, args), await secondsOf(previous, args)];
+      const seconds = await secondsOf(current, args);
+      const baseline = await secondsOf(previous, args);
       figures.add('time', seconds, { unit: 's', group });
       figures.add('release 0.5.0', baseline, { unit: 's', group });
       figures.add('ratio', seconds / baseline, { unit: 'times', group, target: 0.5 });

@@ -83,7 +83,9 @@ async function measure(
   size: number,
   tag: string,
 ): Promise<number> {
-  const [group, load, began] = [`n = ${size}`, service.load(RATE), performance.now()];
+  const group = `n = ${size}`;
+  const load = service.load(RATE);
+  const began = performance.now();
   const handle = await service.deploy(tag);
   await updates.untilPodsAreGone();
   figures.add('old pods gone', (performance.now() - began) / 1_000, { unit: 's', group });

@@ -24,13 +24,12 @@ const WARM_UP_SECONDS = 1;
 const RUN_SECONDS = 5;
 const { repeat } = JSON.parse(process.argv[2] ?? '') as { readonly repeat: number };
 
-const [figures, zone, folder] = [
-  new Measurements(),
-  await makeZone(),
-  mkdtempSync(join(tmpdir(), 'zonewright-bench-')),
-];
+const figures = new Measurements();
+const zone = await makeZone();
+const folder = mkdtempSync(join(tmpdir(), 'zonewright-bench-'));
 await zone.start();
-const [cluster, traefik] = [new Cluster(zone), await startTraefik(zone)];
+const cluster = new Cluster(zone);
+const traefik = await startTraefik(zone);
 const PORTS = Object.entries({ zonewright: zone.router.httpPort, Traefik: TRAEFIK_PORT });
 let sites = 0;
 try {

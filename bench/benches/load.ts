@@ -238,7 +238,8 @@ class Pass {
     log.releaseZones();
     await this.#waitUntil('the zones are running operations', () => log.ran.size >= resumed);
     await Promise.all(workers.map((worker) => worker.kill()));
-    const [from, before] = [Date.now(), new Set(log.ran)];
+    const from = Date.now();
+    const before = new Set(log.ran);
     this.#say('killed one worker of each kind');
     await Promise.all(workers.map((worker) => worker.start()));
     const zones = Map.groupBy(

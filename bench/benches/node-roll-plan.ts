@@ -9,7 +9,9 @@ import { PlayedCluster } from '../../test/node-roll/played-cluster.ts';
 import type { Bench } from '../bench.ts';
 import { Measurements } from '../measurement.ts';
 
-const [NODES, PODS, REPLICAS] = [1_000, 30_000, 10];
+const NODES = 1_000;
+const PODS = 30_000;
+const REPLICAS = 10;
 
 /** Prints the process's largest resident size, in KiB. */
 const PEAK_MEMORY = `data:text/javascript,process.on('exit', () => console.error(process.resourceUsage().maxRSS))`;
@@ -18,7 +20,8 @@ export const nodeRollPlan: Bench = {
   name: 'node-roll-plan',
   what: 'The plan of a node roll for 1,000 nodes and 30,000 pods, from a real API server',
   async run({ say, repeat }) {
-    const [cluster, figures] = [await PlayedCluster.start(false), new Measurements()];
+    const cluster = await PlayedCluster.start(false);
+    const figures = new Measurements();
     try {
       say('creating the nodes and the pods');
       await fill(cluster);

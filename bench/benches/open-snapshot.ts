@@ -35,7 +35,8 @@ async function measure({ repeat, say }: BenchOptions): Promise<readonly Measurem
     for (let round = 1; round <= repeat; round++) {
       const baseline = await measureBaseline(etcd, large, tools['kube-apiserver']);
       const query = await runOpen(large, '--', tools.kubectl, 'get', 'configmap', 'filler-0');
-      const [summary, empty] = [await runOpen(large), await runOpen(small)];
+      const summary = await runOpen(large);
+      const empty = await runOpen(small);
       figures.add(BASELINE, baseline, { unit: 's' });
       figures.add('answer of kubectl', query.firstSeconds, { unit: 's', baseline: BASELINE });
       figures.add('ratio to the baseline', query.firstSeconds / baseline, { unit: 'times', target: 1.5 });
@@ -76,7 +77,8 @@ async function makeSnapshots(etcd: TestEtcd): Promise<{ small: string; large: st
 
 /** Leaves out the start of etcd, which lies between the two. */
 async function measureBaseline({ scratch, folder }: TestEtcd, file: string, path: string): Promise<number> {
-  const [data, began] = [join(folder, 'restored'), performance.now()];
+  const data = join(folder, 'restored');
+  const began = performance.now();
   execFileSync(scratch.etcdutl, ['snapshot', 'restore', file, `--data-dir=${data}`], { stdio: 'ignore' });
   const restoreMs = performance.now() - began;
   rmSync(data, { recursive: true });

@@ -41,7 +41,8 @@ async function withHollowZone<T>(body: (file: ZoneFile) => Promise<T>): Promise<
   const { awsProxy, until } = await import('../../test/system/cli.ts');
   const { runFleet } = await import('../../test/zone/hollow/fleet.ts');
   const { OwnZone } = await import('../../test/zone/own-zone.ts');
-  const [zone, ending] = [new OwnZone(2), new AbortController()];
+  const zone = new OwnZone(2);
+  const ending = new AbortController();
   await awsProxy().hollow(HOLLOW);
   const file = zone.file({
     'network.cidr': '10.0.0.0/20',

@@ -35,7 +35,8 @@ function withClients<T>(
   body: (clients: Clients) => Promise<T>,
 ): Promise<T> {
   const config = { ...awsClientConfig(context), credentials: aws.sts.config.credentials };
-  const [sns, cloudWatch] = [new SNS(config), new CloudWatch(config)];
+  const sns = new SNS(config);
+  const cloudWatch = new CloudWatch(config);
   return body({
     sns,
     cloudWatch,

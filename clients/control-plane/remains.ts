@@ -141,7 +141,8 @@ async function key(account: ControlPlaneAccount): Promise<Remaining[]> {
     const { KeyMetadata } = await account.aws.kms.send(
       new DescribeKeyCommand({ KeyId: SECRETS_KMS_KEY_ALIAS }),
     );
-    const [id, kms] = [KeyMetadata?.KeyId ?? '', `${awsCli(account)} kms`];
+    const id = KeyMetadata?.KeyId ?? '';
+    const kms = `${awsCli(account)} kms`;
     return [
       {
         what: 'KMS key, without which no backup can be restored',

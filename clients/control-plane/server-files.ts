@@ -86,7 +86,8 @@ function packageLayout(): Map<string, string> {
     (place === '.' ? undefined : visibleFrom(dirname(place), name));
   for (const [place, source] of layout) {
     for (const name of Object.keys(readManifest(source).dependencies ?? {})) {
-      const [installed, visible] = [findPackage(name, source), visibleFrom(place, name)];
+      const installed = findPackage(name, source);
+      const visible = visibleFrom(place, name);
       if (installed !== undefined && installed !== visible)
         layout.set(join(visible === undefined ? '.' : place, 'node_modules', name), installed);
     }

@@ -53,7 +53,8 @@ export async function planNewSettings(
   const before = await readSettings(account, lastHealthy);
   const begun = record.moving ? await readSettings(account, record.wanted) : before;
   const after = withChosenTemporal(await change(before), begun, move);
-  const [was, now] = [sharedContextOf(before), sharedContextOf(after)];
+  const was = sharedContextOf(before);
+  const now = sharedContextOf(after);
   assertNoUserIsFreed(was, now, contextPath(account.context.name));
   // After these commands the instance may be missing, or run another image.
   const replaces = record.unfinished === 'up' || record.unfinished === 'upgrade';

@@ -176,7 +176,8 @@ const storeRecord = (
   keys: KeyChoice | undefined,
 ): Promise<{ cluster: AttachedCluster; changes: string[] }> =>
   withAws(context, async (aws) => {
-    const [{ bucket }, key] = [context.store, attachedClusterKey(wanted.name)];
+    const { bucket } = context.store;
+    const key = attachedClusterKey(wanted.name);
     await assertStoreUsable(aws.s3, bucket);
     for (;;) {
       const stored = await readTextWithEtag(aws, bucket, key);

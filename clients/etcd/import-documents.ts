@@ -157,7 +157,8 @@ async function reseal(
   mayChange: boolean,
   warnings: string[],
 ): Promise<string> {
-  const [have, offered] = [kmsCiphertextsOf(existing), kmsCiphertextsOf(imported)];
+  const have = kmsCiphertextsOf(existing);
+  const offered = kmsCiphertextsOf(imported);
   let result = existing;
   let lost = 0;
   for (const [content, ciphertext] of have) {

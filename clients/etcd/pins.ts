@@ -92,7 +92,8 @@ async function changePin(
   const before = await changeRecord(name, (found) =>
     change(withAcknowledgedByPin(found.record, choose(found)), choose(found)),
   );
-  const [{ zone }, backup] = [before.facts, choose(before)];
+  const { zone } = before.facts;
+  const backup = choose(before);
   const endsRestore = before.problems.some((one) => one.kind === 'restore' && one.backup === backup);
   if (!endsRestore || !isAttachedClusterName(zone)) return { zone, backup };
   const warning = `this also acknowledges that ${zone} was restored, so "latest" comes from the restored etcd. If that was only a copy, back up the real cluster now`;

@@ -117,7 +117,8 @@ export function subscribesTo(
 
 function isQuiet({ quietHours }: NotificationReceiver, now: number): boolean {
   if (quietHours === undefined) return false;
-  const [from, to] = [timeOfDayMs(quietHours.from), timeOfDayMs(quietHours.to)];
+  const from = timeOfDayMs(quietHours.from);
+  const to = timeOfDayMs(quietHours.to);
   const time = wallClock(quietHours.timeZone)(now) % DAY;
   return from < to ? from <= time && time < to : from <= time || time < to;
 }

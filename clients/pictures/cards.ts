@@ -47,7 +47,8 @@ interface PlacedChip extends CardBadge {
 function flow(chips: readonly CardBadge[], available: number): PlacedChip[] {
   const left = chips.length - MAX_CHIPS;
   const shown = left > 0 ? [...chips.slice(0, MAX_CHIPS), { words: `${left} more` }] : chips;
-  let [x, y] = [0, 0];
+  let x = 0;
+  let y = 0;
   return shown.map((chip) => {
     const words = truncateToWidth(chip.words, 11, available - 14);
     const width = textWidth(words, 11) + 14;

@@ -15,7 +15,8 @@ const CHANGE_CHIPS = {
 } as const satisfies Record<MachineChange[1], CardBadge>;
 
 export function drawPlan(spec: ZoneSpec, changes: readonly MachineChange[]): string {
-  const [domain, nats] = [zoneDomain(spec), natGatewayAzLetters({ spec })];
+  const domain = zoneDomain(spec);
+  const nats = natGatewayAzLetters({ spec });
   const cards = new Map<string, Card[]>();
   const add = (subnet: string, card: Card) => cards.getOrInsert(subnet, []).push(card);
   for (const [{ name, subnet, privateIp, instanceType }, change] of changes)

@@ -23,11 +23,14 @@ import {
 
 const MARGIN = 20;
 /** Column widths: labels, bars and durations. */
-const [LABEL_WIDTH, BAR_WIDTH, STATUS_WIDTH] = [500, 520, 180];
+const LABEL_WIDTH = 500;
+const BAR_WIDTH = 520;
+const STATUS_WIDTH = 180;
 const LEFT = MARGIN + LABEL_WIDTH;
 const WIDTH = LEFT + BAR_WIDTH + STATUS_WIDTH + MARGIN;
 const TOP = 86;
-const [ROW, INDENT] = [22, 14];
+const ROW = 22;
+const INDENT = 14;
 
 const COLORS: Readonly<Record<TimelineRowKind, string>> = {
   done: '#3f9d6b',
@@ -165,7 +168,8 @@ function rowsOf({ steps, explanation, decisions, record }: OperationDocument, no
 }
 
 function decisionRow({ question, choice, reason, at, ...by }: AnsweredQuestion): TimelineRow {
-  const [from, to] = [Date.parse(at), Date.parse(at)];
+  const from = Date.parse(at);
+  const to = Date.parse(at);
   const row = { kind: 'decided', from, to, status: `${formatTime(at)} UTC` } as const;
   const because = reason === '' ? {} : { note: `${reason} (${question})` };
   return { ...row, words: `${formatUserIdentity(by)} decided: ${choice}`, ...because };
@@ -175,7 +179,8 @@ function stepRow({ state, summary, startedAt, endedAt, error }: StepView, now: n
   const because = error === undefined ? {} : { note: error.split('\n')[0] ?? '' };
   const about = { kind: KINDS[state], words: summary, ...because };
   if (startedAt === undefined) return { ...about, status: state };
-  const [from, to] = [Date.parse(startedAt), endedAt === undefined ? now : Date.parse(endedAt)];
+  const from = Date.parse(startedAt);
+  const to = endedAt === undefined ? now : Date.parse(endedAt);
   const took = formatDuration(Math.max(0, to - from));
   return { ...about, from, to, status: state === 'done' || state === 'running' ? took : `${state}, ${took}` };
 }

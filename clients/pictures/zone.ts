@@ -27,11 +27,14 @@ const COLUMN = 410;
 const GAP = 16;
 const WIDTH = 2 * MARGIN + AZ_LETTERS.length * (COLUMN + GAP) - GAP;
 /** Y coordinates: bottom of the internet banner, top of the availability zones, top of the public subnets. */
-const [INTERNET_BOTTOM, TOP, PUBLIC] = [98, 128, 158];
+const INTERNET_BOTTOM = 98;
+const TOP = 128;
+const PUBLIC = 158;
 /** Gap above the private subnets, for the outbound arrows. */
 const BETWEEN = 36;
 /** Space above a subnet's cards for its label, and beside them for a NAT gateway's arrow. */
-const [LABEL, BESIDE] = [28, 28];
+const LABEL = 28;
+const BESIDE = 28;
 
 interface Subnet extends Pick<SubnetPlan, 'name' | 'cidr'> {
   readonly x: number;
@@ -222,7 +225,8 @@ const drawTraffic = ({ borders, ports, gateways, leaving }: TrafficPaths, world:
   ...leaving.flatMap(({ x, y, by }) => {
     const gateway = gateways[by];
     if (gateway === undefined) return [];
-    const [to, bottom] = [gateway.x + 60, gateway.y + gateway.height + 2];
+    const to = gateway.x + 60;
+    const bottom = gateway.y + gateway.height + 2;
     return svgArrow(`M${x} ${y}V${y - 20}H${to}V${bottom}`, ' fill="none"');
   }),
 ];

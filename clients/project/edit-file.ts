@@ -20,7 +20,8 @@ export type FileChange = readonly [path: readonly string[], value: unknown];
 /** Makes all changes or none, and leaves everything else as it was written. @throws {ClientError} */
 export function editFile(file: string, ...changes: readonly FileChange[]): void {
   try {
-    const [path, bytes] = [realpathSync(file), readFileSync(file)];
+    const path = realpathSync(file);
+    const bytes = readFileSync(file);
     const encoding = encodingOf(bytes);
     const before = new TextDecoder(encoding, { fatal: true, ignoreBOM: true }).decode(bytes);
     const text = changes.reduce((edited, [keys, value]) => setInYaml(edited, keys, value), before);

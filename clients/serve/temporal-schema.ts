@@ -66,7 +66,8 @@ export function schemaDifference(database: Schema, program: Schema | undefined):
     const names = [...one].filter((name) => !other.has(name));
     return names.slice(0, MAX_NAMED).join(', ') + (names.length > MAX_NAMED ? ' and more' : '');
   };
-  const [missing, unknown] = [only(program, database), only(database, program)];
+  const missing = only(program, database);
+  const unknown = only(database, program);
   if (missing !== '') return `needs columns that the database lacks: ${missing}`;
   return unknown === '' ? undefined : `does not know columns that the database has: ${unknown}`;
 }

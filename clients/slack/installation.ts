@@ -100,7 +100,8 @@ export async function readSlackInstallation(
 
 /** @throws {ClientError} for a private channel to which the bot was not invited */
 export async function joinSlackChannel({ botToken, policy }: Installed): Promise<void> {
-  const [slack, channel] = [clientFor(botToken), String(policy['channel'])];
+  const slack = clientFor(botToken);
+  const channel = String(policy['channel']);
   // Only public channels can be joined. The next call decides.
   await slack.conversations.join({ channel }).catch(() => undefined);
   await verifyChannelAccess(slack, channel);

@@ -72,7 +72,8 @@ class LiveScreen implements ProgressScreen {
   show(shown: ScreenState): void {
     const { columns, rows } = process.stderr;
     // Both are 0 if the terminal's size is unknown.
-    const [width, height] = [(columns || 80) - 1, (rows || 24) - 1];
+    const width = (columns || 80) - 1;
+    const height = (rows || 24) - 1;
     this.#draw(renderProgressFrame(shown, { colors: stderrColors(), now: Date.now(), width, height }));
   }
 

@@ -131,7 +131,8 @@ export async function proxyCertificate(context: ZonewrightContext): Promise<Find
       // Another server may use the same port on this computer.
       const mismatch = checkServerIdentity(splitHostPort(address).host, served);
       if (mismatch !== undefined) throw mismatch;
-      const [notBefore, notAfter] = [Date.parse(served.valid_from), Date.parse(served.valid_to)];
+      const notBefore = Date.parse(served.valid_from);
+      const notAfter = Date.parse(served.valid_to);
       return [{ kind: 'zone-proxy', name: address, notBefore, notAfter }];
     } catch (error) {
       reason = reasonOf(error);

@@ -36,7 +36,8 @@ export async function* encryptStream(
   source: AsyncIterable<Uint8Array>,
   key: SnapshotKey,
 ): AsyncGenerator<Buffer, void> {
-  const [fileKey, salt] = [randomBytes(FILE_KEY_BYTES), randomBytes(SALT_BYTES)];
+  const fileKey = randomBytes(FILE_KEY_BYTES);
+  const salt = randomBytes(SALT_BYTES);
   yield Buffer.concat([Buffer.from(headerFor(fileKey, key)), salt]);
   const payloadKey = derive(fileKey, salt, 'payload');
   for await (const { data, nonce } of chunksOf(source, CHUNK_BYTES)) yield* seal(payloadKey, nonce, data);
@@ -170,8 +171,10 @@ async function* chunksOf(
   source: AsyncIterable<Uint8Array>,
   size: number,
 ): AsyncGenerator<{ data: Buffer; nonce: Buffer }, void> {
-  const [data, nonce] = [Buffer.allocUnsafe(size), Buffer.alloc(12)];
-  let [filled, count] = [0, 0];
+  const data = Buffer.allocUnsafe(size);
+  const nonce = Buffer.alloc(12);
+  let filled = 0;
+  let count = 0;
   for await (const piece of source) {
     for (let from = 0; from < piece.length;) {
       if (filled === size) {

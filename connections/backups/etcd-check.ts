@@ -78,7 +78,8 @@ function checkFiles({ caFile, certFile, keyFile }: EtcdConnection): Date {
   const certificate = readPem(what, certFile, (pem) => new X509Certificate(pem));
   if (!certificate.checkPrivateKey(readPem('client key', keyFile, createPrivateKey)))
     throw refusal('client key', keyFile, `it does not belong to the certificate "${certFile}"`);
-  const [from, to] = [new Date(certificate.validFrom), new Date(certificate.validTo)];
+  const from = new Date(certificate.validFrom);
+  const to = new Date(certificate.validTo);
   if (to < new Date())
     throw refusal(
       what,

@@ -37,7 +37,8 @@ async function record(lab: ServiceHarness<HollowZone>): Promise<Record<string, s
   const lastFrame = (pattern: RegExp) => terminal.frames().findLast((frame) => pattern.test(frame));
   try {
     await until('the roll to stop', 180, async () => lastFrame(/<retry\|/) !== undefined);
-    const [failing, stopped] = [lastFrame(/ new .*\d% +100\.0%[^]*<continue\|/), lastFrame(/<retry\|/)];
+    const failing = lastFrame(/ new .*\d% +100\.0%[^]*<continue\|/);
+    const stopped = lastFrame(/<retry\|/);
     assert.ok(failing && stopped, 'The roll stopped before the CLI drew its errors; run this again');
     return {
       '1. The canary passes its health check, but fails its requests': failing,

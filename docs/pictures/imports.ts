@@ -37,7 +37,8 @@ export function subfolderImports(imports: readonly Import[], folder: string): re
   const subfolder = (path: string): string | undefined =>
     topLevelFolder(path) === folder ? path.split('/').slice(1, -1)[0] : undefined;
   return imports.flatMap(({ from, to }): Edge[] => {
-    const [importer, imported] = [subfolder(from), subfolder(to)];
+    const importer = subfolder(from);
+    const imported = subfolder(to);
     return importer && imported && importer !== imported ? [[importer, imported]] : [];
   });
 }

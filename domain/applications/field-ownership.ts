@@ -68,7 +68,8 @@ function combine(
   keys: readonly string[],
   each: (live: unknown, wanted: unknown, key: string) => unknown,
 ): unknown {
-  const [liveParts, wantedParts] = [new Map(partsOf(live, keys)), partsOf(wanted, keys)];
+  const liveParts = new Map(partsOf(live, keys));
+  const wantedParts = partsOf(wanted, keys);
   const parts = inMergedOrder([...liveParts.keys()], wantedParts)
     .map(([key, part]) => [key.slice(2), each(liveParts.get(key), part, key)] as const)
     .filter(([, part]) => part !== undefined);
@@ -129,7 +130,8 @@ export function lostFields(live: unknown, result: unknown, set: FieldSet, path =
   const keys = Object.keys(set).filter((key) => key !== '.');
   if (live === undefined || isEqualJson(live, result)) return [];
   if (isWhole(set) || ('.' in set && result === undefined)) return path === '' ? [] : [path];
-  const [liveParts, resultParts] = [new Map(partsOf(live, keys)), new Map(partsOf(result, keys))];
+  const liveParts = new Map(partsOf(live, keys));
+  const resultParts = new Map(partsOf(result, keys));
   return keys.flatMap((key) => {
     const name = key.startsWith('k:')
       ? Object.values(JSON.parse(key.slice(2)) as object).join('/')

@@ -29,7 +29,8 @@ const listAt = (value: unknown, path: string): unknown[] => [valueAt(value, path
 /** @param isBehindIngress whether a route leads straight to its pods */
 export function outageOf(one: Replacement, isBehindIngress: boolean): AnnouncedOutage | undefined {
   const { label, namespace, content, count } = one;
-  const [gap, unprobed] = [whyPodsStopFirst(one), unprobedPorts(one)];
+  const gap = whyPodsStopFirst(one);
+  const unprobed = unprobedPorts(one);
   const startsNoPod = count === 0 || valueAt(content, 'spec.updateStrategy.type') === 'OnDelete';
   if (startsNoPod || (gap === undefined && unprobed === undefined)) return undefined;
   const { routed, dependents } = RECOVERY_SECONDS;

@@ -30,7 +30,8 @@ export function keepUsedPorts(
         .filter(({ name }) => name === live.metadata.name)
         .map(({ port }) => [ingress.metadata.name, port] as const),
     );
-  const [uses, kept] = [usesOf(ingresses.outside), [] as string[]];
+  const uses = usesOf(ingresses.outside);
+  const kept = [] as string[];
   let ports = portsOf(wanted);
   for (const [ingress, used] of mapAt(wanted, 'spec')['type'] === 'ExternalName' ? [] : uses) {
     const isUsed = (one: Port): boolean => isTcp(one) && [one.name, one.port].includes(used);

@@ -67,7 +67,8 @@ function needsIn(value: unknown, parent: string): string[] {
 
 /** What a workload, a ServiceAccount or an Ingress cannot work without, each as its kind and name. */
 export function needsOf(object: KubernetesObject): Set<string> {
-  const [{ imagePullSecrets }, { serviceName, tls }] = [object, mapAt(object, 'spec')];
+  const { imagePullSecrets } = object;
+  const { serviceName, tls } = mapAt(object, 'spec');
   return new Set([
     ...needsIn([podSpecIn(object), { imagePullSecrets, serviceName, tls }], ''),
     ...backendsOf(object).map(({ name }) => `Service ${name}`),
@@ -106,7 +107,8 @@ const podLabelsOf = (workload: KubernetesObject): Record<string, unknown> =>
 
 /** Whether a Service or disruption budget selects the pods of a workload in its namespace. */
 export function selects(object: KubernetesObject, workload: KubernetesObject): boolean {
-  const [wanted, labels] = [selectorOf(object), podLabelsOf(workload)];
+  const wanted = selectorOf(object);
+  const labels = podLabelsOf(workload);
   return wanted.length > 0 && wanted.every(([key, value]) => labels[key] === value);
 }
 

@@ -58,7 +58,8 @@ const isWritable = ([first = '', second]: FieldPath): boolean =>
 
 /** The parts of the field at `path` that differ. Empty if it has no parts. */
 export function differingParts(live: unknown, wanted: unknown, path: FieldPath): FieldPath[] {
-  const [one, other] = [partsOf(fieldAt(live, path)), partsOf(fieldAt(wanted, path))];
+  const one = partsOf(fieldAt(live, path));
+  const other = partsOf(fieldAt(wanted, path));
   if (one === undefined || other === undefined) return [];
   return [...new Set([...one.keys(), ...other.keys()])]
     .filter((key) => !isEqualJson(one.get(key), other.get(key)))
@@ -112,7 +113,8 @@ export function keepsVersion(
   return versionFieldsOf(wanted, workloads).some((field) => {
     const path = field.split('.');
     if (kept) return kept.some((one) => one.every((key, at) => key === path[at]));
-    const [now, then] = [fieldAt(live, path), fieldAt(wanted, path)];
+    const now = fieldAt(live, path);
+    const then = fieldAt(wanted, path);
     return isConfiguration(wanted) ? !isEqualJson(now, then) : !isContained(then, now);
   });
 }

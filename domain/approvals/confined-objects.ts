@@ -128,7 +128,8 @@ function objectProblem(before: KubernetesObject | undefined, after: KubernetesOb
 }
 
 function changeProblem(before: KubernetesObject, after: KubernetesObject): string | undefined {
-  const [was, template] = [podTemplateIn(before), podTemplateIn(after)];
+  const was = podTemplateIn(before);
+  const template = podTemplateIn(after);
   return (
     objectProblem(before, after) ??
     ((was ?? template) === undefined ? undefined : podTemplateProblem(was, template))

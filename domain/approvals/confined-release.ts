@@ -136,7 +136,8 @@ function reachOfSpec(zone: ZoneState, service: string, wanted: ServiceSpec | und
   if (wanted === undefined) return { beyondService: `removes service "${service}"` };
   if (committed === undefined) return { beyondService: `creates service "${service}"` };
   const changeIn = (part: (spec: ServiceSpec) => object): string | undefined => {
-    const [before, after] = [part(committed), part(wanted)];
+    const before = part(committed);
+    const after = part(wanted);
     if (isEqualJson(before, after)) return undefined;
     return `changes ${valueDifferences(before, after)[0]?.path ?? 'the order of a list'} of "${service}"`;
   };

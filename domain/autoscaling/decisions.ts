@@ -19,7 +19,8 @@ export interface Demand extends ScaleUp, ScaleDown {
 }
 
 export function assessDemand(query: DemandQuery, cluster: ClusterSnapshot): Demand {
-  const [all, members] = [[...cluster.nodes, ...cluster.otherNodes], poolsByMember(query.pools)];
+  const all = [...cluster.nodes, ...cluster.otherNodes];
+  const members = poolsByMember(query.pools);
   const live = Map.groupBy(
     all.filter(({ isDead }) => !isDead),
     ({ machine }) => members.get(machine),

@@ -38,7 +38,8 @@ export function placesOf(pools: readonly ScalingPool[], cluster: ClusterSnapshot
   const members = poolsByMember(pools);
   const byPlace = (nodes: readonly ClusterNode[]) =>
     Map.groupBy(nodes, (node) => members.has(node.machine) && placeKey(members.get(node.machine)!, node));
-  const [open, others] = [byPlace(cluster.nodes), byPlace(cluster.otherNodes)];
+  const open = byPlace(cluster.nodes);
+  const others = byPlace(cluster.otherNodes);
   const region = cluster.nodes[0]?.labels[REGION_LABEL];
   return pools.flatMap((pool) => {
     const own = cluster.nodes.filter(({ machine }) => members.get(machine) === pool);

@@ -24,7 +24,8 @@ export function scalingPoolsOf(
   manifest: ZoneManifest,
   factsOf: (instanceType: string) => InstanceTypeFacts,
 ): ScalingPool[] {
-  const [{ spec }, members] = [manifest, poolMembers(manifest)];
+  const { spec } = manifest;
+  const members = poolMembers(manifest);
   return [...spec.workers.entries()]
     .filter(([, settings]) => poolScales(settings))
     .map(([pool, settings]) => ({

@@ -71,7 +71,8 @@ export function planScaleDown(
   const unneeded: UnneededNode[] = [];
   const staying: string[] = [];
   for (const node of candidates) {
-    const [{ machine, instanceId }, pool] = [node, members.get(node.machine)!];
+    const { machine, instanceId } = node;
+    const pool = members.get(node.machine)!;
     if (left.get(pool)! <= pool.min || drains.receivers.has(node) || unneeded.length === MAX_UNNEEDED)
       continue;
     const why = pool.hasDataVolume ? 'it has a data volume' : (node.staysBecause ?? drains.tryDrain(node));
@@ -128,7 +129,8 @@ class Drains {
 
   /** Moves the node's pods and removes it, or changes nothing and returns why it must stay. */
   tryDrain(from: ClusterNode): string | undefined {
-    const [topology, pods] = [this.#topology, largestFirst(podsToMove(from))];
+    const topology = this.#topology;
+    const pods = largestFirst(podsToMove(from));
     const waiting = pods.find(({ workload }) => this.#waiting.has(workload));
     if (waiting) return `other pods of ${waiting.workload} already wait for a node`;
     const evicted = from.pods.filter(({ isReplacedFirst }) => !isReplacedFirst);

@@ -95,7 +95,8 @@ export class Topology {
   /** Returns whether the pods that are counted now allow this pod on a node. */
   ruleFor(pod: LabelledPod): NodeRule {
     const { affinities = [], antiAffinities = [], spreads = [] } = pod.relations ?? {};
-    const [own, selecting] = [(term: PodTerm) => this.#tallies.get(term)!, this.#talliesThatSelect(pod)];
+    const own = (term: PodTerm) => this.#tallies.get(term)!;
+    const selecting = this.#talliesThatSelect(pod);
     const byDomain =
       ({ topologyKey }: PodTerm, otherwise: boolean, allows: (domain: string) => boolean): NodeRule =>
       ({ labels: { [topologyKey]: domain } }) =>
@@ -143,7 +144,8 @@ export class Topology {
       const removal = this.#removals.get(node);
       return removal === undefined || (removal === 'cordoned' && spread.tolerations === undefined);
     };
-    let [smallest, domains] = [Infinity, 0];
+    let smallest = Infinity;
+    let domains = 0;
     for (const [domain, nodes] of this.#domainsOf(spread)) {
       if (!nodes.some(stillCounts)) continue;
       smallest = Math.min(smallest, tally.selected.get(domain) ?? 0);

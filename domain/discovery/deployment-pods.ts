@@ -8,7 +8,8 @@ export const TEMPLATE_HASH_LABEL = 'pod-template-hash';
 
 const BLOCK_SIZE = 10_000_000;
 /** The blocks from 2 to 89, which lie between the ordinals of StatefulSets and the numbers of a drain's surge pods. */
-const [FIRST_BLOCK, BLOCKS] = [2, 88];
+const FIRST_BLOCK = 2;
+const BLOCKS = 88;
 /** Enough for a pod network of /9. */
 const ADDRESSES = 2 ** 23;
 

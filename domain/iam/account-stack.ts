@@ -217,7 +217,8 @@ const roles = (spec: AccountSpec): Record<string, StackResource> =>
   );
 
 function builderRole({ region }: AccountSpec): Record<string, StackResource> {
-  const [name, Path] = [builderRoleName(region), '/zonewright/'];
+  const name = builderRoleName(region);
+  const Path = '/zonewright/';
   const Statement = [
     { Effect: 'Allow', Principal: { Service: ec2Principal(region) }, Action: 'sts:AssumeRole' },
   ];

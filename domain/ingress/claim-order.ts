@@ -18,7 +18,8 @@ const keyOf = (one: Ingress): string => `${rankOf(one)} ${one.metadata.creationT
 
 /** Numbers the Ingresses of a backup, so that each comes after those of other namespaces that had its hosts. */
 export function claimWaves(ingresses: readonly Ingress[]): ReadonlyMap<Ingress, number> {
-  const [waves, claims] = [new Map<Ingress, number>(), new Map<string, Ingress[]>()];
+  const waves = new Map<Ingress, number>();
+  const claims = new Map<string, Ingress[]>();
   for (const one of ingresses.toSorted((a, b) => keyOf(a).localeCompare(keyOf(b)))) {
     const rivals = hostsOf(one)
       .flatMap((host) => [host, wildcardOf(host), `below ${host}`])

@@ -18,7 +18,8 @@ const servedHostsOf = ({ ingresses }: IngressTable): Set<string> =>
   );
 
 export function previewOf(before: IngressTable, after: IngressTable): IngressPreview {
-  const [had, has] = [servedHostsOf(before), servedHostsOf(after)];
+  const had = servedHostsOf(before);
+  const has = servedHostsOf(after);
   return {
     opened: [...has].filter((one) => !had.has(one)).toSorted(),
     closed: [...had].filter((one) => !has.has(one)).toSorted(),

@@ -116,7 +116,8 @@ export function readIngress(ingress: Ingress): {
 
 /** An Ingress that was written for AWS's controller is private unless it says otherwise. */
 function schemeProblemsOf(ingress: Ingress): string[] {
-  const [keys, prefix] = [Object.keys(ingress.metadata.annotations), 'alb.ingress.kubernetes.io/'];
+  const keys = Object.keys(ingress.metadata.annotations);
+  const prefix = 'alb.ingress.kubernetes.io/';
   const isForAws = classOf(ingress) === 'alb' && keys.some((key) => key.startsWith(prefix));
   return isForAws && !keys.includes(`${prefix}scheme`)
     ? [`annotation ${prefix}scheme is missing and so means "internal", expected internet-facing`]
@@ -201,7 +202,8 @@ function writtenRoutes({ spec }: Ingress, hosts: readonly string[], settings: Pa
 
 /** The routes that an Ingress asks for, on the hosts that it names. */
 export function writtenRoutesOf(ingress: Ingress): IngressRoute[] {
-  const [hosts, { policy }] = [hostsOf(ingress), readAnnotations(ingress.metadata.annotations)];
+  const hosts = hostsOf(ingress);
+  const { policy } = readAnnotations(ingress.metadata.annotations);
   return writtenRoutes(ingress, hosts, policy.paths ?? {}).filter(({ host }) => hosts.includes(host));
 }
 
@@ -253,7 +255,8 @@ function dropConflictingRoutes(entries: readonly IngressEntry[], claims: HostCla
     route.backend === undefined ? 2 : Number(isImplied);
   const holders = new Map<string, (typeof all)[number]>();
   for (const one of all.toSorted((a, b) => rankOf(a) - rankOf(b))) {
-    const [{ entry, route, isImplied }, holder] = [one, holders.get(routeKey(one.route))];
+    const { entry, route, isImplied } = one;
+    const holder = holders.get(routeKey(one.route));
     if (isImplied && (route.backend === undefined || claims.claim(ANY_HOST, entry.namespace))) continue;
     if (holder === undefined) {
       holders.set(routeKey(route), one);

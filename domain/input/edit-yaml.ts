@@ -53,7 +53,8 @@ const startOf = (node: unknown): number => (node as Node).range![0];
 function endOf(text: string, node: unknown): number {
   if (!isNode(node)) return endOf(text, (node as Pair).value ?? (node as Pair).key);
   if ((isMap(node) || isSeq(node)) && !node.flow) return endOf(text, node.items.at(-1));
-  const [before, isBlock] = [text.slice(0, node.range![1]), isScalar(node) && node.type?.startsWith('BLOCK')];
+  const before = text.slice(0, node.range![1]);
+  const isBlock = isScalar(node) && node.type?.startsWith('BLOCK');
   return (isBlock ? before.replace(/(\r\n|\r|\n)$/, '') : before.trimEnd()).length;
 }
 
@@ -133,8 +134,11 @@ function appendLine(text: string, node: YAMLMap | YAMLSeq, firstItemAt: number, 
 }
 
 function removePair(text: string, map: YAMLMap, pair: Pair): string {
-  const [from, to, at] = [startOf(pair.key), endOf(text, pair), map.items.indexOf(pair)];
-  const [previous, next] = [map.items[at - 1], map.items[at + 1]];
+  const from = startOf(pair.key);
+  const to = endOf(text, pair);
+  const at = map.items.indexOf(pair);
+  const previous = map.items[at - 1];
+  const next = map.items[at + 1];
   if (!previous && !next && !map.flow) return splice(text, from, to, '{}');
   if (map.flow && next) return splice(text, from, startOf(next.key));
   if (map.flow)

@@ -299,7 +299,8 @@ class Tree {
       return size?.depth ?? 0;
     }
     if (!isScalar(node) && !isMap(node) && !isSeq(node)) return 0;
-    const [values, characters] = [this.#values, this.#characters];
+    const values = this.#values;
+    const characters = this.#characters;
     if (node.anchor) this.#anchors.set(node.anchor, node);
     this.#count(node, 1, isScalar(node) ? (node.source?.length ?? 0) : 0);
     const depth = isScalar(node) ? 0 : 1 + (isMap(node) ? this.#visitMap(node) : this.#visitAll(node.items));

@@ -208,7 +208,8 @@ function admitScaleUp(
 ): LockState | undefined {
   const running = holding.holders.filter(({ operation }) => lives.get(operation) === 'at work');
   const waiting = requests.filter((request) => !holdsLock(holding, request));
-  const [owner, request] = [holderAllowingScaleUps(running), waiting.find((one) => one.isScaleUp)];
+  const owner = holderAllowingScaleUps(running);
+  const request = waiting.find((one) => one.isScaleUp);
   if (!owner || !request || running.some((one) => one.isScaleUp ?? one.isPassing)) return undefined;
   if (waiting.some((one) => one.interrupts === 'any' && scopesConflict(one, owner))) return undefined;
   const holder = { ...asHolder(request), ...shareOf(owner, at), isScaleUp: true as const };
@@ -268,7 +269,8 @@ function admitRequests(holding: LockState, requests: readonly LockRequest[], sin
   for (const request of requests) {
     if (holdsLock({ ...holding, holders }, request)) continue;
     const parent = holders.find(({ workflowId, over }) => workflowId === request.under && over === undefined);
-    const [{ operation }, holder] = [request, asHolder(request)];
+    const { operation } = request;
+    const holder = asHolder(request);
     if (parent) holders.push({ ...holder, ...shareOf(parent, since) });
     else if (mustWait(request, holders, waiting)) waiting.push(request);
     else if (lockedPartOf(request) === 'zone') holders.push(holder);

@@ -65,7 +65,8 @@ export class WaitingList {
 
   /** The number of listed requests that arrived before this one, which need not be listed itself. */
   positionOf(request: LockRequest): number {
-    let [low, high] = [0, this.#sorted.length];
+    let low = 0;
+    let high = this.#sorted.length;
     while (low < high) {
       const middle = (low + high) >> 1;
       if (compareByArrival(this.#sorted[middle] as LockRequest, request) < 0) low = middle + 1;

@@ -130,8 +130,10 @@ function refusals({ budgets }: ClusterSurvey, pods: readonly SurveyedPod[]): str
 }
 
 function podsWithoutRoom({ nodes, pods }: ClusterSurvey, moving: readonly SurveyedPod[]): Set<SurveyedPod> {
-  const [byNode, leaving] = [Map.groupBy(pods, ({ node }) => node), Map.groupBy(moving, ({ node }) => node)];
-  const [topology, room] = [new Topology(pods), new FreeRoom<SurveyedNode>()];
+  const byNode = Map.groupBy(pods, ({ node }) => node);
+  const leaving = Map.groupBy(moving, ({ node }) => node);
+  const topology = new Topology(pods);
+  const room = new FreeRoom<SurveyedNode>();
   for (const node of nodes) {
     topology.addNode(node, byNode.get(node.name) ?? []);
     if (!node.isCordoned && node.notReady === undefined)
@@ -149,7 +151,8 @@ function tryDrain(
   from: SurveyedNode,
   pods: readonly SurveyedPod[],
 ): SurveyedPod[] {
-  const [before, places] = [new Map<SurveyedNode, Room>(), new Map<SurveyedPod, SurveyedNode>()];
+  const before = new Map<SurveyedNode, Room>();
+  const places = new Map<SurveyedPod, SurveyedNode>();
   topology.setRemoval(from, 'cordoned');
   for (const pod of pods) topology.count(pod, from, -1);
   for (const pod of largestFirst(pods)) {

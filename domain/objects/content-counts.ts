@@ -74,7 +74,8 @@ export class ContentCounter {
 
   contents(): BackupContents {
     const sizeOf = (namespace: string): number => this.#byNamespace.get(namespace) ?? 0;
-    let [namespaceRoom, kindRoom] = [MAX_NAMESPACE_CHARACTERS, MAX_KIND_CHARACTERS];
+    let namespaceRoom = MAX_NAMESPACE_CHARACTERS;
+    let kindRoom = MAX_KIND_CHARACTERS;
     const namespaces = this.#namespaces
       .toSorted((a, b) => sizeOf(b) - sizeOf(a))
       .filter((name) => (namespaceRoom -= name.length + 3) >= 0);

@@ -58,7 +58,8 @@ const WORKLOAD_COUNT = /^((count\/)?replicationcontrollers|count\/\w+\.(apps|bat
  */
 export function isPodQuota(object: ClusterObject): boolean {
   if (kindOf(object) !== 'ResourceQuota') return false;
-  const [hard, used] = [fieldsAt(object, 'spec', 'hard'), fieldsAt(object, 'status', 'used')];
+  const hard = fieldsAt(object, 'spec', 'hard');
+  const used = fieldsAt(object, 'status', 'used');
   const names = Object.keys(hard);
   const hasRoom = (name: string): boolean =>
     quantityValue(String(used[name] ?? 0)) <= quantityValue(String(hard[name]));

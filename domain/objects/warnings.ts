@@ -14,7 +14,8 @@ export function overwriteWarning(
   wanted: ClusterObject,
   whyCountStays: string | undefined,
 ): string | undefined {
-  const [now, then] = [replicasOf(live), replicasOf(wanted)];
+  const now = replicasOf(live);
+  const then = replicasOf(wanted);
   if (whyCountStays)
     return `keeps its ${now} replicas instead of the backup's ${then}, because ${whyCountStays}`;
   if (then < now) return `is scaled down from ${now} replicas to ${then}`;

@@ -182,7 +182,8 @@ export const planners = {
     { zone, ...request }: InputOf<'UpgradeZone'>,
     { userData, sources }: PlannerDependencies,
   ) => {
-    const [manifest, zoneState] = [await sources.manifest(zone), await sources.ground(zone)];
+    const manifest = await sources.manifest(zone);
+    const zoneState = await sources.ground(zone);
     const hostedZoneId = manifest.facts?.environmentHostedZoneId;
     const sets = hostedZoneId === undefined ? [] : await sources.recordSets(hostedZoneId);
     const { spec, facts } = request;
@@ -228,7 +229,8 @@ export const planners = {
   },
 
   LabelNode: async ({ zone, ...request }: InputOf<'LabelNode'>, { sources }: PlannerDependencies) => {
-    const [manifest, zoneState] = [await sources.manifest(zone), await sources.ground(zone)];
+    const manifest = await sources.manifest(zone);
+    const zoneState = await sources.ground(zone);
     return planLabels(manifest, zoneState, request);
   },
 
@@ -283,7 +285,8 @@ export const planners = {
     { zone, services: digest, ...request }: ApplyInput,
     { sources }: PlannerDependencies,
   ) => {
-    const [zoneState, services] = [await sources.ground(zone), await sources.services(digest)];
+    const zoneState = await sources.ground(zone);
+    const services = await sources.services(digest);
     const plan = planApply({ ...request, services, ground: zoneState });
     return { ...plan, outline: summarizeApplyPlan(plan) };
   },

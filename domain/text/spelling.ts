@@ -13,7 +13,8 @@ export function nearestWord(word: string, candidates: Iterable<string>): string 
 
 /** The number of insertions, deletions, substitutions and adjacent swaps that turn `a` into `b`. */
 function editDistance(a: string, b: string): number {
-  let [before, row] = [[] as number[], Array.from({ length: b.length + 1 }, (_, at) => at)];
+  let before = [] as number[];
+  let row = Array.from({ length: b.length + 1 }, (_, at) => at);
   for (let i = 1; i <= a.length; i++) {
     const next = [i];
     for (let j = 1; j <= b.length; j++) {

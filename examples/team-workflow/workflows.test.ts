@@ -12,7 +12,8 @@ const env = await TestWorkflowEnvironment.createLocal({
 });
 after(() => env.teardown());
 const bundle = (file: string) => bundleWorkflowCode({ workflowsPath: `${import.meta.dirname}/${file}` });
-const [workflows, stubs] = [await bundle('workflows.ts'), await bundle('stubs.ts')];
+const workflows = await bundle('workflows.ts');
+const stubs = await bundle('stubs.ts');
 
 /** Runs the workflow with these activities, beside a stub of zonewright. */
 async function run(activities: object): Promise<unknown> {

@@ -66,10 +66,8 @@ export function bundleApplication(
     ...copies.used().map(({ object, namespace }) => bundled(object, namespace, 'copy')),
   ].toSorted((a, b) => applyRank(a.content) - applyRank(b.content));
   const text = pack(all, digests);
-  const [digest, own] = [
-    hash('sha256', text),
-    objectsByDeployment(objects, new Set(released.keys()), digests),
-  ];
+  const digest = hash('sha256', text);
+  const own = objectsByDeployment(objects, new Set(released.keys()), digests);
   const shared = {
     bundle: digest,
     after: [],
@@ -182,12 +180,11 @@ function objectsByDeployment(
   deployments: ReadonlySet<ManifestObject>,
   digests: Digests,
 ): Map<ManifestObject, ListedObject[]> {
-  const [workloadsOf, own] = [
-    indexWorkloads(objects),
-    new Map([...deployments].map((one) => [one, [] as ListedObject[]])),
-  ];
+  const workloadsOf = indexWorkloads(objects);
+  const own = new Map([...deployments].map((one) => [one, [] as ListedObject[]]));
   for (const one of objects.filter((other) => !deployments.has(other))) {
-    const [{ object, namespace }, users] = [one, workloadsOf(one)];
+    const { object, namespace } = one;
+    const users = workloadsOf(one);
     if (users.length === 0 || users.some((user) => !deployments.has(user))) continue;
     const { apiVersion, kind, metadata } = object;
     const listed = {

@@ -64,7 +64,8 @@ export class PendingBundles {
   async upload(zone: string): Promise<void> {
     for (const [digest, text] of this.#texts) {
       const { context } = this.#sources;
-      const [{ bucket }, key] = [context.store, bundleKey(digest)];
+      const { bucket } = context.store;
+      const key = bundleKey(digest);
       await withAws(context, async (aws) => {
         await writeHashedObject(aws, bucket, key, await sealText(aws, text, `${bucket}/${key}`));
         await writeHashedObject(aws, bucket, bundleReceiptKey(zone, text), '{}');

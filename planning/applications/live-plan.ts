@@ -124,8 +124,11 @@ async function ask(
   plan: ReleasePlan,
   bundles: PendingBundles | undefined,
 ): Promise<LivePlan | undefined> {
-  const [{ zone }, request] = [plan, requestForBorder(plan)];
-  const [client, type, input] = [await sources.temporal(), 'LookAtApplication', { zone, request }];
+  const { zone } = plan;
+  const request = requestForBorder(plan);
+  const client = await sources.temporal();
+  const type = 'LookAtApplication';
+  const input = { zone, request };
   const prove = async (workflowId: string): Promise<unknown> =>
     (await trySign(client, startSubject({ workflowId, type }, input))).proof;
   const live = await runQueryWorkflow<LivePlan>(client, type, input, TIMEOUT_MS, prove).catch(

@@ -61,7 +61,8 @@ export async function servicesInManifests(
   }
   if (services.size > 0) return complete({}, objects, services, file, options);
   const first = leadingObject(objects, file);
-  const [release, { name }] = [helmReleaseOf(first), first.object.metadata];
+  const release = helmReleaseOf(first);
+  const { name } = first.object.metadata;
   const place = { name: name.toLowerCase().replaceAll(/[^a-z0-9.-]/g, '-'), namespace: first.namespace };
   const isName = typeof release === 'string' && SERVICE_NAME.test(release);
   const service = serviceNameFor(place, () => true, isName ? release : place.name);
@@ -123,9 +124,11 @@ async function completeWithoutDeployment(
   { bundles }: ManifestOptions,
   isInServicesFile = false,
 ): Promise<Written> {
-  const [first, given] = [leadingObject(objects, file), written[service] ?? {}];
+  const first = leadingObject(objects, file);
+  const given = written[service] ?? {};
   if (given['num_instances'] !== undefined) {
-    const [value, expected] = [given['num_instances'], 'no value: the manifests have no Deployment'];
+    const value = given['num_instances'];
+    const expected = 'no value: the manifests have no Deployment';
     throw new InvalidInput(file, [{ path: `${service}.num_instances`, value, expected }]);
   }
   assertWellFormed(objects);
@@ -160,7 +163,8 @@ async function complete(
     [...services].map(([service, deployment]) => () => {
       const from = deployments.get(service) as ServiceDeployment;
       const given = written[service] ?? {};
-      const [autoscaler, value] = [autoscalerOf(from), given['num_instances']];
+      const autoscaler = autoscalerOf(from);
+      const value = given['num_instances'];
       if (autoscaler && value !== undefined)
         throw new InvalidInput(file, [
           {

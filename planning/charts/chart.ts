@@ -60,7 +60,8 @@ export class Chart {
     helm: () => Promise<string>,
     use: (chart: Chart) => Promise<T>,
   ): Promise<T> {
-    const [assignments, files] = [assignmentsOf(options), await readValuesFiles(options.values ?? [])];
+    const assignments = assignmentsOf(options);
+    const files = await readValuesFiles(options.values ?? []);
     const chart = new Chart(
       redactUrls(source),
       await helm(),
@@ -101,7 +102,8 @@ export class Chart {
     const command = ['template', '--no-hooks', ...(settings.after > 0 ? ['--is-upgrade'] : [])];
     const template = async (...flags: string[]): Promise<DocumentWithOrigin[]> =>
       documentsInHelmOutput(await this.#dryRun([...command, ...flags], { ...settings, after: 0 }));
-    const [all, templates] = [await template('--include-crds'), await template()];
+    const all = await template('--include-crds');
+    const templates = await template();
     // Find the end of crds/ by counting, because its files often contain "# Source:" lines of their own.
     return all.slice(0, all.length - templates.length);
   }

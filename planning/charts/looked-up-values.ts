@@ -82,7 +82,8 @@ function renamedTwinOf(
   if (other instanceof InvalidInput) return undefined;
   const siblingsIn = ({ objects }: Rendering): ObjectWithOrigin[] =>
     objects.filter(({ origin, object }) => origin === one.origin && object.kind === one.object.kind);
-  const [siblings, twins] = [siblingsIn(real), siblingsIn(other)];
+  const siblings = siblingsIn(real);
+  const twins = siblingsIn(other);
   return siblings.length === twins.length ? twins[siblings.indexOf(one)]?.object : undefined;
 }
 

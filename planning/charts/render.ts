@@ -48,7 +48,8 @@ export async function renderRelease(chart: Chart, given: ClusterSettings): Promi
   const definitions = await definitionsOf(chart, given);
   // Helm installs crds/ before it renders the templates.
   const apis = [...given.apis, ...definitions.flatMap(({ object }) => apisDefinedByCrd(object))];
-  const [read, volumes] = [new Set<string>(), new Set<unknown>()];
+  const read = new Set<string>();
+  const volumes = new Set<unknown>();
   const find: ClusterSettings['find'] = async (lookup) => {
     if (!given.apis.includes(`${lookup.apiVersion}/${lookup.kind}`)) return undefined;
     const found = await given.find(lookup);
@@ -156,7 +157,9 @@ async function withInstalledHookSecrets(
       (other) =>
         isSecretIn(settings.namespace, other) && other.object.metadata.name === one.object.metadata.name,
     );
-    const [first, second, former] = [dataOf(one), dataOf(twin ?? one), dataOf(live)];
+    const first = dataOf(one);
+    const second = dataOf(twin ?? one);
+    const former = dataOf(live);
     const kept = Object.entries(former).filter(([key]) => first[key] !== second[key]);
     return { ...live, object: { ...live.object, data: { ...first, ...Object.fromEntries(kept) } } };
   };

@@ -140,7 +140,8 @@ async function withStoredArchive(context: ZonewrightContext, content: BakeInputs
 function testedVersions(
   recipe: Recipe,
 ): Pick<BakeInputs['recipe'], 'kubernetes' | 'kubernetesPatch' | 'etcd'> {
-  const [kubernetes, kubernetesPatch] = [testedKubernetesVersion(recipe), testedKubernetesPatch(recipe)];
+  const kubernetes = testedKubernetesVersion(recipe);
+  const kubernetesPatch = testedKubernetesPatch(recipe);
   const etcd = testedEtcdVersion(recipe);
   return {
     ...(kubernetes !== undefined && { kubernetes }),

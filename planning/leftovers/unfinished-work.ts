@@ -82,7 +82,8 @@ async function noteAbandonedMachines(
   manifest: ZoneManifest,
   found: ZoneLeftovers,
 ): Promise<void> {
-  const [{ zone }, { context }] = [manifest, session];
+  const { zone } = manifest;
+  const { context } = session;
   for (const { machine, operation, isReplacement, isLaunched } of unfinishedMachines(manifest)) {
     if (await isRunning(session, operation)) continue;
     // An operation of an earlier release does not record that its machine works.

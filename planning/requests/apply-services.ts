@@ -177,7 +177,8 @@ async function requestApply(
   const known = { ground: async () => ground, services: async () => services };
   const { outline, ...plan } = await computePlan(context, 'ApplyServices', { ...input, running }, known);
   const compared = await compareWithZone(sources, plan, bundles);
-  const [{ hash }, releases] = [compared, plan.releases ?? []];
+  const { hash } = compared;
+  const releases = plan.releases ?? [];
   const lives = compared.releases.flatMap(({ live }) => live ?? []);
   const locked = new Set([
     ...(compared.applications ?? []),

@@ -42,7 +42,8 @@ export async function prepare(
 ): Promise<OperationRequest<'NodeReplace'>> {
   const drainDeadlineMs = durationMs(options, 'drainDeadline', what);
   const { context } = sources;
-  const [manifest, prices] = [await findActiveZone(zone, context), await readPrices(context.prices)];
+  const manifest = await findActiveZone(zone, context);
+  const prices = await readPrices(context.prices);
   const found = findMachine(manifest, name);
   const { machine, instanceId } = found;
   await assertSupportedZone(context, manifest, 'NodeReplace');
@@ -79,10 +80,8 @@ export async function prepare(
   });
   const load = await previewDrain(sources, remove);
   const costs = monthlyCosts(join.steps, manifest.region, prices);
-  const [joinSection, removalSection] = [
-    formatNodeJoinPlan(join, costs),
-    formatNodeRemovalPlan(manifest, remove, { state }, load),
-  ];
+  const joinSection = formatNodeJoinPlan(join, costs);
+  const removalSection = formatNodeRemovalPlan(manifest, remove, { state }, load);
   const how = inSlot ? sameAddressReplacementText(remove, inSlot, manifest.spec) : 'as a new member of etcd';
   return {
     type: 'NodeReplace',

@@ -187,7 +187,8 @@ export async function recheck(
   { zone, spec }: InputOf<'UpdateZone'>,
   { moves }: UpdatePlan,
 ): Promise<void> {
-  const [manifest, file] = [await findActiveZone(zone, sources.context), `the zone file of ${zone}`];
+  const manifest = await findActiveZone(zone, sources.context);
+  const file = `the zone file of ${zone}`;
   await assertControllersUnused(sources, manifest, { spec, file });
   await assertEtcdQuotaApplies(sources, manifest, spec, file);
   await recheckVersionSkew(

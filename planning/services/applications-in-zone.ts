@@ -117,7 +117,8 @@ export function inApplication(
   named: string | undefined,
   hasObject: (key: string) => boolean = () => false,
 ): ServicesSpec {
-  const [specs, recorded] = [Object.values(written), Object.values(zoneState.recorded)];
+  const specs = Object.values(written);
+  const recorded = Object.values(zoneState.recorded);
   const isKnown = recorded.some((one) => {
     const { from } = deploymentSpecOf(one) ?? {};
     return (

@@ -53,7 +53,8 @@ export async function openServices(file: UserDocument): Promise<OpenedServices> 
       holdsManifests: true,
       read: async (options) => servicesFromDocument(await servicesInFolder(file, options), file),
     };
-  const [name, bytes] = [inputName(file), await readServicesInput(file)];
+  const name = inputName(file);
+  const bytes = await readServicesInput(file);
   return {
     holdsManifests: holdsKubernetesObjects(bytes),
     read: async (options) => servicesFromDocument(await servicesWrittenIn(bytes, name, options), name),

@@ -83,7 +83,8 @@ export async function prepareServiceChange(
       ].join('\n'),
   };
   if (!isQueued) return request;
-  const [base, next] = [recorded[service]?.spec, afterOpenRoll && (await versioned(afterOpenRoll))];
+  const base = recorded[service]?.spec;
+  const next = afterOpenRoll && (await versioned(afterOpenRoll));
   const ifCommitted =
     base && next && !isEqualJson(next, desired.spec) ? { base: specHash(base), spec: next } : undefined;
   return queueBehindRunningRoll(
@@ -105,7 +106,8 @@ interface PlannedChange {
 }
 
 function describeNumberedChange(ground: ZoneState, plan: ServiceChange): PlannedChange {
-  const [{ zone, recorded }, { service }] = [ground, plan];
+  const { zone, recorded } = ground;
+  const { service } = plan;
   assertNamesAndPortsFree(zone, { [service]: plan.definition }, routingClaimsByService(recorded));
   const lines = [serviceChangeText(plan, committedSpecOf(ground, service))];
   const applications = 'next' in plan && plan.replaces ? [plan.replaces.application] : undefined;

@@ -20,7 +20,8 @@ async function queryPreview(
 ): Promise<IngressPreview | string | undefined> {
   // Imported here, because it loads the Temporal client, which most plans do not need.
   const { runQueryWorkflow } = await import('../zones/inspect.ts');
-  const [client, input] = [await sources.temporal(), { zone, settings }];
+  const client = await sources.temporal();
+  const input = { zone, settings };
   return runQueryWorkflow<IngressPreview>(client, 'ListIngressHosts', input, 2 * MINUTE).catch(reasonOf);
 }
 

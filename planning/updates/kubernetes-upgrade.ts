@@ -91,7 +91,8 @@ async function searchResources(
   version: string,
 ): Promise<{ readonly resources: string[]; readonly unchecked: string[] }> {
   const kinds = kindsRemovedBy(version);
-  const [resources, unchecked]: [string[], string[]] = [[], []];
+  const resources: string[] = [];
+  const unchecked: string[] = [];
   for (const { name, digest } of facts?.resources ?? []) {
     const text = await readObjectText(aws, bucket, renderedResourcesKey(digest));
     if (text === undefined)

@@ -153,7 +153,8 @@ async function planChange(
 ): Promise<ResourcesUpdate> {
   const { context } = sources;
   const { spec } = zoneFile;
-  const [stored, pending] = [manifest.facts?.resources ?? [], manifest.settingsUpdate?.resources];
+  const stored = manifest.facts?.resources ?? [];
+  const pending = manifest.settingsUpdate?.resources;
   const added = changed.flatMap(({ name }) =>
     !named(stored, name) || pending?.added.includes(name) ? [name] : [],
   );

@@ -54,7 +54,8 @@ const unlessRefused = <T>(rendering: Promise<T>): Promise<T | undefined> =>
 export async function findGeneratedValues(chart: ChartRenderings): Promise<GeneratedValues> {
   const { namespace, action, installed, upgradeWith } = chart;
   const valuesIn = (documents: Rendering) => secretValuesOf(objectsIn(documents), namespace);
-  const [first, second] = [valuesIn(installed[0]), valuesIn(installed[1])];
+  const first = valuesIn(installed[0]);
+  const second = valuesIn(installed[1]);
   const generated = first.filter((one) => (valueUnderSameKey(one, second) ?? one.value) !== one.value);
   const upgrade = generated.length === 0 ? undefined : await unlessRefused(upgradeWith(first));
   if (upgrade === undefined || upgrade.read.size === 0) return { kept: [], renewed: generated };

@@ -218,7 +218,8 @@ async function serve(
   signal: AbortSignal,
   upstream?: Upstream,
 ): Promise<() => void> {
-  const [server, sockets] = [createApplicationServer(image, upstream), new Set<Socket>()];
+  const server = createApplicationServer(image, upstream);
+  const sockets = new Set<Socket>();
   server.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))));
   const exit = (): void => {
     signal.removeEventListener('abort', exit);

@@ -34,7 +34,8 @@ export async function createLocalCa(folder: string): Promise<IssueCertificate> {
     writeFileSync(join(folder, name), text, { mode: 0o600 });
     return join(folder, name);
   };
-  const [caFile, csrPem] = [write('ca.crt', authority.certificatePem), createSigningRequest(key, 'local')];
+  const caFile = write('ca.crt', authority.certificatePem);
+  const csrPem = createSigningRequest(key, 'local');
   return (name, subject = { commonName: name }) => {
     const names = { dnsNames: ['localhost'], ipAddresses: ['127.0.0.1'] };
     const profile = {

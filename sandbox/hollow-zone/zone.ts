@@ -168,10 +168,8 @@ export class HollowZone {
   ): Promise<(certificate: string) => EtcdAccess> {
     const { discovery } = this.access;
     const plan = { ...member, privateIp: '127.0.0.1' };
-    const [handler, context] = [
-      discoveryMemberHandler(discovery),
-      { signal: this.#stopping.signal } as HandlerContext,
-    ];
+    const handler = discoveryMemberHandler(discovery);
+    const context = { signal: this.#stopping.signal } as HandlerContext;
     await handler.complete?.(await handler.create(plan, context), plan, context);
     const role = plan.podCidr === undefined ? 'border' : 'worker';
     const users = discoveryEtcdUsersForMachine({ instanceId: plan.instanceId, role }, AGENTS);
@@ -182,17 +180,13 @@ export class HollowZone {
   }
 
   async #startBorder(accessOf: (certificate: string) => EtcdAccess): Promise<void> {
-    const [{ signal }, { folder }, { haproxy, httpPort, httpsPort }] = [
-      this.#stopping,
-      this.#servers,
-      this.router,
-    ];
+    const { signal } = this.#stopping;
+    const { folder } = this.#servers;
+    const { haproxy, httpPort, httpsPort } = this.router;
     const instanceId = INSTANCE_IDS['border-0'];
-    const [key, file, access] = [
-      routerReportKey(instanceId),
-      join(folder, 'haproxy.cfg'),
-      accessOf('discovery-router'),
-    ];
+    const key = routerReportKey(instanceId);
+    const file = join(folder, 'haproxy.cfg');
+    const access = accessOf('discovery-router');
     this.#agents.push(
       runRoutingTableController({ signal, access: accessOf('discovery-projector') }),
       runRouter({
@@ -238,11 +232,13 @@ export class HollowZone {
 
   /** The controller has the same rights as on a border. */
   async #startIngressController(accessOf: (certificate: string) => EtcdAccess): Promise<void> {
-    const [{ signal }, { kubernetes, ingress: settings }] = [this.#stopping, this.access];
+    const { signal } = this.#stopping;
+    const { kubernetes, ingress: settings } = this.access;
     if (settings === undefined) return;
     for (const object of INGRESS_CONTROLLER_OBJECTS)
       await createKubernetesObjectClient(kubernetes, signal).create(object, '');
-    const [kubeconfig, access] = [`${this.kubeconfig}-ingress`, accessOf('discovery-ingress')];
+    const kubeconfig = `${this.kubeconfig}-ingress`;
+    const access = accessOf('discovery-ingress');
     this.#writeKubeconfig(
       kubeconfig,
       this.#servers.issue('ingress-controller', { commonName: 'ingress', organization: INGRESS_GROUP }),

@@ -135,7 +135,8 @@ suite('user access to a zone', () => {
   });
 
   test('refuses unlisted users, invalid identity proofs and short keys', async () => {
-    const [proof, mallory] = [await signIdentityProof(alice, subject), await sessionOf('mallory')];
+    const proof = await signIdentityProof(alice, subject);
+    const mallory = await sessionOf('mallory');
     const own = generateKeyPairSync('rsa', { modulusLength: 2048 }).publicKey.export({
       type: 'spki',
       format: 'pem',

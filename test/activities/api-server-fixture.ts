@@ -29,7 +29,8 @@ export async function startApiServer(
   const { endpoints, caFile, certFile, keyFile } = etcd.access;
   const file = (name: string): string => join(etcd.folder, name);
   writeFileSync(file('encryption.json'), encryptionConfiguration, { mode: 0o600 });
-  const [path, port] = [await obtainToolByName('kube-apiserver', { kubernetes }), await findFreeLocalPort()];
+  const path = await obtainToolByName('kube-apiserver', { kubernetes });
+  const port = await findFreeLocalPort();
   const flags = [
     '--bind-address=127.0.0.1',
     '--advertise-address=127.0.0.1',

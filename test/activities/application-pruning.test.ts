@@ -70,7 +70,8 @@ test('a partial release deletes only the objects of the services that it removes
 });
 
 test('a cluster-scoped object stays while it is listed under any namespace', async () => {
-  const [others, read] = [[listed('old', { namespace: 'bank' })], () => ({ metadata: {} })];
+  const others = [listed('old', { namespace: 'bank' })];
+  const read = () => ({ metadata: {} });
   assert.deepEqual(await deleted({ others, read }), []);
   assert.deepEqual(await deleted({ others }), ['old']);
   assert.deepEqual(await deleted({ read }), ['old']);
@@ -125,7 +126,8 @@ const front = inShop(service('web'));
 
 /** @param own the objects that the application has applied */
 function clusterOf(own, others = []) {
-  const [all, removed] = [[...own, ...others], []];
+  const all = [...own, ...others];
+  const removed = [];
   return {
     removed,
     record: () => ({ objects: own.map(refOf) }),
@@ -155,10 +157,8 @@ async function outcome(cluster, objects, request = {}) {
 }
 
 test('a file is refused if it lacks what its pods need, unless the cluster keeps that and the pods keep a Service', async () => {
-  const [marked, policy] = [
-    inShop(key, KEEP),
-    inShop(object('PodDisruptionBudget', 'budget', { spec: web.spec })),
-  ];
+  const marked = inShop(key, KEEP);
+  const policy = inShop(object('PodDisruptionBudget', 'budget', { spec: web.spec }));
   for (const [own, file, expected, request] of [
     [[key], [web], 'refused'],
     [[key], [web], 'deletes [], spares 1', { isRollback: true }],
@@ -257,7 +257,8 @@ test('a workload that is deleted takes its NetworkPolicy with it', async () => {
 });
 
 const secretOf = (name) => object('Secret', name, { data: { value: btoa('secret') } });
-const [chart, password] = [secretOf('zonewright-chart-shop'), secretOf('key')];
+const chart = secretOf('zonewright-chart-shop');
+const password = secretOf('key');
 const volume = claim('data', 'ReadWriteOnce');
 
 test("a chart's Secrets stay if its volume claim, StatefulSet or custom resource is left behind", async () => {
@@ -292,7 +293,8 @@ function protectingService() {
 }
 
 test('an undo leaves and names an object whose deletion is refused, and deletes the others', async () => {
-  const [cluster, refused] = [protectingService(), []];
+  const cluster = protectingService();
+  const refused = [];
   assert.deepEqual(namesOf(await deleteUnlessNeeded(cluster, [front, key].map(refOf), [], refused)), ['web']);
   assert.deepEqual(cluster.removed, ['key']);
   assert.deepEqual(

@@ -161,7 +161,8 @@ test("an attached cluster's snapshot is compressed, and damage to it is a verdic
 
 test('etcd has sent the whole snapshot while the bucket has not accepted one part', async () => {
   for (let n = 0; n < 60; n++) await etcd.client.put(`large-${n}`).value(randomBytes(1_000_000));
-  const [slow, release] = [connect(), Promise.withResolvers<void>()];
+  const slow = connect();
+  const release = Promise.withResolvers<void>();
   slow.middlewareStack.add(
     (next, { commandName }) =>
       async (args) => {
@@ -190,7 +191,8 @@ test('a bucket that refuses the upload costs etcd no snapshot', async () => {
 test('a large database is not hashed while it serves, and its sample shows other data', async () => {
   for (let n = 60; n < 140; n++) await etcd.client.put(`large-${n}`).value(Buffer.alloc(1_000_000));
   const hashes = () => metric('etcd_mvcc_hash_rev_duration_seconds_count');
-  const [before, input] = [await hashes(), inputOf('zone06')];
+  const before = await hashes();
+  const input = inputOf('zone06');
   assert.ok(before > 0);
   const { record, proof } = await backUp(ofZone(), input);
   assert.deepEqual([proof.verdict, await hashes()], ['proven', before]);

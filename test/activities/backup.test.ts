@@ -381,7 +381,8 @@ suite('etcd backups, with a real etcd and a real S3 server', () => {
     /** Writes the documents of a proven backup that was taken on the given day. */
     const document = async (backup: string, day: number, { versionId = 'null', claimed = backup } = {}) => {
       const keys = backupKeys(backupFolder('zone05', backup));
-      const [key, startedAt] = [keys.snapshot('1-1'), `2026-01-0${day}T00:00:00.000Z`];
+      const key = keys.snapshot('1-1');
+      const startedAt = `2026-01-0${day}T00:00:00.000Z`;
       const origin = {
         zone: 'zone05',
         domain: 'zone05.example.com',

@@ -36,7 +36,8 @@ const drawPool = ({ below, oneOf, some }, index) => {
 };
 
 function drawWorkload({ below, oneOf }, index) {
-  const [name, other] = [`app-${index}`, `app-${below(index + 1)}`];
+  const name = `app-${index}`;
+  const other = `app-${below(index + 1)}`;
   const spread = (topologyKey, app = name) => ({
     ...termOf(app, topologyKey),
     maxSkew: oneOf(1, 1, 2),

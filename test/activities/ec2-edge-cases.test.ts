@@ -69,7 +69,8 @@ test("a replacement control plane attaches a volume that has the account's own d
 });
 
 test("the control plane's group terminates an instance whose disk has stalled", async () => {
-  const [scaling, name] = [client(AutoScaling), 'zonewright-test.1'];
+  const scaling = client(AutoScaling);
+  const name = 'zonewright-test.1';
   const LaunchTemplateData = { ImageId: front.sourceImageId, InstanceType: 't3.micro' };
   await ec2.createLaunchTemplate({ LaunchTemplateName: name, LaunchTemplateData });
   await createGroup(scaling, { id: 'test', machineNumber: 1 }, { SubnetId });
@@ -86,7 +87,8 @@ const bakedImage = async () => findImage({ ec2 }, await createImage(front, ec2, 
 const snapshotError = ({ snapshots }) => errorCodeOf(ec2.describeSnapshots({ SnapshotIds: snapshots }));
 
 test('removing an image deletes its snapshot, unless another image uses it', async () => {
-  const [image, shared] = [await bakedImage(), await bakedImage()];
+  const image = await bakedImage();
+  const shared = await bakedImage();
   const BlockDeviceMappings = [{ DeviceName: '/dev/xvda', Ebs: { SnapshotId: shared.snapshots[0] } }];
   const { ImageId } = await ec2.registerImage({ Name: 'another', BlockDeviceMappings });
   for (const one of [image, shared]) await removeImage({ ec2 }, one);

@@ -29,10 +29,8 @@ export const startEtcd = (...flags: readonly string[]): Promise<TestEtcd> =>
 export async function startEtcdRelease(tool: ToolName, ...flags: readonly string[]): Promise<TestEtcd> {
   const folder = mkdtempSync(join(tmpdir(), 'zw-etcd-'));
   const files = await writeCertificates(folder);
-  const [url, peer] = [
-    `https://127.0.0.1:${await findFreeLocalPort()}`,
-    `http://127.0.0.1:${await findFreeLocalPort()}`,
-  ];
+  const url = `https://127.0.0.1:${await findFreeLocalPort()}`;
+  const peer = `http://127.0.0.1:${await findFreeLocalPort()}`;
   const child = spawn(
     await obtainToolByName(tool),
     [

@@ -38,7 +38,8 @@ suite('the load balancer handler', () => {
   before(async () => {
     cloud = await startCloud();
     handlers = createAwsHandlers(cloud.clients, { bucket: await cloud.bucket('store') });
-    const [cidr, availabilityZone] = ['172.16.0.0/26', cloud.zoneA];
+    const cidr = '172.16.0.0/26';
+    const availabilityZone = cloud.zoneA;
     const vpcId = await create('vpc', { cidr });
     await create('internet-gateway', { vpcId });
     plan = {

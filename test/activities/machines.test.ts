@@ -111,10 +111,8 @@ suite('resource handlers for machines', () => {
   });
 
   test("writes no wildcard for the type of a load balancer's ARN, and accepts the policy of an earlier version", async () => {
-    const [role, arn] = [
-      handlerRunner('role', roleHandler(cloud.clients)),
-      'arn:aws:elasticloadbalancing:us-east-1:123456789012:*',
-    ];
+    const role = handlerRunner('role', roleHandler(cloud.clients));
+    const arn = 'arn:aws:elasticloadbalancing:us-east-1:123456789012:*';
     const statements = [
       { Effect: 'Allow' as const, Action: ['elasticloadbalancing:AddTags'], Resource: [`${arn}/*`] },
     ];
@@ -296,7 +294,8 @@ suite('resource handlers for machines', () => {
         volume: { sizeGib: 8, type: 'io2' as const, iops: 500 },
       },
     };
-    const [networkInterface, volume] = [await interfaces.create(interfaceInput), await volumes.create(disk)];
+    const networkInterface = await interfaces.create(interfaceInput);
+    const volume = await volumes.create(disk);
     assert.deepEqual(await interfaces.create(interfaceInput), networkInterface);
     assert.deepEqual(await volumes.create(disk), volume);
     await retryActivity(() => volumes.ready({ ...disk, known: volume }));

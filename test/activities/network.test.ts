@@ -416,10 +416,8 @@ suite('resource handlers for the network', () => {
   test('reports a route whose NAT gateway was deleted, and still deletes that route', async () => {
     const made = [];
     async function create(kind, handler, plan) {
-      const [runner, input] = [
-        handlerRunner(kind, handler(cloud.clients)),
-        { owner: uniqueOwner(kind), plan },
-      ];
+      const runner = handlerRunner(kind, handler(cloud.clients));
+      const input = { owner: uniqueOwner(kind), plan };
       const known = await runner.create(input);
       const remove = () => deleteUntilGone(runner.delete, input);
       made.push(remove);

@@ -112,7 +112,8 @@ suite('draining a node', () => {
     const byHand = (value: string) =>
       api().core.patchNode({ name: NODE, body: { metadata: { labels: { 'example.com/b': value } } } });
     await byHand('there');
-    const [labels, before_] = [{ 'example.com/a': 'new', 'example.com/b': null }, await now()];
+    const labels = { 'example.com/a': 'new', 'example.com/b': null };
+    const before_ = await now();
     assert.deepEqual(before_, { 'example.com/a': null, 'example.com/b': 'there' });
     const input = { owner: uniqueOwner('labels'), plan: { ...plan, labels, before: before_ } };
     const ref = await labelsRunner.create(input);
@@ -155,7 +156,8 @@ suite('draining a node', () => {
       volumes: [{ name: 'db', hostPath: { path: '/data/db' } }],
       containers: [{ name: 'db', image: 'db', volumeMounts: [{ name: 'db', mountPath: '/db' }] }],
     };
-    const [metadata, labels] = [{ name: 'db' }, { app: 'db' }];
+    const metadata = { name: 'db' };
+    const labels = { app: 'db' };
     const held = async () =>
       (await inActivity(() => checks()['node.look'](plan))).data?.map(({ what }) => what);
     const expected = ['host path /data/db of default/db (its pod is on no node)'];
@@ -204,7 +206,8 @@ suite('draining a node', () => {
       api().core.patchNode({ name, body: { metadata: { labels: { role } } } });
     const held = async (node = target) =>
       (await inActivity(() => checks()['node.look'](node))).data?.length ?? 0;
-    const [labels, volumes] = [{ app: 'db' }, [{ name: 'db', hostPath: { path: '/data/db' } }]];
+    const labels = { app: 'db' };
+    const volumes = [{ name: 'db', hostPath: { path: '/data/db' } }];
     const containers = [{ name: 'db', image: 'db', volumeMounts: [{ name: 'db', mountPath: '/db' }] }];
     const pod = { volumes, containers, nodeSelector: { role: 'db' } };
     const spec = {

@@ -31,7 +31,8 @@ const features = {
   registration: { enabled: true },
   registrationManagement: { enabled: true },
 };
-const [OLD, NEW] = ['0123456789ab', 'ba9876543210'];
+const OLD = '0123456789ab';
+const NEW = 'ba9876543210';
 
 suite('OAuth 2.0 clients of services', () => {
   let cloud: Cloud;

@@ -146,7 +146,8 @@ test('connections, routes and open egress are created once, and leave nothing in
   );
   const refs = new Map();
   const create = async ({ step, kind, plan }) => {
-    const [runner, input] = [runnerOf(kind), { owner: uniqueOwner(step), plan: resolveOutputs(plan, refs) }];
+    const runner = runnerOf(kind);
+    const input = { owner: uniqueOwner(step), plan: resolveOutputs(plan, refs) };
     const ref = await runner.create(input);
     assert.deepEqual(await runner.create(input), ref, step);
     await runner.ready({ ...input, known: ref });
@@ -245,12 +246,11 @@ test('the token issuer', async (t) => {
     );
   const accepted = (...keys: string[]) =>
     Promise.all(keys.map(async (key) => (await assume(tokenOf(key))) === 'no error'));
-  const [old, next, drill] = [
-    await createZone(3),
-    await createZone(4),
-    await createZone(5, { drill: { of: 'zone03' } }),
-  ];
-  const [oldKey, nextKey] = [await old.key(), await next.key()];
+  const old = await createZone(3);
+  const next = await createZone(4);
+  const drill = await createZone(5, { drill: { of: 'zone03' } });
+  const oldKey = await old.key();
+  const nextKey = await next.key();
 
   await t.test('lets two zones, but no drill, use one trust policy', async () => {
     await Promise.all([old.publish(), next.publish()]);

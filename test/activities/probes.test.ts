@@ -7,7 +7,8 @@ test('probes hundreds of machines with limited concurrency, and an unresponsive 
   const alive = setInterval(() => undefined, 1_000);
   t.after(() => clearInterval(alive));
   const machines = Array.from({ length: 500 }, (_, slot) => ({ slot }));
-  let [open, most] = [0, 0];
+  let open = 0;
+  let most = 0;
   const failed = await findFailingMachines(machines, async ({ slot }) => {
     most = Math.max(most, ++open);
     await (slot === 3 ? new Promise(() => undefined) : turn());

@@ -212,7 +212,8 @@ test('old spent proofs are deleted, and the public key is withdrawn with the pol
   await verify(proof);
   const marker = (ageMs: number): string =>
     spentProofKey({ nonce: proof.claim.nonce, expiresAt: new Date(Date.now() - ageMs).toISOString() });
-  const [old, recent] = [marker(2 * HOUR), marker(20 * MINUTE)];
+  const old = marker(2 * HOUR);
+  const recent = marker(20 * MINUTE);
   for (const key of [old, recent]) await putObject(pki.s3, { bucket, key }, '{}', undefined, { signal });
   await maintainProofStore(pki, { bucket, wantsProofs: false }, signal);
   const kept = await keysBelow(SPENT_PROOFS_FOLDER);

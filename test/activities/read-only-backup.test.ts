@@ -235,7 +235,8 @@ test('names the certificate or endpoint that is wrong', async (t) => {
 test("accepts a member's certificate for its address alone, but not for another address", async (t) => {
   const member = await startEtcd();
   t.after(() => member.stop());
-  const [caFile, key] = [join(member.folder, 'server.crt'), join(member.folder, 'server.key')];
+  const caFile = join(member.folder, 'server.crt');
+  const key = join(member.folder, 'server.key');
   const source = { ...member.access, caFile };
   // etcd reads its certificate again for each connection.
   const certify = (address) =>

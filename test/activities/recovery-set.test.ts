@@ -78,7 +78,8 @@ import { sharedDocuments } from '../../domain/backups/import-documents.ts';
 import { useStore } from './snapshot-fixture.ts';
 import { createTestUser, zonewright } from '../clients/cli/cli.ts';
 
-const [bucket, zone] = ['recovery-sets', 'zone03'];
+const bucket = 'recovery-sets';
+const zone = 'zone03';
 const { signal } = new AbortController();
 const PASSWORD = 'correct-horse-battery';
 const DIGEST = 'ab'.repeat(32);
@@ -148,7 +149,8 @@ async function createKey(owner: string, profile: string): Promise<ManifestEntry>
 
 async function createBorder(instanceId: string) {
   const keys = zoneStoreKeysOfMachine(`AROA1:${instanceId}`);
-  const [key, keyFile] = [await generateKey(), join(etcd.folder, `${instanceId}.key`)];
+  const key = await generateKey();
+  const keyFile = join(etcd.folder, `${instanceId}.key`);
   writeFileSync(keyFile, key);
   await put(keys.request('operator'), createSigningRequest(key, 'operator'));
   const plan = {
@@ -383,7 +385,8 @@ suite('the recovery set', () => {
   });
 
   test('names missing and unreadable documents, and a missing key stops the delivery', async () => {
-    const [key = '', token = ''] = [await read(KEY), await read(secretKey('token'))];
+    const key = (await read(KEY)) ?? '';
+    const token = (await read(secretKey('token'))) ?? '';
     await deletePrefixes(cloud.clients.s3, bucket, [KEY], signal);
     await put(secretKey('token'), '{"format":2}');
     try {

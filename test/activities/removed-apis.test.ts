@@ -10,7 +10,8 @@ import { startEtcd, type TestEtcd } from './etcd-fixture.ts';
 import { inActivity } from './run-handler.ts';
 import { deadlineMs } from '../waiting.ts';
 
-const [OLD, NEW] = ['1.33.4', '1.34.3'];
+const OLD = '1.33.4';
+const NEW = '1.34.3';
 const GROUP = 'admissionregistration.k8s.io';
 const NO_ENCRYPTION = JSON.stringify({
   apiVersion: 'apiserver.config.k8s.io/v1',

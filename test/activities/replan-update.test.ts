@@ -23,12 +23,12 @@ const run = <T>(activity: () => Promise<T>): Promise<T> =>
 test('rewrites the stored plan with its user data, and can be repeated', async (t) => {
   const cloud = await startCloud();
   t.after(() => cloud.stop());
-  const [bucket, { clients }, imageId] = [await cloud.bucket('replan'), cloud, cloud.front.sourceImageId];
-  const [store, operation, { signal }] = [
-    planStore(clients.s3, bucket),
-    'update-zone03.1',
-    new AbortController(),
-  ];
+  const bucket = await cloud.bucket('replan');
+  const { clients } = cloud;
+  const imageId = cloud.front.sourceImageId;
+  const store = planStore(clients.s3, bucket);
+  const operation = 'update-zone03.1';
+  const { signal } = new AbortController();
   const world = activeZone(withWorkers(1), { imageId });
   const spec = zoneSpec({ ...withWorkers(1), workers: [{ instanceType: 'm6i.large', count: 1 }] });
   const given = { actor: 'alice', environment: 'prod.example.com', zone: 'zone03', bucket, spec, imageId };
@@ -60,12 +60,14 @@ test('rewrites the stored plan with its user data, and can be repeated', async (
 test('an approved update follows a pool that has scaled, and records the pools in their new order', async (t) => {
   const cloud = await startCloud();
   t.after(() => cloud.stop());
-  const [bucket, { clients }, imageId] = [await cloud.bucket('scaled'), cloud, cloud.front.sourceImageId];
-  const [store, operation, key] = [planStore(clients.s3, bucket), 'update-zone03.1', manifestKey('zone03')];
-  const [scaling, fixed] = [
-    { instanceType: 't3.medium', min: 1, max: 5 },
-    { instanceType: 'c5.large', count: 1 },
-  ];
+  const bucket = await cloud.bucket('scaled');
+  const { clients } = cloud;
+  const imageId = cloud.front.sourceImageId;
+  const store = planStore(clients.s3, bucket);
+  const operation = 'update-zone03.1';
+  const key = manifestKey('zone03');
+  const scaling = { instanceType: 't3.medium', min: 1, max: 5 };
+  const fixed = { instanceType: 'c5.large', count: 1 };
   const world = activeZone({ workers: [scaling, fixed] }, { imageId });
   const spec = zoneSpec({ workers: [fixed, { ...scaling, instanceType: 'm6i.large' }] });
   const input = { zone: 'zone03', spec, imageId };

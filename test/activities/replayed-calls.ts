@@ -39,7 +39,8 @@ export async function replayCalls(
     const until = Date.now() + readTimeoutMs;
     for (;;) {
       const answer = await answerOf(() => send(new Command(withNewIds(call.input, ids))));
-      const [was, is] = [summarize(call), summarize(answer)];
+      const was = summarize(call);
+      const is = summarize(answer);
       if (was !== is && Date.now() < until && /^(Describe|Get|List)/.test(call.operation)) {
         await pause(100);
         continue;

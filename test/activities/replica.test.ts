@@ -439,7 +439,8 @@ suite('importing', () => {
 
 suite('copying', () => {
   test('a repeated copy adds nothing, and "etcd backups" names the backups that have none', async () => {
-    const [copied, skipped] = [await copiedBackup(), await backUp()];
+    const copied = await copiedBackup();
+    const skipped = await backUp();
     await replicate(copied);
     assert.equal((await versionsOf(copied)).length, 3);
     const { stdout } = await succeeds({}, 'etcd', 'backups', zone);

@@ -570,7 +570,8 @@ test('an object that kubectl or Helm installed loses the fields that leave its m
     spec: { ports: ports.map((port) => ({ name: `p${port}`, port })) },
     metadata: { name: 'orders', annotations },
   });
-  const [first, second] = [version([80, 81], { role: 'admin' }), version([80], {})];
+  const first = version([80, 81], { role: 'admin' });
+  const second = version([80], {});
   const chart = (content) => ({
     'orders/Chart.yaml': 'apiVersion: v2\nname: orders\nversion: 1.0.0\n',
     'orders/templates/all.json': JSON.stringify(content),
@@ -589,7 +590,8 @@ test('an object that kubectl or Helm installed loses the fields that leave its m
   };
   for (const [name, command] of Object.entries(installers))
     await t.test(name, async () => {
-      const [theirs, ours] = [`${name}-theirs`, `${name}-ours`];
+      const theirs = `${name}-theirs`;
+      const ours = `${name}-ours`;
       write(chart(first));
       for (const namespace of [theirs, ours]) {
         await run('kubectl', 'create', 'namespace', namespace);
@@ -623,7 +625,8 @@ test('a map or list that loses its last entry stays empty, as with kubectl', asy
   for (const [name, full] of Object.entries(fields))
     await t.test(name, async () => {
       const empty = Array.isArray(full) ? [] : {};
-      const [theirs, ours] = [`${name}-theirs`, `${name}-ours`];
+      const theirs = `${name}-theirs`;
+      const ours = `${name}-ours`;
       const specOf = (namespace) =>
         run('kubectl', 'get', 'issuer/one', '-n', namespace, '-o=jsonpath={.spec}');
       const ofOperator = ['--type=merge', '-p', '{"spec":{"serial":9007199254740993}}'];
@@ -656,7 +659,8 @@ test('a map or list that loses its last entry stays empty, as with kubectl', asy
 test("an apply that empties a map keeps the place of another writer's list item, as server-side apply does", async () => {
   const api = createKubernetesObjectClient(plane.access.kubernetes, signal);
   const env = [{ name: 'URL', value: '$(HOST)' }];
-  const [path, value] = ['/spec/template/spec/containers/0/env/0', { name: 'HOST', value: 'db' }];
+  const path = '/spec/template/spec/containers/0/env/0';
+  const value = { name: 'HOST', value: 'db' };
   const orders = [];
   for (const [name, resources] of Object.entries({ changed: { limits: { cpu: '2' } }, emptied: {} })) {
     await api.apply(deployment(name, { container: { env, resources: { limits: { cpu: '1' } } } }), 'default');

@@ -336,10 +336,8 @@ test('a claim gets its retained volume back in its own zone, and a new one elsew
     'data',
     ...Object.entries(policies).flatMap(([name, policy]) => [volume(name, policy), claim(name)]),
   );
-  const [own, foreign] = [
-    await backUp({ namespace: 'data' }),
-    await backUp({ namespace: 'data', isOtherZone: true }),
-  ];
+  const own = await backUp({ namespace: 'data' });
+  const foreign = await backUp({ namespace: 'data', isOtherZone: true });
   const claims = Object.keys(policies).map((name) => `PersistentVolumeClaim data/${name}`);
   await source.remove([...claims, 'PersistentVolume forgotten', 'PersistentVolume deleted']);
   const volumesOf = (cluster: TestCluster) =>
@@ -370,11 +368,9 @@ test("the zone file's resources come back only in their own zone or a drill, and
     createKubernetesObjectClient(cluster.access.kubernetes, signal).apply;
   await fill('charts', yamlOf('Secret', 'webhook-cert', 'stringData: { value: old }'));
   for (const name of ['lost', 'edited']) await applyIn(source)(object(name, 'old'), 'charts');
-  const [own, isolated, foreign] = [
-    await backUp({ namespace: 'charts' }),
-    await backUp({ namespace: 'charts', isOtherZone: true, isolated: true }),
-    await backUp({ namespace: 'charts', isOtherZone: true }),
-  ];
+  const own = await backUp({ namespace: 'charts' });
+  const isolated = await backUp({ namespace: 'charts', isOtherZone: true, isolated: true });
+  const foreign = await backUp({ namespace: 'charts', isOtherZone: true });
   await source.remove(['ConfigMap charts/lost']);
   await applyIn(source)(object('edited', 'new'), 'charts');
 

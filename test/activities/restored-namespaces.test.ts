@@ -179,7 +179,8 @@ describe('a restored namespace behaves as the original did', { skip, concurrency
     const pki = (name: string) => join(cluster.folder, 'pki', name);
     const server = await cluster.kubectl('config', 'view', '-o=jsonpath={.clusters[0].cluster.server}');
     // kubeadm puts this certificate into the group of the cluster's administrators.
-    const [certFile, keyFile] = [pki('apiserver-kubelet-client.crt'), pki('apiserver-kubelet-client.key')];
+    const certFile = pki('apiserver-kubelet-client.crt');
+    const keyFile = pki('apiserver-kubelet-client.key');
     api = createCollectionClient({ server, caFile: pki('ca.crt'), certFile, keyFile }, signal);
     mkdirSync(join(cluster.folder, 'chart/templates'), { recursive: true });
     for (const [name, text] of Object.entries(CHART))
@@ -194,7 +195,8 @@ describe('a restored namespace behaves as the original did', { skip, concurrency
   after(() => cluster?.stop());
 
   for (let drawn = Number(seed); drawn < Number(seed) + (isExhaustive ? 30 : 3); drawn++) {
-    const [namespace, { names, stages }] = [`team-${drawn}`, drawNamespace(drawn)];
+    const namespace = `team-${drawn}`;
+    const { names, stages } = drawNamespace(drawn);
     test(`seed ${drawn}: ${names.join(', ')}`, async () => {
       await run(namespace, 'kubectl create namespace NAMESPACE');
       for (const commands of stages) {

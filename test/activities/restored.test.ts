@@ -84,7 +84,8 @@ test('makes a restored etcd writable even if it was full when it was backed up',
       for (;;) await full.client.put('large').value('x'.repeat(1_000_000));
     };
     await assert.rejects(fill(), /database space exceeded/);
-    const [file, data] = [join(full.folder, 'snapshot.db'), join(full.folder, 'restored')];
+    const file = join(full.folder, 'snapshot.db');
+    const data = join(full.folder, 'restored');
     const { signal } = new AbortController();
     for await (const piece of readSnapshot(full.access, full.access.endpoints[0] ?? '', signal))
       appendFileSync(file, piece);

@@ -69,7 +69,8 @@ class Watch {
   }
 
   async #join(decision) {
-    const [pool, machines] = [this.pools[decision.pool], []];
+    const pool = this.pools[decision.pool];
+    const machines = [];
     const sizeIn = (name) => pool.machines.filter((one) => this.#availabilityZoneOf.get(one) === name).length;
     while (machines.length < decision.count)
       machines.push(
@@ -90,7 +91,8 @@ class Watch {
   }
 
   async #remove(decision) {
-    const [{ machine }, pool] = [decision, this.pools[decision.pool]];
+    const { machine } = decision;
+    const pool = this.pools[decision.pool];
     const isEmpty = await cluster.drain(machine);
     if (isEmpty) {
       await cluster.deleteNode(machine);

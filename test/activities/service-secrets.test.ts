@@ -288,7 +288,8 @@ suite('service secrets', () => {
     const root = makeRoot(machineConfig('worker'));
     t.after(() => root.remove());
     const store = storeOf(worker.plan);
-    const [lists, standby] = [new StandbyLists(roles.pki!, bucket), new StandbyServices(store)];
+    const lists = new StandbyLists(roles.pki!, bucket);
+    const standby = new StandbyServices(store);
     const pods: Pod[] = [];
     const secrets = new ServiceSecrets({
       files: root.files,

@@ -22,7 +22,8 @@ import { obtainToolByName } from '../../toolchain/index.ts';
 const IDENTITY = 'AGE-SECRET-KEY-16WQR06WK8YNRGGWUKUU4NURDUD4K7VVR9S90WVWTTFXHPCR98MESHR3HKZ';
 const FROM_AGE =
   'YWdlLWVuY3J5cHRpb24ub3JnL3YxCi0+IFgyNTUxOSBNeXMvbUErQ3dHQUQrV0tFeUVET0JWazNZdnlaNHpWOEREN0JsT0ZEK1M4CmFGYU9vaENBSDVMYUUwZlZ1NjFNand1WDhjbW5NMC9XTFMraDZ1S3JYQm8KLS0tIHprb0FDWGJZMmc2WEdNYlFnNnFvcnhOSmRhZHFhOHR2Z3NwV3VtRjAvTkUKDCBkMg69/xJWhjK17DyX30rQMJl3iicigW+J6L4OVQaMFMd7C0sCTYS+';
-const [HEADER, CHUNK] = [184, 65_552];
+const HEADER = 184;
+const CHUNK = 65_552;
 
 const folder = mkdtempSync(join(tmpdir(), 'zw-keys-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -60,7 +61,8 @@ test('age decrypts what zonewright encrypts, and the reverse, at every size arou
 });
 
 test('each encryption has a new ephemeral key, file key and salt', async () => {
-  const [one, other] = [await encrypt(Buffer.alloc(32)), await encrypt(Buffer.alloc(32))];
+  const one = await encrypt(Buffer.alloc(32));
+  const other = await encrypt(Buffer.alloc(32));
   const share = (sealed) => Buffer.from(/X25519 (\S+)/.exec(sealed.toString('latin1'))[1], 'base64');
   assert.notDeepEqual(share(one), share(other));
   assert.notDeepEqual(one.subarray(HEADER - 16, HEADER), other.subarray(HEADER - 16, HEADER));
@@ -72,7 +74,8 @@ test('each encryption has a new ephemeral key, file key and salt', async () => {
 });
 
 test("agrees with the C2SP project's test vectors for X25519 keys", async () => {
-  const [expected, actual] = [{}, {}];
+  const expected = {};
+  const actual = {};
   for (const [name, bytes] of Object.entries(vectors)) {
     const vector = Buffer.from(bytes);
     const end = vector.indexOf('\n\n');
@@ -101,7 +104,8 @@ test('round-trips sizes around a chunk boundary, and passes plain data through',
 test('detects a wrong key, and changed, reordered, missing or added data', async () => {
   const sealed = await encrypt(randomBytes(200_000));
   await assert.rejects(decrypt(sealed, [snapshotKeyOf(randomBytes(32))]), NoMatchingKey);
-  const [second, third] = [HEADER + CHUNK, HEADER + 2 * CHUNK];
+  const second = HEADER + CHUNK;
+  const third = HEADER + 2 * CHUNK;
   for (const damaged of [
     ...[40, 90, 130, 170, 100_000, sealed.length - 1].map((at) => sealed.with(at, sealed[at] ^ 1)),
     ...[50, 170, HEADER, second, second + 3, -1].map((end) => sealed.subarray(0, end)),

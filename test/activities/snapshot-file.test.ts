@@ -26,7 +26,8 @@ function prepare(content, workDir = newFolder()) {
 
 /** A frame that decoders skip. pzstd puts one before each real frame. */
 const SKIPPABLE = Buffer.from('502a4d180400000001020304', 'hex');
-const [head, tail] = [bytes.subarray(0, 500_000), bytes.subarray(500_000)];
+const head = bytes.subarray(0, 500_000);
+const tail = bytes.subarray(500_000);
 sh(
   'mkdir -p backup/member/snap && cp a.db backup/snapshot.db && gzip -k a.db && head -c -32 a.db > backup/member/snap/db',
 );

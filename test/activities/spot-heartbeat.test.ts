@@ -7,8 +7,10 @@ import { spotQueries } from '../../activities/machine/spot-queries.ts';
 
 test('the spot watch sends 180 heartbeats an hour, as the manual calculates', async (t) => {
   t.mock.timers.enable({ apis: ['setInterval'] });
-  const [ec2, s3] = [new EC2Client({ region: 'us-east-1' }), new S3Client({ region: 'us-east-1' })];
-  const [asked, reply] = [Promise.withResolvers<void>(), Promise.withResolvers<never>()];
+  const ec2 = new EC2Client({ region: 'us-east-1' });
+  const s3 = new S3Client({ region: 'us-east-1' });
+  const asked = Promise.withResolvers<void>();
+  const reply = Promise.withResolvers<never>();
   t.mock.method(ec2, 'send', () => (asked.resolve(), reply.promise));
   const env = new MockActivityEnvironment();
   let heartbeats = 0;

@@ -229,11 +229,9 @@ suite('resource handlers for the zone store', () => {
     const idOf = (service: string, credentials: typeof CREDENTIALS) =>
       certificateProfilesOfService({ ...plan.facts, role: 'worker' }, service, credentials)[0]?.id ??
       assert.fail();
-    const [web, older, db] = [
-      idOf('web', CREDENTIALS),
-      idOf('web', FORMER_CREDENTIALS),
-      idOf('db', CREDENTIALS),
-    ];
+    const web = idOf('web', CREDENTIALS);
+    const older = idOf('web', FORMER_CREDENTIALS);
+    const db = idOf('db', CREDENTIALS);
     await sleep(1_000);
     for (const id of [web, older, db]) await put(keys.request(id), signingRequest());
     assert.deepEqual(await renewals(), { signed: 1, problems: [] });
@@ -262,7 +260,8 @@ suite('resource handlers for the zone store', () => {
 
   test('gives each director the service account key, sealed for that director', async () => {
     const authorities = handlerRunner('authority', authorityHandler(cloud.clients, { bucket }));
-    const [prefix, domain] = ['zones/zone08/pki', 'zone08.prod.example.com'];
+    const prefix = 'zones/zone08/pki';
+    const domain = 'zone08.prod.example.com';
     for (const profile of [...AUTHORITY_IDS, SERVICE_ACCOUNT_KEY.id])
       await authorities.create({
         owner: uniqueOwner(`pki/${profile}`),

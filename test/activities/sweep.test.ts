@@ -69,7 +69,8 @@ suite('sweeps for leftover resources, and the account identity', () => {
     await create('route-table', 'rtb', { vpcId, subnetIds: [subnetId] });
     const group = (groupName: string) =>
       create('security-group', groupName, { vpcId, groupName, description: groupName });
-    const [a, b] = [await group('a'), await group('b')];
+    const a = await group('a');
+    const b = await group('b');
     const refers = (groupId: string, securityGroupId: string) =>
       create('security-group-rules', `${groupId}-rules`, {
         groupId,

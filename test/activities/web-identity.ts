@@ -23,7 +23,9 @@ export async function createReaderRole(
   namespace: string,
   serviceAccount: string,
 ) {
-  const [bucket, key, text] = [`reader-${randomBytes(4).toString('hex')}`, 'greeting.txt', 'hello from S3'];
+  const bucket = `reader-${randomBytes(4).toString('hex')}`;
+  const key = 'greeting.txt';
+  const text = 'hello from S3';
   await aws.s3.send(new CreateBucketCommand({ Bucket: bucket }));
   await writeObjectText(aws, bucket, key, text);
   const trust = serviceAccountTrustPolicy(place, place.accountId, `${namespace}:${serviceAccount}`);

@@ -19,14 +19,16 @@ after(() => cloud.stop());
 test('checks whether the manifest is writable without writing it', async () => {
   const { s3 } = cloud.clients;
   const bucket = await cloud.bucket('writable');
-  const [Bucket, Key] = [bucket, manifestKey('zone03')];
+  const Bucket = bucket;
+  const Key = manifestKey('zone03');
   const settings = { ...SETTINGS, bucket, requestTimeoutMs: 20_000 };
   const activities = createActivities(cloud.clients, settings);
   const checkWritable = () => inActivity(() => activities['manifest.writable']({ bucket, key: Key }));
   await checkWritable();
   await assert.rejects(s3.send(new HeadObjectCommand({ Bucket, Key })), { name: 'NotFound' });
 
-  const [spec, facts] = [zoneSpec(), zoneFacts()];
+  const spec = zoneSpec();
+  const facts = zoneFacts();
   const manifest = newManifest(planZone(spec, facts, nodeUserData), spec, new Date().toISOString(), facts);
   const put = (state: string) =>
     s3.send(new PutObjectCommand({ Bucket, Key, Body: JSON.stringify({ ...manifest, state }) }));

@@ -66,11 +66,9 @@ export class TestAcme {
       10,
     );
     const { path } = await createServerKeyPair(files, own, ['localhost']);
-    const [port, management, dns] = [
-      await findFreeLocalPort(),
-      await findFreeLocalPort(),
-      await findFreeLocalPort(),
-    ];
+    const port = await findFreeLocalPort();
+    const management = await findFreeLocalPort();
+    const dns = await findFreeLocalPort();
     const pebble = {
       listenAddress: `127.0.0.1:${port}`,
       managementListenAddress: `127.0.0.1:${management}`,

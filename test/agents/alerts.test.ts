@@ -74,7 +74,8 @@ test(
   'each receiver in the zone file gets the firing alerts of its severity',
   { timeout: deadlineMs(120) },
   async (t) => {
-    const [everything, pages] = [await startReceiver(t), await startReceiver(t)];
+    const everything = await startReceiver(t);
+    const pages = await startReceiver(t);
     const url = await startAlertmanager(t, [
       { webhook: everything.webhook },
       { webhook: pages.webhook, severity: 'page' },

@@ -31,10 +31,8 @@ test('bundled agents start with only Node installed and get as far as loading th
 });
 
 test('bundling the same sources twice gives identical bytes', async () => {
-  const [one, two] = [
-    await bundleAgents({ cache: join(home, 'one') }),
-    await bundleAgents({ cache: join(home, 'two') }),
-  ];
+  const one = await bundleAgents({ cache: join(home, 'one') });
+  const two = await bundleAgents({ cache: join(home, 'two') });
   assert.notEqual(one, two);
   for (const name of readdirSync(one, { recursive: true, encoding: 'utf8' }).filter((each) =>
     /\.\w+$/.test(each),

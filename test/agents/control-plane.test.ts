@@ -280,7 +280,8 @@ function insideNamespace(): void {
     { timeout: deadlineMs(180) },
     async () => {
       const { facts, running, store } = director;
-      const [lifeMs, ageMs] = [90_000, 61_000];
+      const lifeMs = 90_000;
+      const ageMs = 61_000;
       const issuedAt = new Date(Date.now() - ageMs);
       const days = lifeMs / 86_400_000;
       const aged = signRequests(
@@ -376,7 +377,8 @@ function workloads(given: object) {
   const labels = { app: 'test' };
   const metadata = { name: 'test', namespace: 'default', labels };
   const spec = { containers: [container], ...given };
-  const [template, selector] = [{ metadata: { labels }, spec }, { matchLabels: labels }];
+  const template = { metadata: { labels }, spec };
+  const selector = { matchLabels: labels };
   const job = { template: { ...template, spec: { ...spec, restartPolicy: 'Never' } } };
   return [
     { apiVersion: 'v1', kind: 'Pod', metadata, spec },

@@ -127,11 +127,13 @@ suite('coordination', () => {
   });
 
   test('a service over its quota is read-only until it frees space, and other services are unaffected', async () => {
-    const [access, root] = [await operator(), await discovery.root()];
+    const access = await operator();
+    const root = await discovery.root();
     for (const service of ['hoarder', 'modest']) await define(service);
     const open = async (service: string) =>
       connectToDiscoveryEtcd(await userOf(service), `/coordination/${service}/x`);
-    const [hoarder, modest] = [await open('hoarder'), await open('modest')];
+    const hoarder = await open('hoarder');
+    const modest = await open('modest');
     const write = (client: typeof root, key: string) =>
       client
         .put(`/coordination/${key}`)

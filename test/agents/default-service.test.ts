@@ -23,7 +23,8 @@ test('the default service gets only the requests that name no service', async (t
     t.after(() => instance.die());
     routes.set(name, { scheme: 'http', names: [], hosts: { 1: instance.address }, proxy });
   }
-  const [port, file] = [await findFreeLocalPort(), join(folder, 'haproxy.cfg')];
+  const port = await findFreeLocalPort();
+  const file = join(folder, 'haproxy.cfg');
   writeFileSync(
     file,
     renderHaproxy(routes, { statsSocket: join(folder, 'stats'), bind: '127.0.0.1', httpPort: port }),

@@ -179,7 +179,8 @@ export async function openDirector(
   /** @throws {Error} with the last lines of each log */
   async function runJoin(healthMs = 90_000): Promise<void> {
     const { files } = machine;
-    const [readFacts, openStore] = [async () => facts, async () => store];
+    const readFacts = async () => facts;
+    const openStore = async () => store;
     const readUnitCommand = async (unit: string) => unitText(unit);
     const readUnitLog = async (unit: string) => readFileSync(join(machine.root, `${unit}.log`), 'utf8');
     const waits = { pollMs: 500, healthMs };

@@ -78,7 +78,8 @@ export class TestDiscovery {
       files.write({ path: `${path}.crt`, text });
       return files.at(path);
     };
-    const [client, peer] = [await findFreeLocalPort(), await findFreeLocalPort()];
+    const client = await findFreeLocalPort();
+    const peer = await findFreeLocalPort();
     const endpoint = `https://127.0.0.1:${client}`;
     let pair = '';
     const flags = (folder: string) => [

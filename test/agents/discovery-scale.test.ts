@@ -78,7 +78,8 @@ suite('discovery with 20,000 service instances', { timeout: deadlineMs(170) }, (
     assert.equal(countHosts(services.values()), INSTANCES);
 
     const folder = mkdtempSync(join(discovery.folder, 'haproxy-'));
-    const [file, master] = [join(folder, 'haproxy.cfg'), join(folder, 'master.sock')];
+    const file = join(folder, 'haproxy.cfg');
+    const master = join(folder, 'master.sock');
     const settings = {
       statsSocket: join(folder, 'stats.sock'),
       bind: '127.0.0.1',
@@ -121,7 +122,8 @@ suite('discovery with 20,000 service instances', { timeout: deadlineMs(170) }, (
   });
 
   test('CoreDNS resolves an instance and a service', async () => {
-    const [address, port] = ['127.0.0.1', await findFreeLocalPort()];
+    const address = '127.0.0.1';
+    const port = await findFreeLocalPort();
     const names = await discovery.access('border', BORDER, 'discovery-names');
     const file = join(discovery.folder, 'Corefile');
     // Only the allowed domain would be forwarded, and the test does not ask for it.

@@ -181,7 +181,8 @@ suite('discovery', { timeout: deadlineMs(240) }, () => {
       const key = id === 'discovery-router' ? routerReportKey(BORDER) : ROUTING_PROBLEMS_KEY;
       return connectToDiscoveryEtcd(await discovery.access('border', BORDER, id), key);
     };
-    const [projector, router] = [await open('discovery-projector'), await open('discovery-router')];
+    const projector = await open('discovery-projector');
+    const router = await open('discovery-router');
     const denied = /permission denied/;
     try {
       for (const key of ['/nodes/x/web/1', '/members/x', '/definitions/x', routerReportKey(BORDER)])
@@ -284,10 +285,8 @@ suite('discovery', { timeout: deadlineMs(240) }, () => {
 
   test('a static instance is routed from its first health check until it is deregistered, and resolved only while healthy', async (t) => {
     used.push('web');
-    const [one, two] = [
-      await TestInstance.start('one', '127.0.1.1'),
-      await TestInstance.start('two', '127.0.2.1'),
-    ];
+    const one = await TestInstance.start('one', '127.0.1.1');
+    const two = await TestInstance.start('two', '127.0.2.1');
     const presence = await startPresence(discovery, 'b');
     t.after(async () => {
       await presence.stop();
@@ -318,10 +317,8 @@ suite('discovery', { timeout: deadlineMs(240) }, () => {
       await sleep(500);
       assert.deepEqual(await look(), expected);
     };
-    const [without, healthy] = [
-      { answers: 'one', records: 1, toDrain: false },
-      { answers: 'one,two', records: 2, toDrain: true },
-    ];
+    const without = { answers: 'one', records: 1, toDrain: false };
+    const healthy = { answers: 'one,two', records: 2, toDrain: true };
     await becomes({ isStatic: true, isReady: false }, without);
     await becomes({ isStatic: true, isReady: true }, healthy);
     await becomes({ isStatic: true, isReady: false }, { ...healthy, records: 1 });
@@ -332,10 +329,8 @@ suite('discovery', { timeout: deadlineMs(240) }, () => {
 
   test('routes are frozen when all registrations are lost, and follow them again when they return', async () => {
     used.push('web');
-    const [one, two] = [
-      await TestInstance.start('one', '127.0.1.1'),
-      await TestInstance.start('two', '127.0.2.1'),
-    ];
+    const one = await TestInstance.start('one', '127.0.1.1');
+    const two = await TestInstance.start('two', '127.0.2.1');
     await define('web');
     await register('a', 'web', 1, one.address);
     await register('b', 'web', 2, two.address);
@@ -415,11 +410,9 @@ suite('discovery', { timeout: deadlineMs(240) }, () => {
   test('instances are added and removed without a reload, and a removed one drains after its last request', async () => {
     used.push('web');
     await define('web');
-    const [slow, two, three] = [
-      await TestInstance.start('slow', '127.0.1.1', 2_000),
-      await TestInstance.start('two', '127.0.2.1'),
-      await TestInstance.start('three', '127.0.1.3'),
-    ];
+    const slow = await TestInstance.start('slow', '127.0.1.1', 2_000);
+    const two = await TestInstance.start('two', '127.0.2.1');
+    const three = await TestInstance.start('three', '127.0.1.3');
     await register('a', 'web', 1, slow.address);
     await routed('web', [1]);
     const pid = async () => (await border.process.loaded()).current?.pid;
@@ -495,7 +488,8 @@ suite('discovery', { timeout: deadlineMs(240) }, () => {
       assert.match(await asked(), /200 OK/);
       return { socket, asked };
     };
-    const [reused, silent] = [await idle(), await idle()];
+    const reused = await idle();
+    const silent = await idle();
     // A new service requires a reload.
     await define('other');
     await register('b', 'other', 1, '127.0.2.1:80');

@@ -215,7 +215,8 @@ suite('HTTPS for public names', { timeout: deadlineMs(540) }, () => {
     await define('web', { publicNames: [LOST, SHOP] });
     await register('web', web.address);
     for (const name of [WEB, SHOP, `border.${DOMAIN}`]) {
-      const [one, two] = [await served('127.0.0.1', name), await served('127.0.0.2', name)];
+      const one = await served('127.0.0.1', name);
+      const two = await served('127.0.0.2', name);
       assert.equal(one.subjectaltname, `DNS:${name}`);
       assert.equal(one.fingerprint256, two.fingerprint256, name);
     }
@@ -252,7 +253,8 @@ suite('HTTPS for public names', { timeout: deadlineMs(540) }, () => {
   test('an Ingress can answer its own challenge, as that of cert-manager does', async (t) => {
     const solver = await TestInstance.start('solver', '127.0.1.1');
     t.after(() => solver.die());
-    const [host, path] = ['127.0.0.1', '/.well-known/acme-challenge/'];
+    const host = '127.0.0.1';
+    const path = '/.well-known/acme-challenge/';
     const routes = [{ host, match: 'exact', path: `${path}theirs`, backend: 'solver' }];
     const entries = {
       'table/backends/solver': {
@@ -325,7 +327,8 @@ suite('HTTPS for public names', { timeout: deadlineMs(540) }, () => {
   test('the router connects to a TLS backend only if it has the zone’s certificate for that service', async () => {
     const { files } = machines[0]!;
     const pair = (name: string) => createServerKeyPair(files, authority, [`${name}.zone.local`]);
-    const [safe, forged] = [await startTls(await pair('safe')), await startTls(await pair('other'))];
+    const safe = await startTls(await pair('safe'));
+    const forged = await startTls(await pair('other'));
     await define('safe', { scheme: 'https' });
     await define('forged', { scheme: 'https' });
     await register('safe', safe.address);

@@ -19,7 +19,9 @@ const subnetOf = (node: number): string => `127.${100 + Math.floor(node / 250)}.
 export const serviceOf = (n: number): string => `service-${n}-`.padEnd(40, 'x');
 
 export function instanceAt(n: number) {
-  const [node, service, number] = [n % NODES, serviceOf(n % SERVICES), Math.floor(n / SERVICES)];
+  const node = n % NODES;
+  const service = serviceOf(n % SERVICES);
+  const number = Math.floor(n / SERVICES);
   const ip = `${subnetOf(node)}.${2 + Math.floor(n / NODES)}`;
   const key = keys.instanceRegistrationKey(nodeOf(node), service, number);
   const value = JSON.stringify({

@@ -51,7 +51,8 @@ suite('zone DNS', { timeout: deadlineMs(120) }, () => {
     await node.put(agentLivenessKey(nodeOf('a'))).value('{}');
     const access = await discovery.access('border', BORDER, 'discovery-projector');
     projecting = runRoutingTableController({ access, signal: stopping.signal });
-    const [port, upstreamPort] = [await findFreeLocalPort(), await findFreeLocalPort()];
+    const port = await findFreeLocalPort();
+    const upstreamPort = await findFreeLocalPort();
     await serve(
       'world',
       `.:${upstreamPort} {\n bind 127.0.0.1\n template IN A {\n answer "{{ .Name }} 60 IN A ${EXTERNAL_IP}"\n }\n}\n`,

@@ -320,7 +320,8 @@ function insideNamespace(): void {
     );
 
   async function startAgent(): Promise<typeof agent> {
-    const [stopping, ready] = [new AbortController(), Promise.withResolvers<void>()];
+    const stopping = new AbortController();
+    const ready = Promise.withResolvers<void>();
     const running = enforceNetworkPolicies({
       api: new KubernetesApi(director.at(AGENT_KUBECONFIG)),
       node: { podCidr: '10.64.3.0/24', machineCidrs: ['172.16.0.0/23'] },

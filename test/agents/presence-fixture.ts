@@ -20,7 +20,8 @@ export interface PodState {
 }
 
 export async function startPresence(discovery: TestDiscovery, name: WorkerName) {
-  const [stopping, pods] = [new AbortController(), new EventEmitter()];
+  const stopping = new AbortController();
+  const pods = new EventEmitter();
   const events = on(pods, 'pod', { signal: stopping.signal });
   const api = {
     get: async () => ({ metadata: { resourceVersion: '1' }, items: [] }),

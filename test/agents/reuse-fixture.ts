@@ -43,7 +43,8 @@ export async function startProgram(
 }
 
 export async function startNginx(idleSeconds: number): Promise<RealServer> {
-  const [folder, port] = [mkdtempSync(join(tmpdir(), 'zonewright-nginx-')), await findFreeLocalPort()];
+  const folder = mkdtempSync(join(tmpdir(), 'zonewright-nginx-'));
+  const port = await findFreeLocalPort();
   const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((one) => `${one}_temp_path ${one};`);
   writeFileSync(
     join(folder, 'nginx.conf'),
@@ -108,10 +109,8 @@ export class Relay {
   }
 
   #relay(near: Socket): void {
-    const [far, ids] = [
-      connect({ port: this.#server.port, host: '127.0.0.1', noDelay: true }),
-      [] as string[],
-    ];
+    const far = connect({ port: this.#server.port, host: '127.0.0.1', noDelay: true });
+    const ids = [] as string[];
     this.connections.push(ids);
     this.#open.add(near);
     near.on('data', (data) => {

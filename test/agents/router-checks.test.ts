@@ -135,7 +135,8 @@ suite('a router', { timeout: deadlineMs(180) }, () => {
         usages: ['server'],
         lifetimeDays: 1,
       } as const;
-      const [csrPem, notBefore] = [createSigningRequest(key, host), new Date(Date.now() - 60_000)];
+      const csrPem = createSigningRequest(key, host);
+      const notBefore = new Date(Date.now() - 60_000);
       const cert = signCsr({ csrPem, profile, authority: signer, notBefore, serial: newSerial() });
       return createTlsServer({ key, cert }, answer);
     };

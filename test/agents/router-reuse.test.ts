@@ -329,10 +329,8 @@ suite("a router's connections to pods", { timeout: deadlineMs(180) }, () => {
       { service: 'rolled', calls: [{}, {}, POST], clients: 4 },
       async () => {
         for (let number = 2; number <= 5; number++) {
-          const [old, next] = [
-            relays.at(-1)!,
-            relayTo(t, await (number % 2 || withoutNginx ? startNode : startNginx)(1)),
-          ];
+          const old = relays.at(-1)!;
+          const next = relayTo(t, await (number % 2 || withoutNginx ? startNode : startNginx)(1));
           relays.push(next);
           await until(
             'the old instance has shared a connection',

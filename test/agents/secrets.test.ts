@@ -17,7 +17,8 @@ import type { StandbyService } from '../../domain/services/state/standby.ts';
 import { machineConfig, makeRoot, memoryStore, requestsIn, type MemoryStore } from './machine-fixture.ts';
 
 const USER = process.getuid?.() || 65_534;
-const [OLD, NEW] = ['0123456789ab', 'ba9876543210'];
+const OLD = '0123456789ab';
+const NEW = 'ba9876543210';
 
 let root: ReturnType<typeof makeRoot>;
 let store: MemoryStore;

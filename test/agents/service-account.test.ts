@@ -61,7 +61,8 @@ test('two directors get the same key with mode 0600 and publish its public key',
 });
 
 test('a key that was sealed for another machine or purpose does not open', async () => {
-  const [mine, other] = [await director(), await director()];
+  const mine = await director();
+  const other = await director();
   const sealed = encryptForMachine(mine.csrPem, id, privateKey);
   assert.equal(decryptForMachine(sealed, id, mine.keyPem), privateKey);
   assert.throws(() => decryptForMachine(sealed, id, other.keyPem), /Cannot decrypt "service-account"/);

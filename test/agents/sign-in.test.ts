@@ -35,7 +35,8 @@ import { DOMAIN, machineConfig, makeRoot, memoryStore, requestsIn } from './mach
 import { startEcho, TestBorder, WEBSOCKET } from './router-fixture.ts';
 import { until, deadlineMs } from '../waiting.ts';
 
-const [STAFF, OPEN] = [`staff.${DOMAIN}`, `open.${DOMAIN}`];
+const STAFF = `staff.${DOMAIN}`;
+const OPEN = `open.${DOMAIN}`;
 const PAGE = `https://${STAFF}/x?y=1`;
 const CLIENT = { client_id: 'zone03', client_secret: 'known to two' };
 
@@ -141,7 +142,8 @@ suite('single sign-on', { timeout: deadlineMs(540) }, () => {
   }
 
   async function startProxy(): Promise<void> {
-    const [clientSecret, cookieSecret] = [files.at(place.clientSecret), files.at(place.cookieSecret)];
+    const clientSecret = files.at(place.clientSecret);
+    const cookieSecret = files.at(place.cookieSecret);
     const settings = {
       issuer: provider!.issuer,
       clientId: CLIENT.client_id,

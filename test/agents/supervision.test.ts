@@ -72,7 +72,8 @@ suite('dead routers', { timeout: deadlineMs(180) }, () => {
   const wakeRouters = () => root.put(`${keys.SERVICES_PREFIX}none/scheme`).value('http').exec();
 
   test('the watchdog is fed only while the master and the worker of HAProxy respond', async (t) => {
-    const [socket, fed] = [join(border.folder, 'notify'), { count: 0 }];
+    const socket = join(border.folder, 'notify');
+    const fed = { count: 0 };
     const listen = `import socket,sys\ns=socket.socket(socket.AF_UNIX,socket.SOCK_DGRAM);s.bind(sys.argv[1])\nwhile 1: print(s.recv(99).decode(),flush=True)`;
     const systemd = spawn('python3', ['-c', listen, socket]);
     systemd.stdout.on('data', (data) => (fed.count += Number(String(data).startsWith('WATCHDOG=1'))));

@@ -115,7 +115,8 @@ test('the progress of a backup speaks only of what an attached cluster without s
 
 for (const versioning of ['Enabled', undefined] as const)
   test(`a copy of the bucket ${versioning ? 'with' : 'without'} versioning works like the original`, async (t) => {
-    const [copy, other] = [versioning ? 'versioned-copy' : 'plain-copy', new ClusterUser()];
+    const copy = versioning ? 'versioned-copy' : 'plain-copy';
+    const other = new ClusterUser();
     t.after(() => other.close());
     await s3.send(new CreateBucketCommand({ Bucket: copy }));
     if (versioning)
@@ -194,7 +195,8 @@ test('delete markers hide neither a backup nor its pin', async () => {
 });
 
 test('a rule that expires the backups is reported, and stops no backup', async (t) => {
-  const [Bucket, other] = ['expiring', new ClusterUser()];
+  const Bucket = 'expiring';
+  const other = new ClusterUser();
   t.after(() => other.close());
   await s3.send(new CreateBucketCommand({ Bucket }));
   await other.good(...ATTACH, `--store=s3://${Bucket}/teams/etcd`, `--store-cacert=${caFile}`);

@@ -18,7 +18,8 @@ import { creationTimeOfStoredNamespace } from '../../domain/etcd/identity.ts';
 import { cronProblem } from '../../domain/schedules.ts';
 import { seed } from '../sampling.ts';
 
-const [apiServerKey, snapshotKey] = [randomBytes(32).toString('base64'), randomBytes(32).toString('base64')];
+const apiServerKey = randomBytes(32).toString('base64');
+const snapshotKey = randomBytes(32).toString('base64');
 
 await obtainAllTools(['temporal', 'etcd', 'etcdutl']);
 const cluster = await startKubeadmCluster({

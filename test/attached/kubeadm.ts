@@ -81,7 +81,8 @@ function configuration(folder: string, encrypted: boolean, etcdVersion: string) 
 
 /** Runs the phases of `kubeadm init` that only write files. Returns etcd's endpoint. */
 async function writeFiles(folder: string, encrypted: boolean, etcdVersion: string) {
-  const [config, manifests] = [join(folder, 'kubeadm.yaml'), join(folder, 'manifests')];
+  const config = join(folder, 'kubeadm.yaml');
+  const manifests = join(folder, 'manifests');
   writeFileSync(config, `---\n${configuration(folder, encrypted, etcdVersion).join('\n---\n')}\n`);
   mkdirSync(manifests);
   const kubeadm = await obtainToolByName('kubeadm');

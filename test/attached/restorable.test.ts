@@ -22,7 +22,8 @@ const stack = new AsyncDisposableStack();
 after(() => stack.disposeAsync());
 const store = stack.use(await openTestStore());
 let etcd = stack.adopt(await startEtcd(), (one) => one.stop());
-let [pings, refusesDeletions] = [0, false];
+let pings = 0;
+let refusesDeletions = false;
 
 /** The outside monitor, and a proxy of the store that can refuse deletions as a bucket policy would. */
 const proxy = createServer((incoming, response) => {

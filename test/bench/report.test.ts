@@ -68,7 +68,8 @@ test('a run replaces the figures of its benchmark and keeps all others', (t) => 
   ]);
   saveResult(result, file);
 
-  const [before, after] = [readResults(), readResults(file)];
+  const before = readResults();
+  const after = readResults(file);
   assert.deepEqual(after.benchmarks['backup']?.figures, { backup: { median: 8, unit: 's', samples: 3 } });
   assert.deepEqual({ ...after.benchmarks, backup: null }, { ...before.benchmarks, backup: null });
   assert.deepEqual(after.manual, before.manual);

@@ -73,7 +73,8 @@ test('a command that wakes up after its lock was taken over may change nothing',
 });
 
 test('Temporal opens a copy that was taken while it wrote, and a truncated copy is not restored', async () => {
-  const [lost, restored] = [join(scratch, 'lost'), join(scratch, 'restored')];
+  const lost = join(scratch, 'lost');
+  const restored = join(scratch, 'restored');
   assert.equal(await restoreDatabaseIfMissing(store, scratch, program, quiet), false);
   await withTemporal(lost, async ({ client }) => {
     const start = (workflowId) => client.workflow.start('Waits', { workflowId, taskQueue: 'none' });
@@ -100,7 +101,8 @@ test('Temporal opens a copy that was taken while it wrote, and a truncated copy 
 });
 
 test('after a change of the schema, the copy comes back with the program that opens it', async () => {
-  const [lost, restored] = [join(scratch, 'older'), join(scratch, 'older-restored')];
+  const lost = join(scratch, 'older');
+  const restored = join(scratch, 'older-restored');
   await withTemporal(lost, ({ client }) =>
     client.workflow.start('Waits', { workflowId: 'old', taskQueue: 'none' }),
   );

@@ -32,7 +32,8 @@ const keyOf = ({ dataKey, wrappedKey }) =>
 
 for (const [what, seal] of Object.entries(SEALERS))
   test(`each encryption of ${what} has a new key and nonce`, async () => {
-    const [one, other] = [await seal(), await seal()];
+    const one = await seal();
+    const other = await seal();
     assert.notEqual(keyOf(one), keyOf(other));
     assert.notEqual(one.nonce, other.nonce);
   });

@@ -25,10 +25,12 @@ const EXPORT = '/opentelemetry.proto.collector.trace.v1.TraceService/Export';
 
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-tls-'));
 after(() => rmSync(folder, { recursive: true }));
-const [keyFile, caFile] = [join(folder, 'key.pem'), join(folder, 'cert.pem')];
+const keyFile = join(folder, 'key.pem');
+const caFile = join(folder, 'cert.pem');
 const request = `req -x509 -newkey rsa:2048 -nodes -subj /CN=test -addext subjectAltName=IP:${CERTIFIED}`;
 execFileSync('openssl', [...request.split(' '), '-keyout', keyFile, '-out', caFile], { stdio: 'ignore' });
-const [key, cert] = [readFileSync(keyFile), readFileSync(caFile)];
+const key = readFileSync(keyFile);
+const cert = readFileSync(caFile);
 
 const asIs = (bytes) => bytes;
 const received = [];
@@ -43,7 +45,8 @@ async function listen(host) {
   const credentials = ServerCredentials.createSsl(null, [{ private_key: key, cert_chain: cert }]);
   return `${host}:${await promisify(grpc.bindAsync.bind(grpc))(`${host}:0`, credentials)}`;
 }
-const [certified, other] = [await listen(CERTIFIED), await listen(OTHER)];
+const certified = await listen(CERTIFIED);
+const other = await listen(OTHER);
 
 test('a client and the zone proxy reach Temporal at an IP address, or with one as its server name', async () => {
   for (const [address, serverName] of [[certified], [other, CERTIFIED]]) {

@@ -18,14 +18,16 @@ import { definePrebuiltPackage } from '../../toolchain/release.ts';
 const folder = mkdtempSync(join(tmpdir(), 'zonewright-transfers-'));
 const server = await startS3(folder);
 const content = randomBytes(20_000_000);
-const [file, sha256] = [join(folder, 'file'), hash('sha256', content)];
+const file = join(folder, 'file');
+const sha256 = hash('sha256', content);
 writeFileSync(file, content);
 
 /** Each is done to the next connection that has carried a megabyte. */
 const faults = [];
 const relay = createServer((near) => {
   const far = connect(new URL(server.url).port, '127.0.0.1');
-  let [bytes, fault] = [0, undefined];
+  let bytes = 0;
+  let fault;
   for (const [from, to] of [
     [near, far],
     [far, near],

@@ -42,10 +42,8 @@ test('a workload needs every object that it names, unless the reference is optio
 });
 
 test('an object stays for a workload of its namespace, and the reason names the workload rather than its ReplicaSet', () => {
-  const [set, web] = [
-    live('ReplicaSet', 'web-1', running(pulling), ownedBy('Deployment', 'web')),
-    live('Deployment', 'web', running(pulling)),
-  ];
+  const set = live('ReplicaSet', 'web-1', running(pulling), ownedBy('Deployment', 'web'));
+  const web = live('Deployment', 'web', running(pulling));
   for (const order of [
     [set, web],
     [web, set],

@@ -56,11 +56,9 @@ const PODS_PER_NODE = 8;
 /** After a peak of 160 pods, 20 to 50 pods that swing by 30 to 70% every 3 to 15 minutes, with 10% of noise. */
 function demandCurve(seed) {
   const random = (name) => createHash('sha256').update(`${seed} ${name}`).digest().readUInt32BE() / 2 ** 32;
-  const [mean, swing, periodMs] = [
-    20 + 30 * random('mean'),
-    0.3 + 0.4 * random('swing'),
-    (3 + 12 * random('period')) * MINUTE,
-  ];
+  const mean = 20 + 30 * random('mean');
+  const swing = 0.3 + 0.4 * random('swing');
+  const periodMs = (3 + 12 * random('period')) * MINUTE;
   const wave = (now) => 1 + swing * Math.sin((2 * Math.PI * now) / periodMs);
   return (now) => (now < 5 * MINUTE ? 160 : Math.round(mean * wave(now) * (0.9 + 0.2 * random(now))));
 }
@@ -78,8 +76,12 @@ function schedule(nodes, wanted) {
 /** Counts the removals of an hour, and those after which a pod was pending within ten minutes. An operation takes a minute. */
 export function simulateDemand(seed, settings) {
   const demandAt = demandCurve(seed);
-  const [removals, shortages] = [[], []];
-  let [nodes, slots, busyUntil, memory] = [[], 0, 0, scalingMemorySchema.parse({})];
+  const removals = [];
+  const shortages = [];
+  let nodes = [];
+  let slots = 0;
+  let busyUntil = 0;
+  let memory = scalingMemorySchema.parse({});
   for (let now = 0; now < 70 * MINUTE; now += STEP_MS) {
     const pending = schedule(nodes, demandAt(now));
     if (pending.length > 0) shortages.push(now);

@@ -170,7 +170,8 @@ test('a thousand hopeless Jobs neither delay another pod nor fill a payload', ()
 });
 
 test('a place that has refused a kind of pod is tried again three hours after its node has gone', () => {
-  const [pools, empty] = [[pool(0, { availabilityZones: ['a'] })], scalingMemorySchema.parse({})];
+  const pools = [pool(0, { availabilityZones: ['a'] })];
+  const empty = scalingMemorySchema.parse({});
   const withNode = [{ ...pools[0], machines: ['worker-0'], scaleDownAfterMs: 0 }];
   const demand = assess(withNode, { nodes: [node(0)], pending: [pod(1, { workload: 'job-1' })] });
   const memory = withRemoved(empty, decideScaling(withNode, demand, empty, 0), 0);
@@ -299,7 +300,8 @@ test('a node goes after twenty minutes in which it was seen to be unneeded throu
 test('a pool below its minimum grows by at most twenty nodes, and ever less often while that fails', () => {
   const pools = [pool(0, { min: 30 })];
   const decide = (memory, now) => decideScaling(pools, assess(pools, {}), memory, now);
-  let [memory, now] = [scalingMemorySchema.parse({}), 0];
+  let memory = scalingMemorySchema.parse({});
+  let now = 0;
   const waits = Array.from({ length: 7 }, () => {
     const decision = decide(memory, now);
     assert.deepEqual([decision.cause, decision.count], ['below-minimum', 20]);
@@ -324,7 +326,8 @@ test('an hour of wavering demand removes no node that is needed again within ten
     const hours = Array.from({ length: 30 }, (_, seed) => simulateDemand(seed, settings));
     return ['removed', 'neededAgain'].map((key) => hours.reduce((sum, hour) => sum + hour[key], 0));
   };
-  const [[removed, neededAgain], hasty] = [total({}), total({ scaleDownAfterMs: MINUTE })];
+  const [removed, neededAgain] = total({});
+  const hasty = total({ scaleDownAfterMs: MINUTE });
   t.diagnostic(
     `${neededAgain} of ${removed} removed nodes were needed again; after one minute, ${hasty[1]} of ${hasty[0]}`,
   );

@@ -203,7 +203,8 @@ suite('histories', () => {
 
   test('a slow run of the original, from before its last backup, is no second cluster', async () => {
     const { world, run, first } = await begin();
-    const [slow, cluster] = [world.begin(), structuredClone(world.cluster)];
+    const slow = world.begin();
+    const cluster = structuredClone(world.cluster);
     await run();
     const { head } = (await world.assess()).record.tracking.histories[0];
     world.cluster = world.restored(first);
@@ -530,10 +531,8 @@ suite('two releases', () => {
     const { world, first } = await begin();
     world.wait(60_000);
     const proof = JSON.parse(world.bucket.objects.get(first.keys.proof('1')).text);
-    const [object, time] = [
-      { ...proof.object, sha256: '', bytes: 0 },
-      new Date(world.bucket.now).toISOString(),
-    ];
+    const object = { ...proof.object, sha256: '', bytes: 0 };
+    const time = new Date(world.bucket.now).toISOString();
     world.bucket.put(first.keys.proof('2'), {
       ...proof,
       object,

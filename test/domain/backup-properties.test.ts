@@ -48,8 +48,10 @@ function changeOrdinarily({ cluster: { objects, namespaceTimes }, bucket: { now 
 }
 
 test('a year of ordinary change fails no run, and the number of backups stays bounded', async () => {
-  const [world, dice] = [new World({ zone: 'zone03' }), diceOf(seed)];
-  const [start, after] = [world.bucket.now, (isExhaustive ? 1 : 6) * HOUR];
+  const world = new World({ zone: 'zone03' });
+  const dice = diceOf(seed);
+  const start = world.bucket.now;
+  const after = (isExhaustive ? 1 : 6) * HOUR;
   let restores = 0;
   for (let day = 0; day < 365; day = (world.bucket.now - start) / DAY) {
     changeOrdinarily(world, dice, day);

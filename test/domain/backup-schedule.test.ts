@@ -83,7 +83,8 @@ for (const [backups, message] of [
 
 test('the approval of a new zone covers its backups, which change none of its steps', () => {
   const planOf = (changes = {}) => planZone(zoneSpec(changes), zoneFacts(), nodeUserData);
-  const [plain, backedUp] = [planOf(), planOf({ backups: { every: '1h' } })];
+  const plain = planOf();
+  const backedUp = planOf({ backups: { every: '1h' } });
   assert.notEqual(backedUp.hash, plain.hash);
   assert.deepEqual(backedUp.steps, plain.steps);
 });

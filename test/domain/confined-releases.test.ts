@@ -27,10 +27,8 @@ async function releaseOf(
   { namespace = 'shop', others = {}, forge = (objects) => objects } = {},
 ) {
   const texts = new Map();
-  const [committed, wanted] = [
-    await read(before, { texts, namespace }),
-    await read(after, { texts, namespace }),
-  ];
+  const committed = await read(before, { texts, namespace });
+  const wanted = await read(after, { texts, namespace });
   const request = { specs: Object.entries(wanted), applications: ['shop'], isApply: true };
   const release = inspectRelease(zoneWith({ ...committed, ...others }), request);
   const open = (digest) =>

@@ -513,7 +513,8 @@ test("a chart's next revision counts as images only, unless it keeps values for 
 });
 
 test("a Secret counts as a chart's revision only if it has been nothing else", () => {
-  const [record, next] = [chartRecord('1'), chartRecord('2')];
+  const record = chartRecord('1');
+  const next = chartRecord('2');
   const plainSecret = { ...record, type: 'Opaque' };
   for (const [before, after] of [
     [[], next],

@@ -85,7 +85,9 @@ suite('restore plan', () => {
     });
     await fc.assert(
       fc.property(fc.array(restore), (restores) => {
-        let [now, revision, lastRevision] = [Date.parse('2026-01-01'), 2_250, '2250'];
+        let now = Date.parse('2026-01-01');
+        let revision = 2_250;
+        let lastRevision = '2250';
         for (const { afterSeconds, isBackedUp } of restores) {
           if (isBackedUp) lastRevision = String(revision);
           now += afterSeconds * 1_000;

@@ -113,7 +113,8 @@ test('a revoked or released lock is held neither by its operation nor by a new c
 });
 
 test('a join passes the queue only beside a running roll, and a waiting rollback does not stop it', () => {
-  const [join, ended] = [request('join', { part: 'joins' }), roll('api', { over: 'noon' })];
+  const join = request('join', { part: 'joins' });
+  const ended = roll('api', { over: 'noon' });
   assert.ok(isJoinBesideRoll(join, [ended, roll('web')]));
   assert.ok(!isJoinBesideRoll(join, [ended]) && !isJoinBesideRoll(join, [request('update')]));
   const rollback = request('rollback', { services: ['web'], urgent: true, interrupts: 'any' });

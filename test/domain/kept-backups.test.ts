@@ -140,7 +140,8 @@ test('merged rules keep what either keeps, and a monthly rule of 0 is not stored
 });
 
 test('a backup cannot be pinned while it is being removed', () => {
-  const [record, pin] = [{ ...EMPTY, removing: ['old'] }, { actor: 'alice' }];
+  const record = { ...EMPTY, removing: ['old'] };
+  const pin = { actor: 'alice' };
   assert.throws(() => withBackupPinned(record, 'old', pin), { type: 'Conflict' });
   assert.deepEqual(withBackupPinned(record, 'new', pin).pins, { new: pin });
   assert.equal(withBackupUnpinned(record, 'new'), record);
@@ -151,7 +152,8 @@ const sized = (name, ageMs, { keys, objects, state }) =>
   taken(name, ageMs, state, { snapshot: { keys }, proofs: objects ? [{ contents: { objects } }] : [] });
 const pinned = (backups, record = {}) =>
   Object.keys(withLossesPinned({ ...EMPTY, ...record }, backups, NOW, SINCE).pins);
-const [SMALL, LARGE] = [sized('small', 0, { keys: 100 }), sized('large', HOUR, { keys: 200 })];
+const SMALL = sized('small', 0, { keys: 100 });
+const LARGE = sized('large', HOUR, { keys: 200 });
 
 test('a loss pins the previous backup, also if backups are more than a day apart', () => {
   const record = { ...EMPTY, pins: { other: { actor: 'alice', reason: '' } } };

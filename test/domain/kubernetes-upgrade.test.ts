@@ -18,7 +18,8 @@ import type { Tags } from '../../domain/zone/state/releases.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone } from '../workflows/decisions/zones.ts';
 
-const [NEW_IMAGE, NEWER_IMAGE] = ['ami-0135', 'ami-0136'];
+const NEW_IMAGE = 'ami-0135';
+const NEWER_IMAGE = 'ami-0136';
 const director = (count: 1 | 3) => ({ director: { instanceType: 't3.medium', count } });
 
 function zoneOn(version: string, changes: Partial<ZoneSpecInput> = director(3)): ZoneManifest {
@@ -158,7 +159,8 @@ test('half way, a worker node gets the version of the oldest director, and other
     const request = { machine, instanceId: instanceIdOfMachine(manifest, machine), force: false };
     return softwareOf(planMachineReplacement(manifest, request, nodeUserData).join);
   };
-  const [halfWay, old] = [interrupted(/director-0/), [zoneOn('1.34.3').imageId, '1.34.3']];
+  const halfWay = interrupted(/director-0/);
+  const old = [zoneOn('1.34.3').imageId, '1.34.3'];
   assert.deepEqual(replacing(halfWay, 'worker-0'), old);
   assert.deepEqual(softwareOf(planJoin(halfWay, { role: 'worker' }, nodeUserData)), old);
   for (const machine of ['director-1', 'border-0'])
@@ -178,7 +180,9 @@ test('half way, a host outside EC2 cannot join', () => {
   );
 });
 
-const [MINOR, PATCH, ETCD] = ['zonewright:kubernetes', 'zonewright:kubernetes-patch', 'zonewright:etcd'];
+const MINOR = 'zonewright:kubernetes';
+const PATCH = 'zonewright:kubernetes-patch';
+const ETCD = 'zonewright:etcd';
 const IMAGES: readonly [string, string, Tags | 'the same', RegExp?][] = [
   ['the new version', '1.35.1', { [MINOR]: '1.35', [PATCH]: '1.35.1', [ETCD]: '3.7' }],
   ['only a minor version, the new one', '1.35.1', { [MINOR]: '1.35' }],

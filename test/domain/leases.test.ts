@@ -174,7 +174,9 @@ describe('the end of a lease', () => {
 
 describe('operations on services', () => {
   const on = (name: string, at: number, ...services: string[]) => request(name, at, { services });
-  const [web, api, again] = [on('web', 1, 'web'), on('api', 2, 'api'), on('again', 3, 'web')];
+  const web = on('web', 1, 'web');
+  const api = on('api', 2, 'api');
+  const again = on('again', 3, 'web');
   const both = heldBy(web, api, again);
   const turnOf = (lock: LockState, name: string) =>
     lock.holders.find(({ operation }) => operation === `${name}.1`)?.turn;

@@ -282,7 +282,8 @@ test('a repair waits for the API requests of a terminated roll, even if that rol
   const rolls = settle(settle(FREE, [request('web', { type: 'RollingServiceUpdate', services: ['web'] })]), [
     request('api', { type: 'RollingServiceUpdate', services: ['api'] }),
   ]);
-  const [queue, closed] = [[restartRequest('repair', ['web', 'api'])], { api: 'lost' }];
+  const queue = [restartRequest('repair', ['web', 'api'])];
+  const closed = { api: 'lost' };
   const revoked = settle(rolls, queue, closed);
   assert.deepEqual(holders(settle(revoked, queue, closed)), ['web', 'api']);
   const quiet = settle(revoked, queue, closed, NOW);

@@ -31,7 +31,8 @@ function request(count: number, service: object = {}, container: object = {}): R
 /** The fewest and the most instances that run during a roll. */
 function range(count: number, strategy: object): [number, number] {
   const { moves = [] } = planRoll(request(count, { strategy }));
-  let [old, started] = [count, 0];
+  let old = count;
+  let started = 0;
   const totals = moves.map((move) => {
     if ('start' in move) started = move.start;
     else old -= move.stop.reduce((sum, one) => sum + one.count, 0);

@@ -13,7 +13,8 @@ import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
 const cidr = '10.30.0.0/16';
 const route = { cidr, transitGateway: 'tgw-11111111' };
 const all = { network: { egress: [{ cidr, port: 5432 }], routes: [route] }, awsRoles: true };
-const [plain, connected] = [activeZone().manifest!, activeZone(all).manifest!];
+const plain = activeZone().manifest!;
+const connected = activeZone(all).manifest!;
 const { bucket, imageId, temporal } = zoneFacts();
 const update = (manifest, changes) =>
   planUpdate(manifest, { spec: zoneSpec(changes), imageId }, nodeUserData);
@@ -51,7 +52,8 @@ test('egress rules change only the security group of worker nodes, without dupli
 });
 
 test('awsRoles publishes or removes the key, and replaces only directors', () => {
-  const [on, off] = [update(plain, { awsRoles: true }), update(connected, { network: all.network })];
+  const on = update(plain, { awsRoles: true });
+  const off = update(connected, { network: all.network });
   assert.deepEqual(
     [...on.outside!.create, ...off.outside!.remove].map(({ kind }) => kind),
     ['issuer-keys', 'issuer-keys'],

@@ -101,7 +101,8 @@ test('signCsr() takes only the public key from a CSR; the subject and SANs come 
   assert.match(text, /IP Address:172\.16\.0\.70, IP Address:10\.96\.0\.1, IP Address:127\.0\.0\.1/);
   assert.match(text, /TLS Web Server Authentication\n/);
   assert.doesNotMatch(text, /evil|masters|TLS Web Client/);
-  const [certificate, ca] = [new X509Certificate(pem), new X509Certificate(authority.certificatePem)];
+  const certificate = new X509Certificate(pem);
+  const ca = new X509Certificate(authority.certificatePem);
   assert.ok(certificate.publicKey.equals(createPublicKey(machinePublicKey)));
   assert.ok(certificate.checkIssued(ca) && certificate.verify(ca.publicKey));
 });

@@ -53,7 +53,8 @@ test('adding or removing a worker node moves at most one instance, and only if n
 
 test('scaling adds or removes nodes and keeps the others', async () => {
   const property = fc.property(zones, services, counts, (workers, service, count) => {
-    const [fewer, more] = [placeOn(service, workers, count), placeOn(service, workers, count + 1)];
+    const fewer = placeOn(service, workers, count);
+    const more = placeOn(service, workers, count + 1);
     assert.deepEqual(lost(fewer, more), []);
     assert.equal(machines(more).length, Math.min(count + 1, workers.length));
   });
@@ -94,7 +95,8 @@ test('a group selects its members; "all" or no group selects every worker node',
 });
 
 test("a node that is recreated in its slot takes the old node's place under its new instance id", () => {
-  const [first, second] = [worker(0), worker(1)];
+  const first = worker(0);
+  const second = worker(1);
   const recreated = { ...first, instanceId: 'i-new' };
   const before = { group: 'all', nodes: { 'worker-0': 'i-0', 'worker-1': 'i-1' } };
   const { nodes } = placementAfterNodeRemoval('web', before, [recreated, second]);

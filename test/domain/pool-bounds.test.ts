@@ -15,7 +15,9 @@ import { activeZone, joinNodes } from '../workflows/decisions/zones.ts';
 import { zoneFacts, zoneSpec } from './zone-fixtures.ts';
 
 const [A, B] = zoneSpec().availabilityZones;
-const [FIXED, SCALING, LARGE] = [{ count: 1 }, { min: 0, max: 4 }, { instanceType: 'm6i.large' }];
+const FIXED = { count: 1 };
+const SCALING = { min: 0, max: 4 };
+const LARGE = { instanceType: 'm6i.large' };
 
 const keys = (pools) => ({ workers: pools.map((pool) => ({ instanceType: 't3.medium', ...pool })) });
 const specOf = (...pools) => zoneSpec(keys(pools));

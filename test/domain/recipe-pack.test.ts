@@ -130,7 +130,8 @@ test("changed contents change the digest even if the file's size and modificatio
       text: execFileSync('tar', ['-xzOf', archivePath, 'root/usr/local/bin/tool'], { encoding: 'utf8' }),
     };
   };
-  const [one, two] = [await put('tool 1.0.1'), await put('tool 1.0.2')];
+  const one = await put('tool 1.0.1');
+  const two = await put('tool 1.0.2');
   assert.deepEqual([one.text, two.text], ['tool 1.0.1', 'tool 1.0.2']);
   assert.notEqual(one.digest, two.digest);
 });

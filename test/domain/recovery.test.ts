@@ -39,7 +39,8 @@ import { annotated, deployment, object, read } from '../services/manifest-fixtur
 import { storedServices } from '../services/stateful-set-services.ts';
 import { PREVIOUS_RELEASE, ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 
-const [OLD, NEW] = ['a'.repeat(12), 'b'.repeat(12)];
+const OLD = 'a'.repeat(12);
+const NEW = 'b'.repeat(12);
 const HTTP = { public_endpoints: [{ name: 'web', port: 80, scheme: 'http' }] };
 const HTTPS = { contact: 'ops@example.com' };
 const SIGN_IN = { issuer: 'https://id.example.com', clientId: 'zone', emailDomains: ['*'] };
@@ -223,7 +224,8 @@ suite('a drill', () => {
   });
 
   test('maps registries, unless the border would ignore the map', async () => {
-    const [documents, mapRegistry] = [documentsOf({ web: {} }), ['app=copies.test/app']];
+    const documents = documentsOf({ web: {} });
+    const mapRegistry = ['app=copies.test/app'];
     const { services } = await drill(documents, [], { mapRegistry });
     assert.equal(services.web.containers[0].image, 'copies.test/app:1');
   });
@@ -236,7 +238,8 @@ suite('a drill', () => {
   });
 
   test('of a zone with a genesis host gets an EC2 director', async () => {
-    const [zone, facts] = [{ hosts: HOSTS }, { genesis: GENESIS }];
+    const zone = { hosts: HOSTS };
+    const facts = { genesis: GENESIS };
     const manifest = plannedManifest(planOf(zone, facts), zoneSpec(zone), zoneFacts(facts));
     const { outline } = await drill(backupDocuments({ ...manifest, createdAt: CREATED }, {}));
     assert.equal(outline.facts.genesis, undefined);

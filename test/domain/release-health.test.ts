@@ -59,7 +59,8 @@ test('weights give the new instances their percentage, within what HAProxy accep
         first: old + 1,
         percent,
       });
-      const [ofOld, ofNext] = [weights.get(1), weights.get(old + 1)];
+      const ofOld = weights.get(1);
+      const ofNext = weights.get(old + 1);
       assert.ok(Math.max(ofOld, ofNext) <= 256);
       assert.ok(
         Math.abs((100 * ofNext * next) / (ofNext * next + ofOld * old) - percent) < 0.3,

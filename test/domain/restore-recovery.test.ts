@@ -59,7 +59,9 @@ function clusterIn(steps: readonly PlannedStep[]) {
 }
 
 suite('the plan of a restore', () => {
-  const [one, three, five] = [zoneOf(1), zoneOf(3), zoneOf(5)];
+  const one = zoneOf(1);
+  const three = zoneOf(3);
+  const five = zoneOf(5);
   const withVolumes = zoneOf(3, { etcdVolume: {} });
 
   test('is the same for a live zone with one director, whether or not EC2 was consulted', async () => {

@@ -127,7 +127,8 @@ test('only an empty node goes at once to make room in a full pool', () => {
 });
 
 test("a removed node's place stays ruled out for three hours, while its refused pods are pending", () => {
-  const [empty, refusals] = [scalingMemorySchema.parse({}), { a: ['job'] }];
+  const empty = scalingMemorySchema.parse({});
+  const refusals = { a: ['job'] };
   const removed = withRemoved(empty, { place: 'a', refuses: ['job', 'gone'] }, 0);
   const memory = withDemand(removed, { unneeded: [], wanted: [], refusals }, 1);
   assert.deepEqual(

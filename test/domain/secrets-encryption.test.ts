@@ -96,7 +96,8 @@ test('the plan says why directors are replaced, and what older backups hold', ()
 });
 
 test('an interrupted update continues with the directors that lack the key, then with the rewrite', () => {
-  const [plain, encrypted] = [zoneWith(), { ...zoneWith(true), secretsEncryption: 'started' } as const];
+  const plain = zoneWith();
+  const encrypted = { ...zoneWith(true), secretsEncryption: 'started' } as const;
   const isOld = ({ step }: { step: string }) => step.startsWith('machines/director-2/');
   const made = [...encrypted.made.filter((entry) => !isOld(entry)), ...plain.made.filter(isOld)];
   const half = update({ ...encrypted, made });

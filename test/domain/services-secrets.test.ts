@@ -23,7 +23,8 @@ import { servicesSchema, type ServicesSpec } from '../../domain/services/spec/sp
 import { someWorkers } from './workers.ts';
 import { activeZone } from './zone-fixtures.ts';
 
-const [OLD, NEW] = ['0123456789ab', 'ba9876543210'];
+const OLD = '0123456789ab';
+const NEW = 'ba9876543210';
 const KNOWN = { 'database-password': [OLD, NEW], token: [OLD] };
 
 const read = (secrets: unknown, more: object = {}): ServicesSpec => {
@@ -190,7 +191,8 @@ test('a new version of a secret changes the plan and replaces the instances', ()
       prune: false,
     });
   };
-  const [same, changed] = [plan(before), plan(resolved(['database-password']))];
+  const same = plan(before);
+  const changed = plan(resolved(['database-password']));
   assert.deepEqual([same.rolls.length, changed.rolls.length], [0, 1]);
   assert.notEqual(same.hash, changed.hash);
   assert.deepEqual(changed.changes['web'], [`secrets.database-password.version: "${OLD}" → "${NEW}"`]);

@@ -31,7 +31,8 @@ test('requests stay in order of arrival, however they are added, repeated and re
   const change = fc.record({ name: fc.nat(12), atMs: fc.option(fc.nat(5)) });
   await fc.assert(
     fc.property(fc.array(change, { size: 'medium' }), (changes) => {
-      const [list, expected] = [new WaitingList(), new Map<number, LockRequest>()];
+      const list = new WaitingList();
+      const expected = new Map<number, LockRequest>();
       for (const { name, atMs } of changes) {
         const request = requestOf(name, atMs ?? 0);
         if (atMs === null) list.remove(request.operation);

@@ -68,7 +68,8 @@ export function activeZone(
   changes: Partial<ZoneSpecInput> = {},
   at = '2030-01-31T12:00:00.000Z',
 ): ZoneManifest {
-  const [spec, facts] = [zoneSpec(changes), zoneFacts()];
+  const spec = zoneSpec(changes);
+  const facts = zoneFacts();
   const plan = planZone(spec, facts, nodeUserData);
   const made = plan.steps.reduce(
     (manifest, { step, kind, name }) => {

@@ -180,7 +180,8 @@ test('in-cluster controllers can delete their own volumes, but cannot attach or 
 test('a border can write to the store prefixes of hosts, but not to those of instances or to invitations', () => {
   const hosts = { cidr: '192.168.10.0/24' };
   const manifest = zone({ hosts });
-  const [id, role] = ['i-ffff0123456789ab', entryOf(manifest, 'access/role-worker').ref?.id];
+  const id = 'i-ffff0123456789ab';
+  const role = entryOf(manifest, 'access/role-worker').ref?.id;
   const keys = [
     `machines/${role}:${id}/log`,
     `machines/${role}:${id}c/log`,

@@ -783,10 +783,8 @@ describe('open operations', () => {
   });
 
   test('a question, a restart, a retirement and a replacement that has counted already do not count', () => {
-    const [asked, restart] = [
-      open({ ...stopped('worker-1'), ...THREE_REPLACED }),
-      open({ ...stopped('worker-1'), ...DISK }),
-    ];
+    const asked = open({ ...stopped('worker-1'), ...THREE_REPLACED });
+    const restart = open({ ...stopped('worker-1'), ...DISK });
     const counted = { memory: { attempts: { 'worker-1': { instanceId: 'worker-1', isCounted: true } } } };
     for (const other of [
       asked,
@@ -935,7 +933,8 @@ describe('what the watch remembers', () => {
   });
 
   test('a machine that works again is forgotten, except for a restart within the last hour', () => {
-    const [failed, noHelp] = [after(replacement, 'failed'), after(restart, 'no help')];
+    const failed = after(replacement, 'failed');
+    const noHelp = after(restart, 'no help');
     assert.deepEqual(withoutRecovered(failed, ['worker-1'], NOW), failed);
     assert.deepEqual(withoutRecovered(failed, [], NOW).attempts, {});
     assert.equal(attemptsIn(withoutRecovered(noHelp, [], NOW + HOUR - 1)).restart.result, 'worked');

@@ -221,7 +221,8 @@ suite('admission to a zone', () => {
    * so that their mutations arrive late. The lock manager is restarted by the next request, or directly.
    */
   async function disturb(zone: string, over: AbortSignal) {
-    let [kills, terminations] = [0, 0];
+    let kills = 0;
+    let terminations = 0;
     for (let round = 0; round < 4 && !over.aborted; round++) {
       const [first, second] = round % 2 === 0 ? fixture.workers : fixture.workers.toReversed();
       await first?.kill();

@@ -41,7 +41,8 @@ export function drawRelease(seed) {
   let draws = 0;
   const pick = (choices) =>
     choices[createHash('sha256').update(`${seed} ${draws++}`).digest().readUInt32BE() % choices.length];
-  const [namespace, count] = [`drawn-${seed}`, pick([1, 2, 3])];
+  const namespace = `drawn-${seed}`;
+  const count = pick([1, 2, 3]);
   const names = ['front', 'middle', 'back'].slice(0, count).map((one) => `${one}-${seed}`);
   const tiers = names.map((name, at) => {
     const kind = pick(['Deployment', 'Deployment', 'StatefulSet']);
@@ -57,16 +58,16 @@ export function drawRelease(seed) {
       targetPort: 8080,
     };
   });
-  const [isGood, rate] = [pick([true, false]), pick([0, 0, 0.25, 1, 5, 20])];
+  const isGood = pick([true, false]);
+  const rate = pick([0, 0, 0.25, 1, 5, 20]);
   const changes = Object.entries(isGood ? GOOD : BAD).filter(
     ([, make]) => count > 1 || !/caller/.test(String(make)),
   );
   const [change, make] = pick(changes);
-  const [first, next] = [
-    { namespace, tiers, routedTo: names[0] },
-    { namespace, tiers: structuredClone(tiers), routedTo: names[0] },
-  ];
-  const [tier, caller] = [pick(next.tiers), count > 1 && pick(next.tiers.slice(0, -1))];
+  const first = { namespace, tiers, routedTo: names[0] };
+  const next = { namespace, tiers: structuredClone(tiers), routedTo: names[0] };
+  const tier = pick(next.tiers);
+  const caller = count > 1 && pick(next.tiers.slice(0, -1));
   make({ next, tier, caller });
   const hasFiles = next.routedTo === 'files';
   const shape = tiers.map(

@@ -39,7 +39,8 @@ inOwnNetwork(
     }
 
     async function play({ namespace, isGood, rate, before: old, after: next }, t) {
-      const [app, host] = [new TestApplication(lab, namespace), `${namespace}.test`];
+      const app = new TestApplication(lab, namespace);
+      const host = `${namespace}.test`;
       await app.apply(old.objects);
       await eventually(() => assertAnswers(host, old.answer), 30);
       const url = `http://127.0.0.1:${lab.zone.router.httpPort}/`;

@@ -197,10 +197,8 @@ inOwnNetwork(
       });
 
       test('the plan and the result of a first installation name a Service that selects no pod', async () => {
-        const [app, objects] = [
-          new TestApplication(lab, 'typo'),
-          chart('typo', '1', { selector: { app: 'tpyo' } }),
-        ];
+        const app = new TestApplication(lab, 'typo');
+        const objects = chart('typo', '1', { selector: { app: 'tpyo' } });
         assert.match(
           (await app.plan(objects)).text,
           /typo.test\/ answers 503: Service "typo" selects no pod/,

@@ -130,7 +130,8 @@ inOwnNetwork('the route guard', { file: import.meta.filename, count: 20 }, () =>
 
     test('a rate limit that the synthetic requests exhaust does not stop a release', async (t) => {
       // Like nginx's limit_req with rate=1r/s and burst=5.
-      let [excess, last] = [0, 0];
+      let excess = 0;
+      let last = 0;
       const admits = () => {
         const next = Math.max(0, excess - (Date.now() - last) / 1_000 + 1);
         if (next <= 5) [excess, last] = [next, Date.now()];
@@ -156,7 +157,8 @@ inOwnNetwork('the route guard', { file: import.meta.filename, count: 20 }, () =>
         const kept = deployment(name);
         const app = await installed(name, [kept, ...version('old', '1')]);
         await cluster.until(`${name}.test`, 200);
-        const [next, settings] = [[kept, ...version('new', tag)], { prune: true, ...SOAK }];
+        const next = [kept, ...version('new', tag)];
+        const settings = { prune: true, ...SOAK };
         await (tag === 'errors' ? app.fails(next, BROKEN, settings) : app.apply(next, settings));
         await eventually(async () => assert.equal(await answer(name), tag === 'errors' ? 'web:1' : 'web:2'));
       });
@@ -172,7 +174,8 @@ inOwnNetwork('the route guard', { file: import.meta.filename, count: 20 }, () =>
         ];
         const app = await installed(name, version('old', '1', 'old'));
         await cluster.until(`${name}.test`, 200);
-        const [next, settings] = [version('new', '2', selected), { prune: true, ...SOAK }];
+        const next = version('new', '2', selected);
+        const settings = { prune: true, ...SOAK };
         await (selected === 'old' ? app.fails(next, BROKEN, settings) : app.apply(next, settings));
         await eventually(async () =>
           assert.equal(await answer(name), selected === 'old' ? 'web:1' : 'web:2'),

@@ -38,7 +38,8 @@ inOwnNetwork(
 
     suite('at the same time', { concurrency: 4 }, () => {
       test('HTTPS follows a renewal, and keeps the last good certificate', async () => {
-        const [first, second] = [selfSigned('renewed.test'), selfSigned('renewed.test')];
+        const first = selfSigned('renewed.test');
+        const second = selfSigned('renewed.test');
         await cluster.apply('blue', site('renewed', tlsOf('renewed')));
         for (const pair of [first, second]) {
           await cluster.apply('blue', tlsSecret('renewed', pair));
@@ -257,7 +258,8 @@ inOwnNetwork(
       });
 
       test('a wider rule does not get the longer names that a restricted expression matches', async () => {
-        const [regex, rewrite] = [{ 'use-regex': 'true' }, { 'rewrite-target': '/$1' }];
+        const regex = { 'use-regex': 'true' };
+        const rewrite = { 'rewrite-target': '/$1' };
         const restricted = { 'allowlist-source-range': '192.0.2.0/24' };
         const cases = [
           ['/admin(.*)', { ...regex, ...restricted }, 403],
@@ -388,7 +390,8 @@ inOwnNetwork(
             const visits = await Promise.all(Array.from({ length: 6 }, () => visit(path)));
             assert.equal(new Set(visits.flatMap(({ pod }) => pod ?? [])).size, count);
           }, 60);
-        const [root, api] = [await visit('/'), await visit('/api/x')];
+        const root = await visit('/');
+        const api = await visit('/api/x');
         assert.match(api.set, /^INGRESSCOOKIE=[^;]+; Path=\/api; Max-Age=600; SameSite=Lax; HttpOnly$/);
         // The certificate makes HAProxy reload.
         await cluster.apply('blue', tlsSecret('sticky', pair));

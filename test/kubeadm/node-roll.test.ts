@@ -64,7 +64,8 @@ inOwnNetwork(
 
     test('the guide patches and reboots every node', async () => {
       const guide = readFileSync(join(CODE_ROOT, 'docs/start/node-roll.md'), 'utf8');
-      const [before_, outputs] = [await bootIds(), []];
+      const before_ = await bootIds();
+      const outputs = [];
       await underRequests(async () => {
         for (const [, block] of guide.matchAll(/```sh\n([^]*?)\n```/g)) outputs.push(await run(block));
       });

@@ -168,7 +168,8 @@ export class RolledCluster {
   /** Sends ten requests a second through the control-plane node, each on a new connection. The returned function stops that. */
   sendRequests(nodePort: number, path = '/', body?: string): () => Promise<Traffic> {
     const counts = { sent: 0, failed: 0, longestGapMs: 0 };
-    const [stopped, open] = [new AbortController(), new Set<Promise<unknown>>()];
+    const stopped = new AbortController();
+    const open = new Set<Promise<unknown>>();
     let succeededAt = Date.now();
     const send = async (): Promise<void> => {
       const options = {

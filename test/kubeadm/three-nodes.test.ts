@@ -44,7 +44,8 @@ inOwnNetwork(
 
     /** Returns the order in which the API servers have served the data with and without the namespace `shop`. */
     async function observeDuring(work) {
-      const [seen, ended] = [[], new AbortController()];
+      const seen = [];
+      const ended = new AbortController();
       const observe = async ({ address }) => {
         while (!ended.signal.aborted) {
           const options = { dispatcher, signal: AbortSignal.timeout(1_000) };
@@ -136,7 +137,8 @@ inOwnNetwork(
     });
 
     test('a node that dies during a restore does not block the next, which names the Services that were on it', async () => {
-      const [others, dead] = [nodes.slice(0, 2), nodes[2]];
+      const others = nodes.slice(0, 2);
+      const dead = nodes[2];
       const first = others.map((node) => node.start(COMMAND));
       await startUntil(dead, COMMAND, /stopping the API server/);
       await dead.cutPower();

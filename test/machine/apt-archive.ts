@@ -6,7 +6,8 @@ import { join } from 'node:path';
 
 /** @returns the path of the package, whose one file, `/opt/<name>/version`, holds its version */
 export function writeAptArchive(folder: string, name: string, version: string): string {
-  const [content, deb] = [join(folder, 'content'), join(folder, `${name}.deb`)];
+  const content = join(folder, 'content');
+  const deb = join(folder, `${name}.deb`);
   const control = `Package: ${name}\nVersion: ${version}\nArchitecture: all\nMaintainer: none\nDescription: a test\n`;
   for (const path of ['DEBIAN', `opt/${name}`])
     mkdirSync(join(content, path), { recursive: true, mode: 0o755 });

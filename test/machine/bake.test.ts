@@ -218,7 +218,8 @@ test('a failed bake reports the cause, uploads its log and powers off', async ()
 });
 
 test("a builder installs through the recipe's proxy, and leaves no proxy settings in the image", async () => {
-  const [root, url] = [makeRoot(), 'http://proxy.invalid:3128'];
+  const root = makeRoot();
+  const url = 'http://proxy.invalid:3128';
   const packed = await pack(
     'echo "by $https_proxy $HTTPS_PROXY but for $no_proxy"',
     `proxy: { url: "${url}", except: [mirror.example.com] }`,

@@ -47,7 +47,8 @@ function createProxy(allowed: readonly string[]): Server {
 
 /** Serves the files in a folder. */
 export async function openProxiedSite(folder: string): Promise<ProxiedSite> {
-  const [keyPath, certificatePath] = [join(folder, 'key.pem'), join(folder, 'certificate.pem')];
+  const keyPath = join(folder, 'key.pem');
+  const certificatePath = join(folder, 'certificate.pem');
   const flags = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=site -addext subjectAltName=IP:${SITE}`;
   execFileSync('openssl', [...flags.split(' '), '-keyout', keyPath, '-out', certificatePath], {
     stdio: 'pipe',

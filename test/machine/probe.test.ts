@@ -33,7 +33,8 @@ async function problemOf(t: TestContext, identity: object, authority?: string): 
 }
 
 test('the probe accepts only a certificate for the address, from the given CA', async (t) => {
-  const [right, other] = [identityFor(host), identityFor('127.0.0.2')];
+  const right = identityFor(host);
+  const other = identityFor('127.0.0.2');
   assert.equal(await problemOf(t, right, `# Zürich\n${right.cert}`), '');
   assert.match(await problemOf(t, right, other.cert), /not trusted/);
   assert.match(await problemOf(t, right), /not trusted/);

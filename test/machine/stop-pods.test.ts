@@ -26,7 +26,8 @@ for (const [name, text] of Object.entries(FAKES))
   writeFileSync(join(home, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
 
 function stop(easy: string): { readonly signals: readonly string[]; readonly seconds: number } {
-  const [clock, calls] = [join(home, `clock${easy}`), join(home, `calls${easy}`)];
+  const clock = join(home, `clock${easy}`);
+  const calls = join(home, `calls${easy}`);
   writeFileSync(clock, '');
   const env = { PATH: `${home}:${process.env['PATH']}`, CLOCK: clock, CALLS: calls, EASY: easy };
   const { status, stderr } = spawnSync('sh', [join(ZONE, 'files/stop-pods')], { env, encoding: 'utf8' });

@@ -140,7 +140,8 @@ test("a user with an exec plugin and exactly the plan's permissions rolls in bat
     }),
   );
   const grant = (name, { group = '', resources, verbs, namespace, name: only }) => {
-    const [kind, metadata] = [namespace ? 'Role' : 'ClusterRole', { name, namespace }];
+    const kind = namespace ? 'Role' : 'ClusterRole';
+    const metadata = { name, namespace };
     const subjects = [{ kind: 'ServiceAccount', name: 'roller', namespace: 'default' }];
     const rules = [{ apiGroups: [group], resources, verbs, resourceNames: only && [only] }];
     const items = [
@@ -172,7 +173,8 @@ test("a user with an exec plugin and exactly the plan's permissions rolls in bat
   await apply(grant('roller-evicts', { resources: ['pods/eviction'], verbs: ['create'] }));
   await cluster.kubectl('cordon w3');
   t.after(() => cluster.kubectl('uncordon w3'));
-  let [fewest, mostOff] = [Infinity, 0];
+  let fewest = Infinity;
+  let mostOff = 0;
   cluster.onPods = (pods) => {
     fewest = Math.min(
       fewest,
@@ -345,7 +347,8 @@ test('a Deployment that cannot be restarted loses its only pod only after an ans
   t.after(() => cluster.kubectl('delete -n full deployment only --cascade=foreground'));
   await untilAllReady(5);
   const podOf = () => cluster.kubectl('get -n full pods -o jsonpath={.items[*].metadata.name}');
-  const [pod, node] = [await podOf(), await cluster.kubectl('get -n full pods -o jsonpath={..nodeName}')];
+  const pod = await podOf();
+  const node = await cluster.kubectl('get -n full pods -o jsonpath={..nodeName}');
   assert.match((await user.run(`${ROLL} ${node}`, 1)).output, /No new pod could be started for full\/only/);
   assert.deepEqual([user.actions, await podOf()], [[], pod]);
   await user.run(`${ROLL} ${node} --answer continue`);

@@ -34,7 +34,8 @@ after(() => cluster.stop());
 
 function drawScene(seed) {
   const { oneOf } = drawsOf(seed);
-  const [kind, replicas] = [oneOf('Deployment', 'Deployment', 'StatefulSet'), oneOf(1, 2, 2, 3, 4)];
+  const kind = oneOf('Deployment', 'Deployment', 'StatefulSet');
+  const replicas = oneOf(1, 2, 2, 3, 4);
   const rolling = (maxSurge, maxUnavailable) => ({ rollingUpdate: { maxSurge, maxUnavailable } });
   return {
     kind,

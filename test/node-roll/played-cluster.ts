@@ -15,7 +15,8 @@ import { obtainAllTools, obtainToolByName } from '../../toolchain/index.ts';
 const CONTROLLERS =
   'deployment,replicaset,statefulset,daemonset,disruption,resourcequota,garbagecollector,namespace,podgc';
 const RATE = ['--kube-api-qps=500', '--kube-api-burst=500'];
-const [START_MS, STOP_MS] = [1_500, 700];
+const START_MS = 1_500;
+const STOP_MS = 700;
 
 export interface PlayedNode {
   /** A node that is off reports nothing, and keeps its last status. */
@@ -103,7 +104,8 @@ export class PlayedCluster {
   }
 
   async addNode(name: string, labels: Readonly<Record<string, string>> = {}): Promise<void> {
-    const [allocatable, bootId] = [{ cpu: '4', memory: '8Gi', pods: '110' }, randomUUID()];
+    const allocatable = { cpu: '4', memory: '8Gi', pods: '110' };
+    const bootId = randomUUID();
     const nodeInfo = { machineID: randomUUID(), bootID: bootId, kubeletVersion: 'v1.34.0' } as never;
     const status = {
       allocatable,
@@ -140,7 +142,8 @@ export class PlayedCluster {
   }
 
   async #renewLeases(): Promise<void> {
-    const [namespace, { coordination }] = ['kube-node-lease', this.api];
+    const namespace = 'kube-node-lease';
+    const { coordination } = this.api;
     for (const [name, { isOn }] of this.nodes) {
       const body = { metadata: { name }, spec: { renewTime: new V1MicroTime() } };
       if (isOn)
@@ -158,7 +161,8 @@ export class PlayedCluster {
 
   async #playPod({ metadata, spec, status }: V1Pod): Promise<unknown> {
     const { name = '', namespace = '', uid, deletionTimestamp } = metadata ?? {};
-    const [node, { core }] = [this.nodes.get(spec?.nodeName ?? ''), this.api];
+    const node = this.nodes.get(spec?.nodeName ?? '');
+    const { core } = this.api;
     if (!node?.isOn) return undefined;
     const key = `${uid} ${deletionTimestamp ? 'stopping' : node.bootId}`;
     if (!this.#firstSeen.has(key)) this.#firstSeen.set(key, Date.now());
@@ -172,7 +176,8 @@ export class PlayedCluster {
           body: { gracePeriodSeconds: 0, preconditions: { uid: uid! } },
         })
       );
-    const [containerID, [container]] = [`played://${node.bootId}`, spec!.containers];
+    const containerID = `played://${node.bootId}`;
+    const [container] = spec!.containers;
     const isProbe = container?.name === 'probe';
     const hasStarted = status?.containerStatuses?.[0]?.containerID === containerID;
     if (hasStarted || (!isProbe && (ageMs < START_MS || this.failing.has(namespace)))) return undefined;

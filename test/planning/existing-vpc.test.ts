@@ -94,7 +94,8 @@ const handlers = () => createAwsHandlers(worker, { ...SETTINGS, bucket });
 
 /** Creates the network resources among the steps, and returns a function that deletes them. */
 async function createNetwork(steps: readonly PlannedStep[]): Promise<() => Promise<void>> {
-  const [refs, undos] = [new Map(), []];
+  const refs = new Map();
+  const undos = [];
   for (const one of dependencyLayers(steps.filter(({ step }) => step.includes('network/'))).flat()) {
     const runner = handlerRunner(one.kind, handlers()[one.kind]);
     const input = { owner: uniqueOwner(one.step), plan: resolveOutputs(one.plan, refs) };

@@ -131,10 +131,8 @@ test('a line break in a name adds no line to a plan', async () => {
   const role = object('ClusterRole', 'reader\n\nweb: no change', {}, 'rbac.authorization.k8s.io/v1');
   const [release] = plan(await read([deployment('orders'), role]), { recorded: {} }).releases;
   const deletions = [{ ...role, name: role.metadata.name }];
-  const [hooks, spared] = [
-    { before: { labels: [] }, after: { labels: [] } },
-    [{ label: 'Secret key', reason: role.metadata.name }],
-  ];
+  const hooks = { before: { labels: [] }, after: { labels: [] } };
+  const spared = [{ label: 'Secret key', reason: role.metadata.name }];
   const lines = formatReleasePlan(release, {
     deployments: [],
     changes: [],
@@ -220,7 +218,8 @@ test('a services file prunes only the applications that it named', async () => {
 
 test('in a new zone, the latest manifests of an application bring its objects', async () => {
   const version = (colour) => read([...application('a', { colour }), ...application('b', { colour })]);
-  const [first, second] = [await version('blue'), await version('red')];
+  const first = await version('blue');
+  const second = await version('red');
   assert.deepEqual(plan(second, running(first), { only: ['b'] }).releases[0].superseded, ['a']);
   const copied = { a: { ...first.a, from: { ...first.a.from, isSuperseded: true } }, b: second.b };
   assert.deepEqual(

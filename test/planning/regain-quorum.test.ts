@@ -19,7 +19,9 @@ import { ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 test('the plan names the other director that a quorum needs, and a worker computes the same plan', async (t) => {
   const cloud = await startCloud();
   t.after(() => cloud.stop());
-  const [bucket, imageId, { ec2 }] = [await cloud.bucket('quorum'), cloud.front.sourceImageId, cloud.clients];
+  const bucket = await cloud.bucket('quorum');
+  const imageId = cloud.front.sourceImageId;
+  const { ec2 } = cloud.clients;
   const Tags = Object.entries({ [BAKE_TAG]: 'id', [RELEASE_TAG]: ZONEWRIGHT_VERSION }).map(
     ([Key, Value]) => ({
       Key,

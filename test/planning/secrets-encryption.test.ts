@@ -81,7 +81,8 @@ test('with an image that lacks support, the plan warns, and asking for encryptio
 
 test('an unchanged zone file starts no update, and an unencrypted zone is told how to turn it on', async () => {
   await tagImage(true);
-  const [plain, encrypted] = [await update(undefined), await update(true)];
+  const plain = await update(undefined);
+  const encrypted = await update(true);
   assert.ok(plain.already && encrypted.already);
   assert.match(plain.plan, /set "kubernetes.encryptSecrets: true"/);
   assert.doesNotMatch(encrypted.plan, /note:/);

@@ -17,11 +17,14 @@ import { recordedService } from '../domain/recorded-service.ts';
 import { activeZone } from '../domain/zone-fixtures.ts';
 import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 
-const [AT, zone, bucket] = ['2026-02-01T11:00:00.000Z', 'zone03', 'unfinished-store'];
+const AT = '2026-02-01T11:00:00.000Z';
+const zone = 'zone03';
+const bucket = 'unfinished-store';
 const release = (image: string, more = {}) =>
   recordedService('web', { num_instances: 2, containers: [{ name: 'app', image, port: 80 }], ...more });
 const strategy = { surge: 1, canary: { instances: 1 } };
-const [first, good] = [release('app:first', { strategy }), release('app:good', { strategy })];
+const first = release('app:first', { strategy });
+const good = release('app:good', { strategy });
 const bad = release('app:bad', { drain_seconds: 7 });
 const generations = [...good.generations, { ...bad.generations[0], generation: 2, first: 3 }];
 const keptByOlderRelease = { ...bad, generations };
@@ -106,10 +109,8 @@ test('a roll with limited surge stops the rejected version first', async () => {
 
 test('a rollback goes to the previous revision, and has a canary only on request', async () => {
   await record(good);
-  const [plain, checked] = [
-    await plan({ rollback: true }, good),
-    await plan({ rollback: true, withChecks: true }, good),
-  ];
+  const plain = await plan({ rollback: true }, good);
+  const checked = await plan({ rollback: true, withChecks: true }, good);
   assert.equal(imageOf(plain.input), 'app:first');
   assert.deepEqual([plain.document.plan.canary, checked.document.plan.canary], [undefined, { count: 1 }]);
 });
@@ -134,7 +135,8 @@ test('a queued scale builds on the open roll only if that commits', async () => 
 });
 
 test('leftovers name the command that ends them, unless their operation is still running', async () => {
-  const [workflowId, operation] = ['roll-zone03-web', operationIdOf('roll-zone03-web', RUN)];
+  const workflowId = 'roll-zone03-web';
+  const operation = operationIdOf('roll-zone03-web', RUN);
   const holder = {
     operation,
     workflowId,

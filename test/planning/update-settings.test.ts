@@ -138,10 +138,8 @@ const objects = (file: string, ...all: string[]) => {
   });
   write(file, documents.join('\n'));
 };
-const [web, db] = [
-  { name: 'web', path: 'web.yaml' },
-  { name: 'db', path: 'db.yaml' },
-];
+const web = { name: 'web', path: 'web.yaml' };
+const db = { name: 'db', path: 'db.yaml' };
 
 test('a plan shows a changed value, and when its window opens', async () => {
   const workers = [{ instanceType: 't3.medium', count: 1, maxSurge: 2 }];
@@ -185,7 +183,8 @@ test('an image that cannot support the settings is refused, unless a recipe can 
 test('an image that only the borders need replaces no other machine, until the zone asks for a new image', async () => {
   await tagImage('sign-in');
   const image = { recipe: 'builtin:zone' };
-  const [zone, spec] = [zoneWith({ image }), specWith({ image, https, signIn })];
+  const zone = zoneWith({ image });
+  const spec = specWith({ image, https, signIn });
   const prepare = (from: ZoneManifest, keepsImage: boolean) =>
     prepareSettingsUpdate(sources, from, { file: 'zone.yaml', written: spec, spec }, { keepsImage });
   const removed = (from: ZoneManifest, request: object) =>

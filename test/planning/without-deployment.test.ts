@@ -19,7 +19,8 @@ const planIn = (services) =>
   planApply({ ground, services, running: {}, options: rollOptionsSchema.parse({}), prune: false });
 
 test('a new zone applies all its objects, with the registries mapped', async () => {
-  const [services, map] = [await read(database), ['old.example.org=new.example.org']];
+  const services = await read(database);
+  const map = ['old.example.org=new.example.org'];
   const [{ request }] = planIn(mapImagesOfServices(services, map)).releases;
   assert.deepEqual([request.scope, request.isComplete, request.mapRegistry], ['application', true, map]);
   assert.deepEqual(imagePlanLines(services, map, 'eu-west-1'), [

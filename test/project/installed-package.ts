@@ -17,7 +17,8 @@ export function unpack(tarball: string, folder: string, modules: string, checkou
 
 /** Packs the checkout and installs it below `home`. Returns the path of the `zonewright` command. */
 export function installPackage(home: string, checkout: string = CHECKOUT): string {
-  const [copy, installed] = [join(home, 'checkout'), join(home, 'zonewright')];
+  const copy = join(home, 'checkout');
+  const installed = join(home, 'zonewright');
   copyCheckout(copy, checkout);
   symlinkSync(join(checkout, 'node_modules'), join(copy, 'node_modules'));
   const env = { PATH: `${dirname(process.execPath)}:${process.env['PATH']}`, HOME: home };

@@ -186,7 +186,8 @@ test('the bundle prints what the unbundled code prints, with an empty, a filled,
       env: { ...ENV, ZONEWRIGHT_CACHE: cache },
       encoding: 'utf8',
     });
-  const [command, cache] = [join(LOCAL, project.bin.zonewright), join(home, 'code-cache')];
+  const command = join(LOCAL, project.bin.zonewright);
+  const cache = join(home, 'code-cache');
   const expected = printed(cache, process.execPath, join(LOCAL, 'dist/clients/cli/main.js'));
   assert.match(expected, /cost: about \$\d+/);
   assert.equal(printed(cache, command), expected);

@@ -70,7 +70,8 @@ export class Installation {
     const flags = Object.entries(addresses).map(([flag, address]) => `--${flag}=${address}`);
     const env = { ...this.#options.env, ZONEWRIGHT_CONTEXT: context };
     this.#serve = spawn(process.execPath, [this.#cli, 'serve', ...flags], { cwd: this.folder, env });
-    let [log, report] = ['', undefined];
+    let log = '';
+    let report;
     this.#serve.stderr.on('data', (text) => (log += text));
     await until('serve is healthy', 120, async () => {
       if (this.#serve.exitCode !== null) return true;

@@ -42,7 +42,8 @@ export async function installControlPlane(recording: Recording): Promise<void> {
     environment: { name: 'dev', domain: manifest.spec.environment.domain },
     people: { alice: { aws: CALLER_ARN, may: 'cluster-admin' } },
   };
-  const [context, ca] = [contextFromDocument('dev', document, 'the sample'), createProxyCa()];
+  const context = contextFromDocument('dev', document, 'the sample');
+  const ca = createProxyCa();
   const settings = await sealDocuments(recording, context, ca);
   const wanted = { release: ZONEWRIGHT_VERSION, imageId: 'ami-1', instanceType: 't3.medium', settings };
   const installation = installationSchema.parse({

@@ -48,7 +48,8 @@ const JOURNAL = {
 
 /** Two of three nodes have served the restored data, and are undoing that. */
 export async function undoClusterRestore({ cloud, manifest, write }: Recording): Promise<void> {
-  const [at, nodes] = [manifest.updatedAt, ['cp1', 'cp2']];
+  const at = manifest.updatedAt;
+  const nodes = ['cp1', 'cp2'];
   let record = { ...newRestore(at, [1, 2, 3]), absent: ['cp3'], wantUndo: nodes };
   for (const node of nodes) record = withState(record, node, 'checked');
   record = withUndo({ ...record, hasServed: true }, 'a user has asked for it', Date.parse(at));

@@ -195,7 +195,8 @@ async function deliverSecretsOfService(recording: Recording): Promise<void> {
     write,
   } = recording;
   const plan = machinePlan(recording, 'worker-0');
-  const [key, purpose] = [await generateKey(), requestIdForServiceSecrets('web')];
+  const key = await generateKey();
+  const purpose = requestIdForServiceSecrets('web');
   await write('machine-key.pem', key);
   cloud.put(machineStoreKeys(plan).request(purpose), createSigningRequest(key, purpose));
   const features = { registration: { enabled: true }, registrationManagement: { enabled: true } };
@@ -234,7 +235,8 @@ async function rotate(recording: Recording, phases: readonly RotationPhase[]): P
   for (const [index, phase] of phases.entries()) {
     const finished = Object.fromEntries(phases.slice(0, index).map((one) => [one, at]));
     const rotation = { id: 'rotate', targets, startedAt: at, phase, finished };
-    const [change, step] = [{ bucket, key: manifestKey(zone), operation, at, rotation }, `rotate/${phase}`];
+    const change = { bucket, key: manifestKey(zone), operation, at, rotation };
+    const step = `rotate/${phase}`;
     await note({ ...change, fingerprints: {} });
     await note({ ...change, fingerprints: await activities['pki.advance']({ zone, step }) });
     await assert.rejects(activities['pki.deliver']({ zone, step, machines: ['director-0'] }), /waiting/);
@@ -260,7 +262,8 @@ async function scheduleByCalendar({ cloud, bucket, manifest: { zone } }: Recordi
 
 async function applyManifests(recording: Recording): Promise<void> {
   const { cloud, bucket, write } = recording;
-  const [objects, texts] = [[...application('shop'), autoscaler('shop', 2)], new Map()];
+  const objects = [...application('shop'), autoscaler('shop', 2)];
+  const texts = new Map();
   await write('shop.yml', asYaml(objects));
   await noteServices(recording, await readApplication(objects, { texts }));
   for (const [digest, text] of texts) await uploadSealed(cloud.clients, bucket, bundleKey(digest), text);
@@ -268,7 +271,8 @@ async function applyManifests(recording: Recording): Promise<void> {
 
 /** Leaves an application's sealed manifests, and their receipt for the zone. */
 async function uploadApplication({ cloud, bucket, manifest, write }: Recording): Promise<void> {
-  const [objects, texts] = [application('shop'), new Map()];
+  const objects = application('shop');
+  const texts = new Map();
   await write('shop.yml', asYaml(objects));
   await readApplication(objects, { texts });
   for (const [digest, text] of texts) {

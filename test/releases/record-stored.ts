@@ -145,7 +145,8 @@ async function createZone(
 ): Promise<Pick<Recording, 'bucket' | 'manifest'>> {
   const mutations = manifestMutations(clients, { dns: undefined as never });
   const opening = creation.inputOf<Parameters<(typeof mutations)['manifest.open']>[0]>('manifest.open');
-  const [spec, facts] = [existingZoneSpecSchema.parse(opening.spec), zoneFactsSchema.parse(opening.facts)];
+  const spec = existingZoneSpecSchema.parse(opening.spec);
+  const facts = zoneFactsSchema.parse(opening.facts);
   const { text } = serializePlanSplittingUserData(planZone(spec, facts, nodeUserData), opening);
   await planStore(clients.s3, opening.bucket).write(planKey(opening.operation), text, signal);
   await mutations['manifest.open']({ ...opening, spec, facts });
@@ -274,7 +275,8 @@ async function recordEnvironment({
     EnvironmentDnsStateUpdate & InputWithZoneLockLease
   >('environment.note');
   await environmentMutations(cloud.clients)['environment.note'](promotion);
-  const [id, type] = [`backup-${zone}`, 'EtcdBackupRestore'];
+  const id = `backup-${zone}`;
+  const type = 'EtcdBackupRestore';
   const schedule = storedScheduleSchema.parse({
     format: 1,
     id,

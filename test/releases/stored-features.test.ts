@@ -53,7 +53,8 @@ import { mapImage } from '../../domain/registry-map.ts';
 import { recordStoredSamples } from './record-stored.ts';
 
 const RELEASES = join(import.meta.dirname, '../fixtures/releases');
-const [bucket, zone] = ['zonewright-dev', 'zone03'];
+const bucket = 'zonewright-dev';
+const zone = 'zone03';
 const { signal } = new AbortController();
 /** These samples were recorded with an unofficial build of Node, whose zlib gave their manifests another digest. */
 const COMPRESSED_BY_ANOTHER_ZLIB = ['0.5.0', '0.6.0'];

@@ -53,7 +53,8 @@ type Samples = ReadonlyMap<string, string>;
 const RELEASES = join(import.meta.dirname, '../fixtures/releases');
 const folderOf = (release: string): string => join(RELEASES, release, 'stored');
 const releases = readdirSync(RELEASES).filter((release) => existsSync(folderOf(release)));
-const [bucket, zone] = ['zonewright-dev', 'zone03'];
+const bucket = 'zonewright-dev';
+const zone = 'zone03';
 const { signal } = new AbortController();
 
 /** Samples without a schema. Other tests read them, except logs, placeholders, empty index entries and `leases.json` of 0.1.0. */
@@ -431,7 +432,8 @@ function assertRenewed(renewedText: string, formerText: string): void {
   assert.deepEqual(renewed.authorities, former.authorities);
   const authorities = Object.values(former.authorities).map((pem) => new X509Certificate(pem ?? ''));
   for (const [id, pem] of Object.entries(former.certificates)) {
-    const [old, fresh] = [new X509Certificate(pem), new X509Certificate(renewed.certificates[id] ?? '')];
+    const old = new X509Certificate(pem);
+    const fresh = new X509Certificate(renewed.certificates[id] ?? '');
     assert.notEqual(fresh.serialNumber, old.serialNumber, id);
     assert.deepEqual(
       [fresh.subject, fresh.issuer, fresh.keyUsage],

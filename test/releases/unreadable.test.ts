@@ -29,7 +29,9 @@ import { memoryCloud, withSnapshotObjects, type MemoryCloud } from './memory-clo
 import { readSamples } from './stored-documents.ts';
 
 const samples = readSamples(join(import.meta.dirname, '../fixtures/releases/0.2.0/stored/'));
-const [bucket, zone, at] = ['zonewright-dev', 'zone03', '2030-01-01T00:00:00.000Z'];
+const bucket = 'zonewright-dev';
+const zone = 'zone03';
+const at = '2030-01-01T00:00:00.000Z';
 const { signal } = new AbortController();
 const BACKUPS = `zones/${zone}/backups/`;
 const RETENTION = `${BACKUPS}retention.json`;

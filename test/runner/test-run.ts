@@ -68,7 +68,8 @@ export class TestRun {
 
   /** The last run on this computer counts, unless the repository records a later pass. */
   #standings(): (file: TestFile) => Standing {
-    const [root, passes] = [this.#root, readGatePasses(this.#root)];
+    const root = this.#root;
+    const passes = readGatePasses(this.#root);
     const upstream = upstreamCommit(root);
     const commits = new Map(
       [...new Set([upstream, ...Object.values(passes).filter(Boolean)])].map((commit) => [
@@ -77,7 +78,8 @@ export class TestRun {
       ]),
     );
     return ({ path }) => {
-      const [local, pass] = [this.#history[path], commits.get(passes[path])];
+      const local = this.#history[path];
+      const pass = commits.get(passes[path]);
       const at = pass?.at ?? '';
       if (local && local.at > at)
         return {

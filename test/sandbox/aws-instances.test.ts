@@ -178,7 +178,8 @@ test('an Elastic IP comes from the sandbox’s range, is routed, and is disassoc
 
 // https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AssociateAddress.html
 test('an Elastic IP moves to another instance unless AllowReassociation is false', async () => {
-  const [{ InstanceId: one = '' }, { InstanceId: two = '' }] = [await launch(), await launch()];
+  const { InstanceId: one = '' } = await launch();
+  const { InstanceId: two = '' } = await launch();
   await Promise.all([waitForState(one, 'running'), waitForState(two, 'running')]);
   const { AllocationId, PublicIp } = await front.ec2.send(new AllocateAddressCommand({ Domain: 'vpc' }));
   const associate = (InstanceId: string, more: object = {}) =>

@@ -188,7 +188,8 @@ export async function startAwsProxy(profile = QUICK): Promise<TestAwsProxy> {
       return response;
     },
   };
-  const [machines, network] = [new MemoryMachines(), new MemoryNetwork()];
+  const machines = new MemoryMachines();
+  const network = new MemoryNetwork();
   const front = await openAwsProxy({
     home,
     region: REGION,

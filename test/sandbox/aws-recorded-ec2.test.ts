@@ -86,7 +86,8 @@ const CASES = [
     "a rule cannot name another VPC's group",
     ['InvalidGroup.NotFound', OK],
     async ({ VpcId }) => {
-      const [own, other] = [await group(VpcId), await group((await createNetwork(ec2)).VpcId)];
+      const own = await group(VpcId);
+      const other = await group((await createNetwork(ec2)).VpcId);
       const allow = (GroupId) => () =>
         ec2.authorizeSecurityGroupIngress(rule(own, { UserIdGroupPairs: [{ GroupId }] }));
       return codes(allow(other), allow(own));
@@ -130,7 +131,8 @@ const CASES = [
     'a route needs its gateway attached, and a VPC takes one gateway',
     ['InvalidParameterValue', OK, OK, 'InvalidParameterValue'],
     async ({ VpcId }) => {
-      const [GatewayId, second] = [await gateway(), await gateway()];
+      const GatewayId = await gateway();
+      const second = await gateway();
       const { RouteTableId } = (await ec2.createRouteTable({ VpcId })).RouteTable;
       const route = () => ec2.createRoute({ RouteTableId, GatewayId, DestinationCidrBlock: '0.0.0.0/0' });
       const attach = (InternetGatewayId) => () => ec2.attachInternetGateway({ VpcId, InternetGatewayId });
@@ -191,7 +193,8 @@ const CASES = [
     'a deleted Auto Scaling group stays listed',
     [['Delete in progress', 0]],
     async ({ SubnetId }) => {
-      const [LaunchTemplateName, AutoScalingGroupName] = ['template', 'group'];
+      const LaunchTemplateName = 'template';
+      const AutoScalingGroupName = 'group';
       await ec2.createLaunchTemplate({
         LaunchTemplateName,
         LaunchTemplateData: { ImageId: front.sourceImageId },

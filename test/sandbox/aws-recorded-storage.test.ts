@@ -25,7 +25,8 @@ const front = await startAwsProxy();
 after(() => front[Symbol.asyncDispose]());
 const settings = clientSettings(front, { ...ADMIN });
 const s3 = new S3({ ...settings, forcePathStyle: true });
-const [kms, stacks] = [new KMS(settings), new CloudFormation(settings)];
+const kms = new KMS(settings);
+const stacks = new CloudFormation(settings);
 const Bucket = 'recorded';
 await s3.createBucket({ Bucket });
 await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
@@ -246,7 +247,8 @@ const CASES: readonly (readonly [title: string, answer: unknown, run: (name: str
       'a change set whose stack was created meanwhile',
       ['CREATE_COMPLETE OBSOLETE', true],
       async (stack) => {
-        const [first, second] = [await propose(stack), await deploy(stack)];
+        const first = await propose(stack);
+        const second = await deploy(stack);
         return [await statesOf(first), first.StackId === second.StackId];
       },
     ],

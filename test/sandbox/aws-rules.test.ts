@@ -188,7 +188,8 @@ test('resources in use cannot be deleted, but deleting in dependency order succe
   const group = async (GroupName: string): Promise<string> =>
     (await front.ec2.send(new CreateSecurityGroupCommand({ VpcId, GroupName, Description: GroupName })))
       .GroupId!;
-  const [used, referring] = [await group('used'), await group('referring')];
+  const used = await group('used');
+  const referring = await group('referring');
   await front.ec2.send(
     new AuthorizeSecurityGroupIngressCommand({
       GroupId: referring,

@@ -39,7 +39,8 @@ const waitForState = (id: string, state: string) =>
 test('a volume attaches after a delay to a running instance in its availability zone, and outlives the instance', async () => {
   const { ec2, machines, sourceImageId: ImageId } = front;
   machines.bootMs = SLOW_MS;
-  const [id, elsewhere] = [await create('us-east-1a'), await create('us-east-1b')];
+  const id = await create('us-east-1a');
+  const elsewhere = await create('us-east-1b');
   assert.equal((await describeVolume(id)).State, 'creating');
   assert.equal(await errorCodeOf(create('us-east-1x')), 'InvalidZone.NotFound');
   const withoutDisks = { ImageId, InstanceType: 't3.micro' } as const;

@@ -9,7 +9,8 @@ test('kernel limits are only raised, skipped if missing, and restored afterwards
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-limits-'));
   const kept = join(folder, 'kept.json');
   const inotify = join(folder, 'fs/inotify');
-  const [limit, panic] = [join(inotify, 'max_user_instances'), join(folder, 'kernel/panic')];
+  const limit = join(inotify, 'max_user_instances');
+  const panic = join(folder, 'kernel/panic');
   const read = (path: string) => readFileSync(path, 'utf8').trim();
   try {
     raiseKernelLimits(folder, kept);

@@ -85,10 +85,8 @@ describe('sandbox network traffic', AS_ROOT, () => {
         subnets: open.subnets.map((one) => (one.cidr.startsWith('172.16.0.64/') ? { ...one, acl } : one)),
       });
     const all = { egress: false, allows: true, cidr: '0.0.0.0/0', protocol: '-1' };
-    const [out, web] = [
-      { ...all, egress: true },
-      { ...all, allows: false, protocol: '6', ports: '80-80' },
-    ];
+    const out = { ...all, egress: true };
+    const web = { ...all, allows: false, protocol: '6', ports: '80-80' };
     await withAcl(all, web, out);
     assert.equal(await fetchFrom(at('a'), 'http://172.16.0.70'), '172.16.0.10');
     await withAcl(web, all, out);
@@ -132,7 +130,8 @@ describe('sandbox network traffic', AS_ROOT, () => {
   test('another host on the same network cannot reach the sandbox', async () => {
     const { index, computer } = ADDRESSES;
     const stranger = `zw${index}-stranger`;
-    const [here, there] = [`zws${index}h`, `zws${index}t`];
+    const here = `zws${index}h`;
+    const there = `zws${index}t`;
     for (const command of [
       `netns add ${stranger}`,
       `link add ${here} type veth peer name ${there} netns ${stranger}`,

@@ -118,7 +118,8 @@ export async function compareDecisions(file: string): Promise<Comparison> {
   const decisions = lines
     .filter((line) => line.request)
     .map((line): Decision => ({ ...line, policies: policies.get(line.id) }));
-  const [differences, untyped] = [new Set<string>(), new Set<string>()];
+  const differences = new Set<string>();
+  const untyped = new Set<string>();
   for (const one of decisions) {
     const { action, resource } = one.request;
     const { theirs, isTyped } = await decide(one);

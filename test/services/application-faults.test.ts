@@ -62,9 +62,11 @@ async function assertRuns(app, tag) {
 
 /** Releases the second version under load. Returns whether it was committed. */
 async function release(name, disturb) {
-  const [app, more] = [new TestApplication(lab, name), published(name)];
+  const app = new TestApplication(lab, name);
+  const more = published(name);
   await app.apply(version(name, '1'), { more });
-  const [load, planned] = [app.load(name, 10), await app.plan(version(name, '2'), { more })];
+  const load = app.load(name, 10);
+  const planned = await app.plan(version(name, '2'), { more });
   const starting = Promise.withResolvers();
   disturbances.set(name, async (activity, runAgain) => disturb(activity, runAgain, await starting.promise));
   const handle = await app.start([], { planned });

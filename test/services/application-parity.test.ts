@@ -329,11 +329,10 @@ async function applyWithHelm(app, name, flaw) {
 }
 
 async function compare(tool, seed, t) {
-  const [pick, name] = [picker(`${tool} ${seed}`), `${tool}${seed}`];
-  const [ours, theirs] = [
-    new TestApplication(lab, `${name}-ours`),
-    new TestApplication(lab, `${name}-theirs`),
-  ];
+  const pick = picker(`${tool} ${seed}`);
+  const name = `${tool}${seed}`;
+  const ours = new TestApplication(lab, `${name}-ours`);
+  const theirs = new TestApplication(lab, `${name}-theirs`);
   const workloads = ['a', 'b']
     .slice(0, pick([1, 2, 2]))
     .map((letter) => drawWorkload(pick, `${name}-${letter}`));
@@ -345,12 +344,11 @@ async function compare(tool, seed, t) {
   };
   const flaws =
     tool === 'helm' ? ['an invalid port', 'a bad image', 'a failing migration'] : ['an invalid port'];
-  let [isScaled, applied] = [false, []];
+  let isScaled = false;
+  let applied = [];
   for (let step = 0; step <= CHANGES_PER_RUN; step++) {
-    const [flaw, edits] = [
-      step === FLAWED_STEP ? pick(flaws) : undefined,
-      step === 0 ? [] : [pick(Object.keys(EDITS)), pick(Object.keys(EDITS))],
-    ];
+    const flaw = step === FLAWED_STEP ? pick(flaws) : undefined;
+    const edits = step === 0 ? [] : [pick(Object.keys(EDITS)), pick(Object.keys(EDITS))];
     const drift = step === 0 || flaw ? 'nothing' : pick(Object.keys(DRIFTS));
     const drifting = DRIFTS[drift](pick(workloads).name);
     if (drifting.length > 0) await Promise.all([ours, theirs].map((app) => app.kubectl(...drifting)));
@@ -379,7 +377,8 @@ async function compare(tool, seed, t) {
     // Unlike an undo, Helm's rollback in the next step would reset the count.
     const writer =
       drawn === 'an autoscaler' && tool === 'helm' && step === FLAWED_STEP - 1 ? 'nothing' : drawn;
-    const [write, steps] = [WRITES[writer](pick(workloads).name, step), pick([1, 2, 3, 4, 5, 6, 7, 8, 9])];
+    const write = WRITES[writer](pick(workloads).name, step);
+    const steps = pick([1, 2, 3, 4, 5, 6, 7, 8, 9]);
     isScaled = flaw !== undefined || writer === 'an autoscaler';
     if (tool === 'helm')
       Object.assign(model, { extras: pick([[], ['first'], ['second']]), migration: String(step + 1) });

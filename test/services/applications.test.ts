@@ -80,10 +80,8 @@ suite('the rollout of a Deployment', { concurrency: 4 }, () => {
 
   test('a trial is as large as maxSurge allows, and Kubernetes replaces the rest', async () => {
     const app = new TestApplication(lab, 'surge');
-    const [version, more] = [
-      (tag) => [deployment('surge', { tag, spec: { replicas: 4, ...limits(1) } })],
-      published('surge'),
-    ];
+    const version = (tag) => [deployment('surge', { tag, spec: { replicas: 4, ...limits(1) } })];
+    const more = published('surge');
     await app.apply(version('1'), { more });
     await withoutFailedRequest(app, 'surge', async () => {
       const planned = await app.plan(version('2'), { more, options: { soakSeconds: 5 } });
@@ -146,7 +144,8 @@ suite('the rollout of a Deployment', { concurrency: 4 }, () => {
     const version = (tags, colour) =>
       ['one', 'two', 'zed'].flatMap((name, at) => application(name, { tag: tags[at], colour, spec: FULL }));
     await app.apply(version(['1', '1', '1']));
-    const [pods, maps] = [await app.list('pods'), await app.names('configmaps')];
+    const pods = await app.list('pods');
+    const maps = await app.names('configmaps');
     const bad = [
       ...version(['2', '2', 'late-crash'], 'red'),
       object('ConfigMap', 'added', { data: { a: 'b' } }),
@@ -166,10 +165,8 @@ suite('the rollout of a Deployment', { concurrency: 4 }, () => {
 
   test('failed requests stop a release, and a canary gets its share', async () => {
     const app = new TestApplication(lab, 'guard');
-    const [version, web] = [
-      (tag) => [deployment('guard', { tag, spec: { replicas: 4 } })],
-      new HollowService(lab, 'guard'),
-    ];
+    const version = (tag) => [deployment('guard', { tag, spec: { replicas: 4 } })];
+    const web = new HollowService(lab, 'guard');
     await app.apply(version('1'), { more: published('guard') });
     const load = app.load('guard', 50);
     await app
@@ -210,7 +207,8 @@ suite('the rollout of a Deployment', { concurrency: 4 }, () => {
   });
 
   test('failed requests stop a roll by Kubernetes before it has replaced every pod', async () => {
-    const [app, more] = [new TestApplication(lab, 'inplace'), published('inplace')];
+    const app = new TestApplication(lab, 'inplace');
+    const more = published('inplace');
     const version = (tag, minReadySeconds) => [
       deployment('inplace', { tag, spec: { ...limits(0, 1), replicas: 4, minReadySeconds } }),
     ];
@@ -291,7 +289,8 @@ suite('the rollout of a Deployment', { concurrency: 4 }, () => {
     await app.apply(version('1'));
     const look = async () =>
       (await app.serving(`tag=${(await app.get('service', 'selector')).spec.selector.tag}`)).join();
-    const [seen, done] = [new Set(), new AbortController()];
+    const seen = new Set();
+    const done = new AbortController();
     const watching = (async () => {
       // A look reads the Service and the pods at different times.
       for (; !done.signal.aborted; await sleep(100)) seen.add((await look()) || (await look()));
@@ -310,7 +309,8 @@ suite('the rollout of a Deployment', { concurrency: 4 }, () => {
 
   test('the next release ends what a terminated one has left', async () => {
     const app = new TestApplication(lab, 'left');
-    const [version, more] = [(tag) => application('left', { tag, spec: FULL }), published('left')];
+    const version = (tag) => application('left', { tag, spec: FULL });
+    const more = published('left');
     await app.apply(version('1'), { more });
     const handle = await app.start(version('2'), { more, ...soaking });
     await untilSoaking(handle);
@@ -445,7 +445,8 @@ suite('the objects of an application', { concurrency: 4 }, () => {
   });
 
   test('applications have the same names in two namespaces, are released at once, and prune only their own', async () => {
-    const [blue, green] = [new TestApplication(lab, 'blue'), new TestApplication(lab, 'green')];
+    const blue = new TestApplication(lab, 'blue');
+    const green = new TestApplication(lab, 'green');
     const shared = object('ClusterRole', 'shared', {}, 'rbac.authorization.k8s.io/v1');
     const objects = (tag) => [
       ...application('shop', { tag }),
@@ -587,7 +588,8 @@ suite('the objects of an application', { concurrency: 4 }, () => {
   });
 
   test('a service changes from containers to a Deployment and back, without a failed request', async () => {
-    const [app, web] = [new TestApplication(lab, 'default'), new HollowService(lab, 'moved')];
+    const app = new TestApplication(lab, 'default');
+    const web = new HollowService(lab, 'moved');
     await web.deploy('1');
     await withoutFailedRequest(app, 'moved', async () => {
       await app.apply([deployment('moved', { tag: '2' })], { more: published('moved') });

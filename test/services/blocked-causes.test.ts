@@ -106,7 +106,8 @@ const CASES: readonly Case[] = [
 
 async function drainAgainstBudget(lab: Lab): Promise<WorkflowHandle> {
   const app = new TestApplication(lab, 'queue');
-  const [{ machine, instanceId }, node] = [SPARE, SPARE_NODE];
+  const { machine, instanceId } = SPARE;
+  const node = SPARE_NODE;
   const labels = { app: 'broker' };
   await app.kubectlApply([
     deployment('broker', { labels, spec: { replicas: 1 }, pod: { nodeName: node } }),
@@ -146,7 +147,8 @@ async function openZone(t: TestContext, uiPort: number): Promise<Lab> {
 
 /** Points this process at the zone's Temporal server. Returns a notifier that sends to `webhook`. */
 async function useContext(t: TestContext, lab: Lab, ui: string, webhook: object): Promise<Notifier> {
-  const [cloud, home] = [await startCloud(), mkdtempSync(join(tmpdir(), 'zonewright-causes-'))];
+  const cloud = await startCloud();
+  const home = mkdtempSync(join(tmpdir(), 'zonewright-causes-'));
   t.after(() => cloud.stop().finally(() => rmSync(home, { recursive: true })));
   const context = {
     temporal: { address: lab.address, namespace: 'default', ui },

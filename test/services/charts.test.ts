@@ -247,7 +247,8 @@ ${CLAIM}`;
   const line = `service apply ${chart} --namespace stored --soak 600s --yes --detach --json`;
   const { operation } = JSON.parse(await team.good('bob', line));
   await untilValue(() => kubectl('get deployments -n stored -o=name'), Boolean, 60);
-  const [first, blind] = [await keys(), await keyIn('stored', 'blind')];
+  const first = await keys();
+  const blind = await keyIn('stored', 'blind');
   await abort(operation);
 
   const said = await apply(chart, '--namespace stored --set tag=2');

@@ -176,7 +176,8 @@ const patchCart = (spec) =>
 async function deployCart(t) {
   const service = new HollowDeployment(lab, 'cart', 1);
   await service.deploy('1');
-  const [namespace, spec] = ['cart', { minAvailable: 1, selector: { matchLabels: { app: 'cart' } } }];
+  const namespace = 'cart';
+  const spec = { minAvailable: 1, selector: { matchLabels: { app: 'cart' } } };
   await api.policy.createNamespacedPodDisruptionBudget({
     namespace,
     body: { metadata: { name: 'own' }, spec },
@@ -227,7 +228,8 @@ test('a Deployment whose strategy allows no second pod is not restarted, and kee
 test('a Deployment that selects its node is not restarted, and the plan names its budget', async (t) => {
   const { service, node } = await deployCart(t);
   const { labels } = (await api.core.readNode({ name: node })).metadata;
-  const [hostname, slot] = ['kubernetes.io/hostname', 'zonewright.dev/slot'];
+  const hostname = 'kubernetes.io/hostname';
+  const slot = 'zonewright.dev/slot';
   const other = nodes.find((one) => one !== node);
   const among = (key, ...values) => [{ key, operator: 'In', values }];
   const affinity = (...nodeSelectorTerms) => ({
@@ -316,7 +318,8 @@ test('an undo stops a surge pod, and the border stops an abandoned one', async (
 
 test('a service with surge 0 gets no surge pod, and the plan says that it blocks', async () => {
   await deploy(1, { strategy: { surge: 0, max_unavailable: 1 } });
-  const [[node], withoutSurge] = [await usedNodes(), servicesWithoutSurge(lab.recorded)];
+  const [node] = await usedNodes();
+  const withoutSurge = servicesWithoutSurge(lab.recorded);
   const seen = await inActivity(() => nodeQueries(access.kubernetes)['node.look'](planOf(node)));
   assert.deepEqual(withPlannedSurgePods(seen, []).blocked, []);
   const { blocked } = await step(node, { withoutSurge });

@@ -104,7 +104,8 @@ export async function openDeploymentSchema(access) {
     const tried = new Set([JSON.stringify(deployment)]);
     for (let attempt = 0; attempt < (action === 'remove' ? 1 : TRIES); attempt++) {
       const next = structuredClone(deployment);
-      const [parent, key] = [at(next, path.slice(0, -1)), path.at(-1)];
+      const parent = at(next, path.slice(0, -1));
+      const key = path.at(-1);
       if (action !== 'remove')
         parent[key] = grown(schemaAt(path), action === 'add' ? parent[key] : undefined, pick);
       else if (Array.isArray(parent)) parent.splice(key, 1);

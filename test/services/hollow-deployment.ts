@@ -22,7 +22,8 @@ export class HollowDeployment extends HollowService {
     tag: string,
     { with: more, options, onFailure = 'roll-back' }: RollSettings = {},
   ): Promise<WorkflowHandle> {
-    const [metadata, labels] = [{ name: this.name }, { app: this.name }];
+    const metadata = { name: this.name };
+    const labels = { app: this.name };
     const container = {
       name: 'web',
       image: `web:${tag}`,

@@ -46,7 +46,8 @@ const LIMITS = {
 
 suite('without room for new pods', { concurrency: 6 }, () => {
   test('numbered instances wait and ask, and no old instance stops', async () => {
-    const [web, app] = [new HollowService(lab, 'web', 4), new TestApplication(lab, 'default')];
+    const web = new HollowService(lab, 'web', 4);
+    const app = new TestApplication(lab, 'default');
     // The zone has two nodes with 100 CPUs each.
     const sized = (tag, cpu) => ({
       containers: [{ name: 'web', image: `web:${tag}`, port: 8080, resources: { cpu } }],

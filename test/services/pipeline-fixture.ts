@@ -143,7 +143,8 @@ export async function startTeam(defer, zoneOptions = {}) {
     assert.equal(code, 0, `${user}: ${line}\n${stderr}\n${stdout}`);
     return stdout;
   };
-  const [context, contexts] = [await serverContext(folder, cloud, temporal), join(folder, 'server/contexts')];
+  const context = await serverContext(folder, cloud, temporal);
+  const contexts = join(folder, 'server/contexts');
   mkdirSync(contexts, { recursive: true });
   writeFileSync(join(contexts, 'server.yaml'), JSON.stringify(context));
 

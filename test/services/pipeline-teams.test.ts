@@ -10,7 +10,8 @@ import { application, asYaml, object } from './manifest-fixtures.ts';
 import { bucket, startTeam } from './pipeline-fixture.ts';
 
 const ID = 'services-zone03';
-const [cleanUps, opened] = [[], []];
+const cleanUps = [];
+const opened = [];
 let team;
 
 function applyFile(...documents) {

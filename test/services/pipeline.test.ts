@@ -59,7 +59,8 @@ async function refused(user, line, expected) {
 
 /** Sends the workers an input that the pipeline has signed, past the checks of the client and the proxy. */
 async function refusedInput(type, input, expected) {
-  const [workflowId, aws] = [randomUUID(), awsOf('push')];
+  const workflowId = randomUUID();
+  const aws = awsOf('push');
   const claim = newClaim('dev', startSubject({ workflowId, type }, input));
   const args = [{ ...input, proof: await signClaim(aws.sts, await readProofPublicKey(aws, bucket), claim) }];
   const options = { workflowId, args, taskQueue: TASK_QUEUES.workflows, workflowExecutionTimeout: 30_000 };
@@ -190,7 +191,8 @@ test('the workers refuse inputs that no client would write', async () => {
   const { clients } = team.cloud;
   const stored = async (name) =>
     JSON.parse(await readObjectText(clients, bucket, `zones/zone03/${name}.json`));
-  const [{ services }, { environment }] = [await stored('services'), await stored('manifest')];
+  const { services } = await stored('services');
+  const { environment } = await stored('manifest');
   const common = { actor: 'pipeline', environment, bucket, zone: 'zone03' };
   const roll = (fields, expected) =>
     refusedInput(

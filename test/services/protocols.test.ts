@@ -71,7 +71,8 @@ test('the limits for headers and for a silent instance can be set', async () => 
 });
 
 test('a drain waits for the connections to its own instances, and for no others', async (t) => {
-  const [chat, other] = [new HollowService(lab, 'chat', 1), new HollowService(lab, 'other', 1)];
+  const chat = new HollowService(lab, 'chat', 1);
+  const other = new HollowService(lab, 'other', 1);
   await chat.deploy('1');
   const held = (await fetch(`${chat.url}hold`, { signal: t.signal })).text().catch(() => 'cut');
   // A new service reloads HAProxy, so the connection stays in an old process.

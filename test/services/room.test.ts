@@ -70,7 +70,8 @@ test('a roll waits for a node that its plan did not know, and loses no request',
 });
 
 test('a service starts in a tainted pool without nodes, and follows a change of its taints', async () => {
-  const [jobs, selector] = [new HollowService(lab, 'jobs', 1), 'zonewright.dev/service=jobs'];
+  const jobs = new HollowService(lab, 'jobs', 1);
+  const selector = 'zonewright.dev/service=jobs';
   await Promise.all([
     jobs.deploy('1', { scheduling_group: 'batch' }),
     untilUnschedulable(cluster).then(() => join(['batch'], [TAINT])),
@@ -108,7 +109,8 @@ for (const { name, pool, max, cores } of [
   test(`a trial does not wait for a pool ${pool}`, async (t) => {
     [lab.pools[0].max, lab.coresOfNewNodes] = [max, cores];
     t.after(() => ([lab.pools[0].max, lab.coresOfNewNodes] = [2, 100]));
-    const [app, container] = [new TestApplication(lab, name), { resources: { requests: { cpu: '2' } } }];
+    const app = new TestApplication(lab, name);
+    const container = { resources: { requests: { cpu: '2' } } };
     await app.apply(alone(name, '1', container));
     // Waiting for the pool would take half an hour.
     const release = await app.start(alone(name, '2', container), { options: { giveUpSeconds: 3_600 } });

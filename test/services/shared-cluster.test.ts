@@ -40,7 +40,8 @@ suite('capacity', { concurrency: 4 }, () => {
   for (const step of ['start', 'shift', 'handOver'])
     test(`an autoscaler that goes from one pod to four after application.${step} keeps its pods`, async () => {
       const name = `grown-${step.toLowerCase()}`;
-      const [app, more] = [new TestApplication(lab, name), published(name)];
+      const app = new TestApplication(lab, name);
+      const more = published(name);
       const version = (tag) => [
         ...application(name, { tag, spec: { replicas: undefined } }),
         autoscaler(name, 1),
@@ -78,7 +79,8 @@ suite('capacity', { concurrency: 4 }, () => {
     direct: { strategy: { type: 'Recreate' } },
   }))
     test(`a restart and a scaling with kubectl during the soak stay (${name})`, async () => {
-      const [app, more] = [new TestApplication(lab, name), published(name)];
+      const app = new TestApplication(lab, name);
+      const more = published(name);
       await app.apply(application(name, { spec }), { more });
       const handle = await app.start(application(name, { tag: '2', spec }), {
         more,
@@ -108,7 +110,9 @@ suite('capacity', { concurrency: 4 }, () => {
   });
 
   test('in a retry without a trial, the routers count before the new pods are awaited', async () => {
-    const [app, more, counted] = [new TestApplication(lab, 'recounted'), published('recounted'), []];
+    const app = new TestApplication(lab, 'recounted');
+    const more = published('recounted');
+    const counted = [];
     await app.apply(application('recounted', { spec: RECREATE }), { more });
     writers.set('recounted', async (activity) => {
       if (activity === 'application.start') counted.push(await countIdOf('recounted'));
@@ -155,7 +159,8 @@ suite('capacity', { concurrency: 4 }, () => {
   });
 
   test('without a revision history, a restart fails no release, but another image does', async () => {
-    const [app, more] = [new TestApplication(lab, 'forgetful'), published('forgetful')];
+    const app = new TestApplication(lab, 'forgetful');
+    const more = published('forgetful');
     const version = (tag) => application('forgetful', { tag, spec: { revisionHistoryLimit: 0 } });
     await app.apply(version('1'), { more });
     writers.set('forgetful', async (activity) => {
@@ -193,7 +198,8 @@ suite('capacity', { concurrency: 4 }, () => {
   });
 
   test("an image that a person sets during the soak is not committed as the release's, and stays", async () => {
-    const [app, spec] = [new TestApplication(lab, 'hotfix'), { strategy: { type: 'Recreate' } }];
+    const app = new TestApplication(lab, 'hotfix');
+    const spec = { strategy: { type: 'Recreate' } };
     await app.apply([deployment('hotfix', { spec })]);
     const handle = await app.start([deployment('hotfix', { tag: '2', spec })], soaking);
     await untilSoaking(handle);
@@ -402,17 +408,17 @@ test('the result says that the soak of a workload without pods has judged nothin
 });
 
 test("another workload's outage does not excuse lasting failures through a worker node's router", async () => {
-  const [app, more] = [new TestApplication(lab, 'inner'), { ...published('inner'), ...published('beside') }];
+  const app = new TestApplication(lab, 'inner');
+  const more = { ...published('inner'), ...published('beside') };
   const container = { readinessProbe: { httpGet: { path: '/healthz', port: 8080 } } };
   const version = (tag) =>
     ['inner', 'beside'].map((name) => deployment(name, { tag, container, spec: RECREATE }));
   await app.apply(version('1'), { more });
-  const [key, done] = [nodeRouterReportKey('made-up'), new AbortController()];
+  const key = nodeRouterReportKey('made-up');
+  const done = new AbortController();
   const reporting = withDiscoveryEtcd(lab.zone.access.discovery, async (client) => {
-    const [earlier, none] = [
-      { requests: 500, failed: 0 },
-      { requests: 0, failed: 0 },
-    ];
+    const earlier = { requests: 500, failed: 0 };
+    const none = { requests: 0, failed: 0 };
     for (let failed = 0; !done.signal.aborted; failed += 5, await sleep(200)) {
       const counts = {
         [await countIdOf('inner')]: { earlier, old: none, next: { requests: failed, failed } },

@@ -108,9 +108,11 @@ suite('the terminal', { concurrency: true, timeout: deadlineMs(300) }, () => {
   });
 
   test('shows instances and weights while the pods of a rollback start', async (t) => {
-    const [service, app] = [new HollowService(lab, 'back'), new TestApplication(lab, 'cart')];
+    const service = new HollowService(lab, 'back');
+    const app = new TestApplication(lab, 'cart');
     await Promise.all([service.deploy('1'), app.apply([deployment('cart')], { more: published('cart') })]);
-    const [tag, options] = ['never-ready', { rollback: true }];
+    const tag = 'never-ready';
+    const options = { rollback: true };
     const rollbacks = {
       back: () => service.roll(tag, { options }),
       cart: () => app.start([deployment('cart', { tag })], { options, more: published('cart') }),

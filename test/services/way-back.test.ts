@@ -33,7 +33,8 @@ async function undone(app, objects, meanwhile = async () => undefined) {
 
 /** Makes the API server refuse the requests for a resource of the application that do not satisfy `expression`. */
 async function forbid(app, { resource, expression, operations = ['CREATE', 'UPDATE'] }, probe) {
-  const [name, api] = [`${app.namespace}-${resource}`, 'admissionregistration.k8s.io/v1'];
+  const name = `${app.namespace}-${resource}`;
+  const api = 'admissionregistration.k8s.io/v1';
   const resourceRules = [{ apiGroups: ['*'], apiVersions: ['*'], operations, resources: [resource] }];
   const namespaceSelector = { matchLabels: { 'kubernetes.io/metadata.name': app.namespace } };
   const policy = { matchConstraints: { resourceRules, namespaceSelector }, validations: [{ expression }] };
@@ -62,7 +63,8 @@ async function assertClaimIsHidden(app, name) {
 suite('what Kubernetes does not take back', { concurrency: 4 }, () => {
   for (const way of ['undo', 'rollback'])
     test(`a grown claim and a ConfigMap that has become immutable stay in the ${way}`, async () => {
-      const [app, name] = [new TestApplication(lab, `grown-${way}`), `grown-${way}`];
+      const app = new TestApplication(lab, `grown-${way}`);
+      const name = `grown-${way}`;
       const version = (tag) => [
         deployment(name, { tag }),
         labelled(
@@ -104,7 +106,8 @@ suite('what Kubernetes does not take back', { concurrency: 4 }, () => {
         assert.match(text, /PersistentVolumeClaim \S+data \(spec\.resources\.requests\.storage\), because/);
         assert.match(text, /ConfigMap \S+frozen \((data, immutable|immutable, data)\), because/);
       }
-      const [data, frozen] = [await app.get('pvc', 'data'), await app.get('configmap', 'frozen')];
+      const data = await app.get('pvc', 'data');
+      const frozen = await app.get('configmap', 'frozen');
       assert.deepEqual(
         [
           await app.serving(),
@@ -201,7 +204,8 @@ suite('what Kubernetes does not take back', { concurrency: 4 }, () => {
 
   for (const way of ['undo', 'rollback'])
     test(`the ${way} fails if a policy keeps the later pod template, and the rest goes back`, async () => {
-      const [app, name] = [new TestApplication(lab, `policy-${way}`), `policy-${way}`];
+      const app = new TestApplication(lab, `policy-${way}`);
+      const name = `policy-${way}`;
       const version = (tag) => [deployment(name, { tag }), workload('StatefulSet', 'db', { tag })];
       const refuseFirstImage = () =>
         forbid(

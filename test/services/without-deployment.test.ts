@@ -55,15 +55,14 @@ describe('an application without a Deployment', { concurrency: true }, () => {
   for (const name of ['same', 'other'])
     test(`gains and loses a Deployment of the ${name} name`, async () => {
       const app = new TestApplication(lab, `gains-${name}`);
-      const [own, web] = [`shop-${name}`, name === 'same' ? 'shop-same' : 'front'];
+      const own = `shop-${name}`;
+      const web = name === 'same' ? 'shop-same' : 'front';
       const services = () =>
         Object.entries(lab.recorded).flatMap(([one, { spec }]) =>
           spec.from?.application === own ? one : [],
         );
-      const [without, withDeployment] = [
-        [service(own)],
-        [service(own), deployment(web, { labels: { app: own } })],
-      ];
+      const without = [service(own)];
+      const withDeployment = [service(own), deployment(web, { labels: { app: own } })];
       await app.apply(without);
       await app.apply(withDeployment);
       assert.deepEqual([services(), await app.serving()], [[web], ['1', '1']]);

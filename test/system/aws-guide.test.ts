@@ -223,10 +223,8 @@ test('the engineer on call looks and rolls from Slack', async () => {
   ]) {
     // Times and ages can differ.
     const words = (text) => text.match(/[a-z]{3,}/gi);
-    const [printed, reply] = [
-      await alice.run(`zonewright ${command}`),
-      sectionsText(await bot.send(`\`zonewright ${command}\``)),
-    ];
+    const printed = await alice.run(`zonewright ${command}`);
+    const reply = sectionsText(await bot.send(`\`zonewright ${command}\``));
     assert.deepEqual(
       words(printed).filter((word) => !reply.includes(word)),
       [],
@@ -418,7 +416,8 @@ test('the control plane boots on its own kernel from a slow disk, and "logs" sho
   await alice.run('zonewright control-plane slack --off --yes');
   await terminate((await status()).instanceId);
   writeFileSync(OWN_KERNEL_FILE, 'control-plane');
-  const [began, up] = [performance.now(), alice.start(UP)];
+  const began = performance.now();
+  const up = alice.start(UP);
   await up.prints(/has not reported yet/);
   await until(
     'the console',

@@ -152,7 +152,8 @@ test('an update that locks its user out is refused, and one that breaks the serv
 });
 
 test('an upgrade to a release whose worker cannot start goes back, and keeps the history', async () => {
-  const [before, operations] = [await status(), await history()];
+  const before = await status();
+  const operations = await history();
   assert.equal(operations.length, 1);
   const release = copyRelease('broken-release');
   const worker = join(release, 'workers/run-worker.ts');
@@ -189,7 +190,8 @@ test('a healthy update and a healthy upgrade stay', async () => {
 });
 
 test('another computer brings it back in another availability zone, after the loss of its instance and volume', async () => {
-  const [before, operations] = [await status(), await history()];
+  const before = await status();
+  const operations = await history();
   await terminate(before.instanceId);
   await ec2.deleteVolume({ VolumeId: (await ofKind('volume'))[0].id });
   assert.match(await alice.run('zonewright control-plane status', 3), /the instance is terminated/);
@@ -213,7 +215,8 @@ test('another computer brings it back in another availability zone, after the lo
 });
 
 test('a damaged database is replaced by its copy, and an update finishes what that command has left', async () => {
-  const [{ instanceId }, operations] = [await status(), await history()];
+  const { instanceId } = await status();
+  const operations = await history();
   const [pid] = pidsOf(instanceId, /^[\w/-]+temporal.server/);
   const [, database] = /--db-filename=(.*?\.db)/.exec(readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
   process.kill(pid, 'SIGSTOP');

@@ -122,7 +122,8 @@ async function fillRoot(root: string): Promise<void> {
 
 /** Writes `disk`, `vmlinuz` and `initrd.img` into the folder. */
 async function createDisk(folder: string): Promise<void> {
-  const [disk, root] = [join(folder, 'disk'), join(folder, 'root')];
+  const disk = join(folder, 'disk');
+  const root = join(folder, 'root');
   await runHostCommand('mkfs.ext4', ['-q', disk, '40G']);
   await runHostCommand('mount', ['--mkdir', '-o', 'loop', disk, root]);
   try {
@@ -145,7 +146,8 @@ const slowClock = (root: string) => [
 
 /** Node crashes under the emulation of Debian 12's QEMU 7.2, so this takes the backport. Returns arguments for `env`. */
 async function unpackQemu(to: string) {
-  const [sources, backports] = [`${to}.list`, `${DEBIAN_SUITE}-backports`];
+  const sources = `${to}.list`;
+  const backports = `${DEBIAN_SUITE}-backports`;
   const archive = await debianArchive({ run: runCommand });
   writeFileSync(sources, `${archive} ${DEBIAN_SUITE} main\n${archive} ${backports} main\n`);
   await unpackPackages(

@@ -141,7 +141,8 @@ describe('the life cycle of a zone', { timeout: 900_000 }, () => {
   test('zone plan is deterministic and creates nothing', async () => {
     empty = await inventory();
     const plan = () => json<{ hash: string; plan: { steps: unknown[] } }>('zone', 'plan', ZONE_FILE);
-    const [one, other] = [await plan(), await plan()];
+    const one = await plan();
+    const other = await plan();
     assert.match(one.hash, /^[0-9a-f]{64}$/);
     assert.equal(one.hash, other.hash);
     planned = one.plan.steps.length;

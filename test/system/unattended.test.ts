@@ -195,7 +195,8 @@ for (const fault of Object.keys(FAULTS))
   for (const role of ROLES)
     test(`the zone recovers when its ${role} ${fault}`, ifSampledForZone(`${role} ${fault}`), async (t) => {
       const step = `machines/${role}-*/instance`;
-      const [[id], since] = [await instancesOf(step), new Date().toISOString()];
+      const [id] = await instancesOf(step);
+      const since = new Date().toISOString();
       const isRepaired = async () =>
         (await repairsSince(since)).some(({ state }) => state === 'done') && hasNoRepair();
       const isDrained = role === 'worker' && fault === 'is to be retired';

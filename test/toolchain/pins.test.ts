@@ -44,7 +44,8 @@ test('Temporal and the other sandbox programs pin the same Go module versions, s
         ([, module = '', version = '']) => [module, version],
       ),
     );
-  const [temporal, sandbox] = [versions('temporal'), versions('sandbox')];
+  const temporal = versions('temporal');
+  const sandbox = versions('sandbox');
   const shared = [...temporal].filter(([name]) => sandbox.has(name));
   assert.ok(shared.length > 10);
   const others = shared.filter(([name, version]) => sandbox.get(name) !== version).map(([name]) => name);

@@ -7,7 +7,8 @@ import { ALLOWED_TEMPORAL_CALLS } from '../../workers/zone-proxy/calls.ts';
 const service = protos.temporal.api.workflowservice.v1;
 const secret = Buffer.from('current');
 const CALLER = { zone: 'zone01', namespace: 'prod', secret, accepted: [Buffer.from('earlier'), secret] };
-const [OWN, FOREIGN] = ['zonewright-zone-zone01', 'zonewright-pki'];
+const OWN = 'zonewright-zone-zone01';
+const FOREIGN = 'zonewright-pki';
 
 function forwarded(method, request = {}) {
   const type = service[`${method}Request`];

@@ -12,12 +12,16 @@ import { openStore } from '../workflows/lock-harness.ts';
 import { realServer } from '../workflows/toy-runtime.ts';
 
 test('the copies follow the buttons, but no state that may be older than they are', async (t) => {
-  const [{ cloud, bucket }, server, ended] = [await openStore(), await realServer(), new AbortController()];
+  const { cloud, bucket } = await openStore();
+  const server = await realServer();
+  const ended = new AbortController();
   t.after(async () => {
     ended.abort();
     await Promise.all([cloud.stop(), server.teardown()]);
   });
-  const [{ s3 }, { schedule: schedules }, { signal }] = [cloud.clients, server.client, ended];
+  const { s3 } = cloud.clients;
+  const { schedule: schedules } = server.client;
+  const { signal } = ended;
   const nameOf = (id) => ({ bucket, key: scheduleKey(id) });
   async function add(id, inTemporal, inCopy = {}) {
     const common = storedScheduleSchema.parse({

@@ -65,7 +65,8 @@ async function serve(
   bundle: { readonly codePath: string },
   { takesOver = true } = {},
 ): Promise<() => Promise<void>> {
-  const [version, ended] = [workflowBundleVersion(bundle), new AbortController()];
+  const version = workflowBundleVersion(bundle);
+  const ended = new AbortController();
   const worker = await Worker.create({
     connection,
     taskQueue: TASK_QUEUES.workflows,
@@ -231,7 +232,8 @@ test('a version that Temporal does not list as polling gets time to return befor
 test('a run stays on a version that has workers, or that alone can replay it, and can move twice', async () => {
   const [first, second] = await toyReleases();
   const stopFirst = await serve(first);
-  const [beside, moved] = [await start('ToyOperation', 'beside'), await start('ToyOperation', 'moved')];
+  const beside = await start('ToyOperation', 'beside');
+  const moved = await start('ToyOperation', 'moved');
   const stopSecond = await serve(second);
   assert.equal(await endOf(beside), 'old');
   await stopFirst();

@@ -154,7 +154,8 @@ suite('releases side by side', () => {
   test('an operation finishes on the release that started it, while new ones start on the next', async (t) => {
     assert.deepEqual(await states(t), {});
     old = await release('old');
-    const [operation, keeper] = [await begin('ToyOperation'), await begin('ToyKeeper')];
+    const operation = await begin('ToyOperation');
+    const keeper = await begin('ToyKeeper');
     next = await release('new');
     // Right after a change, the server sometimes reports that the deployment does not exist.
     const both = await untilValue(
@@ -302,7 +303,8 @@ test('the same code has the same version regardless of the build directory', asy
 });
 
 test('a version becomes current only if it is the newest and has never been current', () => {
-  const [first, second] = ['2030-01-01T00:00:00.000Z', '2030-01-02T00:00:00.000Z'];
+  const first = '2030-01-01T00:00:00.000Z';
+  const second = '2030-01-02T00:00:00.000Z';
   const current = { version: 'a', state: 'current', createdAt: first, activeSince: first } as const;
   const fresh = { version: 'b', state: 'inactive', createdAt: second } as const;
   assert.equal(shouldPromoteWorkerVersion('b', [fresh]), true);
@@ -322,7 +324,8 @@ test('a version becomes current only if it is the newest and has never been curr
 });
 
 test('a version of an older release never becomes current by itself, even if Temporal saw it later', () => {
-  const [first, second] = ['2030-01-01T00:00:00.000Z', '2030-01-02T00:00:00.000Z'];
+  const first = '2030-01-01T00:00:00.000Z';
+  const second = '2030-01-02T00:00:00.000Z';
   const promotes = (version: string, createdAt: string): boolean =>
     shouldPromoteWorkerVersion(version, [
       { version, state: 'inactive', createdAt },

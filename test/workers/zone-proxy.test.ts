@@ -203,10 +203,8 @@ suite('the zone proxy', { timeout: deadlineMs(120) }, () => {
   });
 
   test('serves a border that still names a former namespace, and holds it to its own zone', async (t) => {
-    const [connection, direct] = [
-      await NativeConnection.connect(access('zone03')),
-      await connectAs('zone03'),
-    ];
+    const connection = await NativeConnection.connect(access('zone03'));
+    const direct = await connectAs('zone03');
     t.after(() => Promise.all([connection.close(), direct.close()]));
     const look = async () => heartbeat('half way');
     const namespace = 'former';
@@ -331,7 +329,8 @@ test('accepts a new token key immediately, seals with it after a minute, and sti
   t.mock.timers.enable({ apis: ['Date'] });
   const identity = (key: string) => ({ certificate: Buffer.alloc(0), privateKey: Buffer.from(key) });
   const secrets = new TaskTokenSecrets(identity('old'));
-  const [old, renewed] = [secrets.current, new TaskTokenSecrets(identity('new')).current];
+  const old = secrets.current;
+  const renewed = new TaskTokenSecrets(identity('new')).current;
   secrets.add(identity('new'));
   assert.deepEqual([secrets.current, secrets.accepted], [old, [renewed, old]]);
   t.mock.timers.tick(60_000);

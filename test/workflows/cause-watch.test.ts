@@ -59,7 +59,8 @@ suite('over hours', () => {
   }
 
   test('counters and ages add no events, and another cause is shown', async (t) => {
-    let [checks, reason] = [0, 'Insufficient cpu'];
+    let checks = 0;
+    let reason = 'Insufficient cpu';
     // A kubelet writes its back-off as a Go duration.
     const [run, before] = await startWaiting(
       () =>
@@ -158,7 +159,8 @@ suite('on a real server', () => {
   }
 
   test('a watch that fails or hangs does not hold up the operation', async () => {
-    const [began, released] = [Promise.withResolvers<void>(), Promise.withResolvers<never>()];
+    const began = Promise.withResolvers<void>();
+    const released = Promise.withResolvers<never>();
     await toys.startKeeper({ 'cause.watch': () => (began.resolve(), released.promise) });
     const hung = await startBlocked('no room');
     await began.promise;

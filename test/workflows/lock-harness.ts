@@ -141,10 +141,8 @@ export class LockHarness {
   /** Mutations that check their lease, and note their calls. */
   #mutations() {
     const { s3 } = this.#cloud.clients;
-    const [readFence, hasEnded] = [
-      createFencingTokenReader(s3, this.#bucket),
-      createEndedOperationCheck(s3, this.#bucket),
-    ];
+    const readFence = createFencingTokenReader(s3, this.#bucket);
+    const hasEnded = createEndedOperationCheck(s3, this.#bucket);
     const note = asActivity('note the call', async ({ lease }) => {
       await createZoneLockCheck(readFence, lease, hasEnded)('what the toy does');
       const { activityType, workflowExecution } = Context.current().info;

@@ -200,7 +200,8 @@ suite('the zone lock manager', () => {
   });
 
   test('waits for the in-flight requests of a terminated service operation without affecting other services', async () => {
-    const [lost, other] = [await stage.begin('part', 'web', 'web'), await stage.begin('part', 'api', 'api')];
+    const lost = await stage.begin('part', 'web', 'web');
+    const other = await stage.begin('part', 'api', 'api');
     await Promise.all([stage.waitUntilHolding(lost), stage.waitUntilHolding(other)]);
     const next = await stage.begin('part', 'next', 'web');
     stage.release(next);

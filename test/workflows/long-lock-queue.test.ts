@@ -45,7 +45,8 @@ const watch = () => Promise.reject(ApplicationFailure.create({ type: 'NotYet', n
 
 before(async () => {
   env = await realServer();
-  const [connection, bundle] = [env.nativeConnection, await workflowBundle()];
+  const connection = env.nativeConnection;
+  const bundle = await workflowBundle();
   const version = workflowBundleVersion(bundle);
   workers = await Promise.all([
     Worker.create({
@@ -120,7 +121,8 @@ async function signalsTo(keeper: WorkflowHandle, { workflowId }: LockRequest): P
 
 test('a request behind the front costs one signal and no activity, and is refused if it cannot wait', async () => {
   const keeper = await startWithQueue('behind', 100);
-  const [waiting, hurried] = [requestOf('behind', 100), { ...requestOf('behind', 101), wait: false }];
+  const waiting = requestOf('behind', 100);
+  const hurried = { ...requestOf('behind', 101), wait: false };
   for (const request of [waiting, hurried]) await ask(keeper, request);
   await until('the request is refused', 40, async () => !(await standing(keeper, hurried)).inLine, 50);
   assert.match((await signalsTo(keeper, waiting)).join('\n'), /^.*"in line".*"ahead":100.*$/);
@@ -177,7 +179,9 @@ test('continue-as-new and Current Details take as many bytes with 2,000 requests
 
 test('a request for which there is no room is repeated once there is, and keeps its place', async () => {
   const keeper = await startWithQueue('full', 500);
-  const [last, earlier, later] = [requestOf('full', 499), requestOf('full', 500), requestOf('full', 501)];
+  const last = requestOf('full', 499);
+  const earlier = requestOf('full', 500);
+  const later = requestOf('full', 501);
   await ask(keeper, earlier);
   const { inLine, by } = await standing(keeper, earlier);
   assert.deepEqual([inLine, by?.ahead, by?.atLeast], [true, 500, true]);

@@ -214,10 +214,8 @@ test('a parent that does not answer leaves the approval to a user', async () => 
 });
 
 test('cancelling the parent rolls the child back, and the parent waits for that', async () => {
-  const [creation, undo] = [
-    cloud.hold('subnet.create subnet-a', { heedsCancel: true }),
-    cloud.hold('vpc.delete vpc'),
-  ];
+  const creation = cloud.hold('subnet.create subnet-a', { heedsCancel: true });
+  const undo = cloud.hold('vpc.delete vpc');
   const { parent } = await start('WithHelper', [DOCUMENTED, 'approve']);
   await creation.began;
   await parent.cancel();
@@ -240,7 +238,8 @@ test('cancelling a parent that has been reset rolls the child back too', async (
 test('the reset of an ended operation ends the wait for a later child with the same workflow id', async () => {
   const first = await start('WithHelper', [DOCUMENTED, 'reject']);
   await failureOf(first.parent);
-  const [ended, points] = [await first.child.describe(), await resetPoints(first.child)];
+  const ended = await first.child.describe();
+  const points = await resetPoints(first.child);
   const { parent, child } = await start('WithHelper', [DOCUMENTED], 'team', first.parent.workflowId);
   await untilValue(
     () => client.workflow.count(`WorkflowId = '${child.workflowId}'`),

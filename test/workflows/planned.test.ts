@@ -26,7 +26,8 @@ function release(more: string) {
   return { activities: planActivities({ userData }, kept), rendered: () => rendered };
 }
 
-const [spec, facts] = [zoneSpec(), zoneFacts()];
+const spec = zoneSpec();
+const facts = zoneFacts();
 const approved = planZone(spec, facts, nodeUserData);
 const input = { zone: 'zone03', spec, facts, approvedPlan: approved.hash };
 
@@ -38,7 +39,8 @@ before(async () => {
 after(() => frame.close());
 
 test('an approved operation keeps its plan even if the next release renders different user data', async () => {
-  const [old, next] = [release(''), release('\n')];
+  const old = release('');
+  const next = release('\n');
   await frame.startWorker(undefined, [], old.activities);
   const run = await frame.startRaw('ToyPlanned', { actor: 'alice', environment: 'test', ...input });
   const { id } = await waitForQuestion(run);
@@ -109,7 +111,9 @@ test('a retry of the planning on a worker of another release returns the stored 
 });
 
 test('storing a plan for 100 workers uses fewer concurrent requests than the client has connections', async () => {
-  let [open, most, all] = [0, 0, 0];
+  let open = 0;
+  let most = 0;
+  let all = 0;
   const write = async () => {
     most = Math.max(most, ++open);
     await setImmediate();

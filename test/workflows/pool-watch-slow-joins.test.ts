@@ -16,7 +16,8 @@ const createWorkflow = await loadWorkflows(
 );
 const HEALTHY_MS = 2 * MINUTE;
 /** Only pool 0 has room for a large pod. */
-const [LARGE, SMALL] = [6, 3];
+const LARGE = 6;
+const SMALL = 3;
 const shapeOf = (index) => ({
   allocatable: { cpu: index === 0 ? 8 : 4, memory: 16, pods: 110 },
   taints: index === 0 ? [{ key: 'large', effect: 'NoSchedule' }] : [],
@@ -30,7 +31,10 @@ const tolerations = [{ operator: 'Exists' }];
  * @param bootMs how long a machine of pool 0 takes
  */
 async function play(arrivals, { bootMs, max = 50, lock = {}, hours = 4 }) {
-  const [joins, nodes, waits, causes] = [[], [], new Map(), new Set()];
+  const joins = [];
+  const nodes = [];
+  const waits = new Map();
+  const causes = new Set();
   const now = () => simulator.clock.now - began;
   const pending = () => arrivals.filter((one) => one.at <= now() && !waits.has(one));
   const running = () => joins.filter(({ hasEnded }) => !hasEnded);

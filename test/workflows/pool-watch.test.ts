@@ -64,7 +64,8 @@ const reports = (pattern) =>
 before(async () => {
   env = await realServer();
   const workflowBundle = await toyBundle('test/workflows/toys-spot.ts');
-  const [version, connection] = [workflowBundleVersion(workflowBundle), env.nativeConnection];
+  const version = workflowBundleVersion(workflowBundle);
+  const connection = env.nativeConnection;
   const workerDeploymentOptions = pinnedDeploymentOptions(version);
   const workers = await Promise.all([
     Worker.create({

@@ -98,7 +98,8 @@ for (const service of ['lockless', undefined])
       });
 
       test('does not revive a terminated run, or one that an earlier reset has replaced', async () => {
-        const [terminated, replaced] = [await begin(service, 'toy.grow'), await begin(service, 'toy.grow')];
+        const terminated = await begin(service, 'toy.grow');
+        const replaced = await begin(service, 'toy.grow');
         await terminated.terminate();
         await untilItWaits(await resetTo(replaced, (await resetPoints(replaced)).at(-1)));
         for (const handle of [terminated, replaced])

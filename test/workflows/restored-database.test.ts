@@ -144,10 +144,8 @@ test('a worker that stops leaves a marker for a backup from before the first one
 
   const stage = await LockHarness.open(store, database('unmarked'));
   try {
-    const [old, fresh] = [
-      stage.client.workflow.getHandle('short-old'),
-      await stage.begin('new', 'one', undefined, 'ToySteps'),
-    ];
+    const old = stage.client.workflow.getHandle('short-old');
+    const fresh = await stage.begin('new', 'one', undefined, 'ToySteps');
     await untilListed(stage, 2);
     await stage.checkForRestore();
     for (const one of [old, fresh]) await one.signal('open');

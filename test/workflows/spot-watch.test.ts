@@ -105,7 +105,8 @@ before(async () => {
   [front, env] = await Promise.all([startAwsProxy(), realServer()]);
   await launchNodes(front);
   const workflowBundle = await toyBundle('test/workflows/toys-spot.ts');
-  const [version, connection] = [workflowBundleVersion(workflowBundle), env.nativeConnection];
+  const version = workflowBundleVersion(workflowBundle);
+  const connection = env.nativeConnection;
   const activities = {
     ...spotQueries(front, settings),
     ...instanceQueries(front, settings),

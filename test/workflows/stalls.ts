@@ -50,7 +50,8 @@ export async function skipTime(
 ): Promise<void> {
   const skipped = env.sleep(ms).then(() => true);
   for (let quiet = 0; ;) {
-    const [before, timer] = [activities(), new AbortController()];
+    const before = activities();
+    const timer = new AbortController();
     const waited = sleep(deadlineMs(quietSeconds / QUIET_CHECKS), false, { signal: timer.signal });
     if (await Promise.race([skipped, waited]).finally(() => timer.abort())) return;
     quiet = before.running === 0 && activities().started === before.started ? quiet + 1 : 0;

@@ -51,7 +51,8 @@ suite('access to machines', { timeout: 900_000 }, () => {
   });
 
   test('zone cp copies a folder to a worker node and back, unchanged', async () => {
-    const [name, bytes] = ["it's $(id) é:1.bin", randomBytes(1_000_000)];
+    const name = "it's $(id) é:1.bin";
+    const bytes = randomBytes(1_000_000);
     mkdirSync(join(folder, 'tools/empty'), { recursive: true });
     writeFileSync(join(folder, 'tools', name), bytes);
     writeFileSync(join(folder, 'tools/run'), '#!/bin/sh\necho ran\n', { mode: 0o755 });
@@ -102,7 +103,8 @@ suite('access to machines', { timeout: 900_000 }, () => {
       writeFileSync(file, JSON.stringify({ schema: 'promenade/PKICatalog/v1', data }));
       return run('pki', 'issue', file, '--zone', ZONE, '--out', join(folder, 'pki'));
     };
-    const [own, other] = [machines.get('worker-0')!.privateIp, machines.get('worker-1')!.privateIp];
+    const own = machines.get('worker-0')!.privateIp;
+    const other = machines.get('worker-1')!.privateIp;
     const refused = await issue('worker-7', other);
     assert.equal(refused.code, 2);
     assert.match(
@@ -114,7 +116,8 @@ suite('access to machines', { timeout: 900_000 }, () => {
   });
 
   test("a director's boot logs show its join, and none of its keys", async () => {
-    const [log, { lines }] = [await joinLog('director-0'), await consoleOf('director-0')];
+    const log = await joinLog('director-0');
+    const { lines } = await consoleOf('director-0');
     assert.match(log.join('\n'), /^metadata$.*^certificates$.*^ready$/ms);
     assert.match(lines.join('\n'), /Reached target/);
     const keys = await inside(

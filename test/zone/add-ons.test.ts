@@ -124,7 +124,8 @@ suite('a zone with the add-ons of the examples', { skip, timeout: 3_600_000 }, (
   const addressOf = (pods: string) => waitForField(`pods ${pods}`, '.items[0].status.podIP');
 
   test("a network policy admits only pods of its namespace, and the dashboard's admits none", async () => {
-    const [closed, dashboard] = [await addressOf('-n web -l app=closed'), await addressOf('-n dashboard')];
+    const closed = await addressOf('-n web -l app=closed');
+    const dashboard = await addressOf('-n dashboard');
     assert.equal(await fetchFromPod('-n web deploy/friend', `http://${closed}:8080/`), 'closed\n');
     await assert.rejects(fetchFromPod('deploy/open', `http://${closed}:8080/`), /exit code 143/);
     await assert.rejects(fetchFromPod('deploy/open', `http://${dashboard}:8080/health`), /exit code 143/);

@@ -146,7 +146,8 @@ suite('an application written as ordinary manifests', { skip }, () => {
       await untilInstances(3);
     });
 
-    const [report, statuses] = [await load.stop(), (await inShop('logs', 'client')).trim().split('\n')];
+    const report = await load.stop();
+    const statuses = (await inShop('logs', 'client')).trim().split('\n');
     t.diagnostic(`${report.sent} requests through the border, ${statuses.length} through the Service`);
     assert.deepEqual(
       statuses.filter((status) => status !== '200'),

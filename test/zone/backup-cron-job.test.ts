@@ -65,11 +65,9 @@ suite('the printed CronJob', { skip: await skipWithout('podman') }, () => {
   async function startServers(onNode) {
     const tools = await obtainAllTools(['etcd', 'etcdctl', 'versitygw']);
     const { path: data } = stack.use(mkdtempDisposableSync(join(tmpdir(), 'zonewright-cron-job-')));
-    const [crt, key, url] = [
-      join(user.folder, 'etcd.crt'),
-      join(user.folder, 'etcd.key'),
-      `https://${node.privateIp}:2379`,
-    ];
+    const crt = join(user.folder, 'etcd.crt');
+    const key = join(user.folder, 'etcd.key');
+    const url = `https://${node.privateIp}:2379`;
     const request = `req -x509 -newkey rsa:2048 -nodes -days 90 -subj /CN=etcd -addext subjectAltName=IP:${node.privateIp},DNS:localhost`;
     execFileSync('openssl', [...request.split(' '), '-keyout', key, '-out', crt], { stdio: 'pipe' });
     const env = {

@@ -119,7 +119,8 @@ test(
       const runs = await withOutcomes(t, open);
       assert.deepEqual(new Set(runs.map(({ outcome }) => outcome)), new Set(['done']));
       await assertOutcomesAreTrue(runs);
-      const [before, records] = [await readState(), await keysBelow('operations/')];
+      const before = await readState();
+      const records = await keysBelow('operations/');
       await Promise.all(runs.map((run) => pressAfterEnd(t, run)));
       assert.deepEqual(await readState(), before);
       assert.deepEqual(
@@ -134,7 +135,8 @@ test(
 );
 
 async function pressAfterEnd(t, { handle, operation }) {
-  const [ended, points] = [await handle.describe(), await resetPoints(handle)];
+  const ended = await handle.describe();
+  const points = await resetPoints(handle);
   t.diagnostic(`${operation} has ${ended.historyLength} events`);
   for (const press of [() => handle.cancel(), () => handle.terminate(), () => handle.signal('abort')])
     await press().catch(unlessClosed);

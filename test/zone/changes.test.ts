@@ -109,7 +109,8 @@ suite('a zone that is changed', { timeout: 2_400_000 }, () => {
   });
 
   test('gets a second border and larger machines, and loses no request', async (t) => {
-    const [load, keptAlive] = [zone.load([false]), zone.load([true])];
+    const load = zone.load([false]);
+    const keptAlive = zone.load([true]);
     t.after(() => Promise.all([load.stop(), keptAlive.stop()]));
     await zone.update({
       'border.count': 2,

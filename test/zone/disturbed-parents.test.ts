@@ -22,7 +22,9 @@ const MIN_KILLS = 4;
 const ifSampled = sampleCases('parents', ['drill', 'recovery', 'upgrade'], 1);
 
 suite('operations with child operations, disturbed', { timeout: 3_600_000 }, () => {
-  const [original, recovered, upgraded] = [new OwnZone(2), new OwnZone(3), new OwnZone(4)];
+  const original = new OwnZone(2);
+  const recovered = new OwnZone(3);
+  const upgraded = new OwnZone(4);
   const workers = new Workers('twice');
   /** A recovery and an upgrade each replace this zone. */
   let current = original;

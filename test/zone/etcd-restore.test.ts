@@ -34,7 +34,8 @@ suite('an etcd restore', () => {
     ifSampled('data'),
     async (t) => {
       const zone = await sharedZone();
-      const [border, director] = [zone.get('border-0'), zone.get('director-0')];
+      const border = zone.get('border-0');
+      const director = zone.get('director-0');
       assert.ok(border && director);
       await good('service', 'apply', SERVICES, '--zone', ZONE, '--yes', '--soak', '2s');
       const load = startHttpLoadGenerator({

@@ -69,7 +69,8 @@ suite('a service with one instance', { timeout: 1_800_000 }, () => {
   });
 
   test('a node that reboots takes a pod out of its Service, runs its hooks and waits for it', async (t) => {
-    const [border, worker] = [await zone.machine('border-0'), await zone.machine('worker-0')];
+    const border = await zone.machine('border-0');
+    const worker = await zone.machine('worker-0');
     const container = (name: string, script: string, preStop: object) => ({
       name,
       image: 'zonewright.dev/busybox:1',
@@ -129,7 +130,8 @@ suite('a service with one instance', { timeout: 1_800_000 }, () => {
 
   test('leaves a partitioned node with its secrets while the control plane and the border are down, and stops there when it returns', async (t) => {
     const machines = await machinesOf(zone.name);
-    const [border, director] = [machines.get('border-0')!, machines.get('director-0')!];
+    const border = machines.get('border-0')!;
+    const director = machines.get('director-0')!;
     const asController = ['kubectl', '--kubeconfig=/etc/kubernetes/controller-manager.kubeconfig'];
     const pod = async () =>
       (JSON.parse(await inside(director, ...asController, 'get', 'pods', '-o', 'json')) as V1PodList)

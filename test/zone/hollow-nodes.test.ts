@@ -24,7 +24,8 @@ const KEEP = ['--yes', '--on-failure', 'keep'];
 
 /** Runs `body` and returns the number of its AWS calls outside S3, not counting the machines' own calls. */
 async function callsOf(what: string, body: () => Promise<unknown>) {
-  const [since, began] = [(await awsProxy().calls()).at(-1)?.sequence, Date.now()];
+  const since = (await awsProxy().calls()).at(-1)?.sequence;
+  const began = Date.now();
   await body();
   const { s3, others } = ownCalls(await awsProxy().calls(since));
   console.log(

@@ -22,7 +22,8 @@ suite('an unchanged chart behind an Ingress', { timeout: 2_400_000 }, () => {
   const zone = new StoryZone('default settings');
   const folder = dirname(zone.file({}));
   /** The zone obtains the certificate of the chart's host. The other host has a Secret, and objects from kubectl. */
-  const [host, otherHost] = [`shop.${zone.domain}`, 'docs.example.test'];
+  const host = `shop.${zone.domain}`;
+  const otherHost = 'docs.example.test';
   const pair = selfSigned(otherHost);
   let helm, outside, ca, address;
   const border = () => zone.machine('border-0');

@@ -17,7 +17,8 @@ import {
   type Canaries,
 } from './recovery-checks.ts';
 
-const [OLD, NEW] = ['1.33.4', '1.34.3'];
+const OLD = '1.33.4';
+const NEW = '1.34.3';
 const NO_QUESTIONS = ['--yes', '--on-failure', 'roll-back'];
 
 suite('a Kubernetes upgrade', { timeout: 2_400_000 }, () => {
@@ -73,7 +74,8 @@ suite('a Kubernetes upgrade', { timeout: 2_400_000 }, () => {
   });
 
   test('is undone completely by an abort before the first director has changed', async () => {
-    const [was, machines] = [await readManifest(), await machinesOf(zone.name)];
+    const was = await readManifest();
+    const machines = await machinesOf(zone.name);
     assert.match(await abortUpgradeAt(/^back up etcd$/), /Aborted; everything was undone/);
     const is = await readManifest();
     assert.deepEqual([is.spec, is.imageId, is.made], [was.spec, was.imageId, was.made]);

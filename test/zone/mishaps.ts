@@ -128,7 +128,8 @@ function setClock(machine: Machine, agent: string, aheadMs: number): Promise<unk
       construct: (Real, given) => new Real(...(given.length > 0 ? given : [Real.now()])),
     });
     Date.now = () => now() + ${aheadMs};`;
-  const [unit, file] = [`zonewright-${agent}.service`, `/run/clock-${agent}.cjs`];
+  const unit = `zonewright-${agent}.service`;
+  const file = `/run/clock-${agent}.cjs`;
   const script = `echo "$0" >${file}; chmod a+r ${file}; mkdir -p /run/systemd/system/${unit}.d
     printf '[Service]\\nEnvironment=NODE_OPTIONS=--require=${file}\\n' >/run/systemd/system/${unit}.d/clock.conf
     systemctl daemon-reload; systemctl restart ${unit}`;

@@ -129,7 +129,8 @@ suite('a router on every node', { timeout: 2_400_000 }, () => {
     });
 
     test('systemd restarts what hangs, and nothing else', async (t) => {
-      const [bystander, began] = [['worker-0', 'zonewright-node-router'] as const, Date.now()];
+      const bystander = ['worker-0', 'zonewright-node-router'] as const;
+      const began = Date.now();
       const first = await show(bystander, 'InvocationID');
       const master = await show(ROUTERS[1]!, 'MainPID');
       const stopWorkers = () => shell('worker-1', `kill -STOP $(pgrep -x haproxy -P ${master})`);

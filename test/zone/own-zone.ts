@@ -138,7 +138,8 @@ export class OwnZone {
 
   /** Waits until the status of the zone's watch satisfies `holds`. @returns the seconds that this took */
   async waitForWatch(what: string, holds: (watched: ZoneWatchStatus) => boolean): Promise<number> {
-    const [since, client] = [Date.now(), await connectTemporal(loadContext('sandbox'))];
+    const since = Date.now();
+    const client = await connectTemporal(loadContext('sandbox'));
     const check = async () => {
       const watched = await readZoneWatchStatus(client, this.name);
       assert.ok(watched && holds(watched), JSON.stringify(watched));

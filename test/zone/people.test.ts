@@ -185,7 +185,8 @@ suite('user access', { timeout: 600_000 }, () => {
 
   test('sshd refuses invalid certificates, and ssh refuses a host key from another CA', async () => {
     const { publicIp = '', id } = machine('border-0');
-    const [people, hosts] = [await authorityOf('ssh-people'), await authorityOf('ssh-hosts')];
+    const people = await authorityOf('ssh-people');
+    const hosts = await authorityOf('ssh-hosts');
     const stranger = await createSelfSignedCa({ commonName: 'ssh-people-ca', organization: 'zone06' }, 1);
     const sshAs = async (
       principal: string,

@@ -95,7 +95,8 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
 
   /** Returns a director's etcd member id, as its local member reports it. */
   const memberOf = async (director: Machine, port: number, certificates: string): Promise<string> => {
-    const [ca, own] = [`${certificates}ca.crt`, `${certificates}server`];
+    const ca = `${certificates}ca.crt`;
+    const own = `${certificates}server`;
     const tlsFlags = [`--cacert=${ca}`, `--cert=${own}.crt`, `--key=${own}.key`];
     const ask = [`--endpoints=https://127.0.0.1:${port}`, 'endpoint', 'status', '--write-out=fields'];
     const output = await inside(director, 'etcdctl', ...tlsFlags, ...ask);
@@ -112,7 +113,8 @@ suite('a zone of three directors and two borders', { timeout: 1_800_000 }, () =>
     ['director-2', 'dead'],
   ] as const)
     test(`replaces a ${state} director with a machine that is the same etcd member`, async (t) => {
-      const [old, before] = [named(name).id, await identity(name)];
+      const old = named(name).id;
+      const before = await identity(name);
       if (state === 'dead') await powerCut(named(name));
       const stop = startApiRequests(named('border-0'));
       const since = Date.now();

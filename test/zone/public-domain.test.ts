@@ -31,7 +31,8 @@ const FAILOVER_MS = 60_000;
 suite('two zones behind one public domain', { timeout: 2_400_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-public-domain-'));
   /** The zones run different versions of the service, so that a response shows which zone sent it. */
-  const [blue, green] = [new OwnZone(3), new OwnZone(4)];
+  const blue = new OwnZone(3);
+  const green = new OwnZone(4);
   const versions = new Map([
     [blue, 'v1'],
     [green, 'v2'],

@@ -62,7 +62,8 @@ suite('a zone survives a reboot of all machines', { timeout: 4_800_000 }, () => 
     });
     // The operation may terminate some of them in the meantime.
     const readBootTimes = () => Promise.all(all.map((one) => bootTime(one).catch(() => undefined)));
-    const [bootTimes, since] = [await readBootTimes(), new Date()];
+    const bootTimes = await readBootTimes();
+    const since = new Date();
     await Promise.allSettled(all.map((one) => reboot([one])));
     await until('all machines to shut down', 300, async () =>
       (await readBootTimes()).every((at, n) => !at || at !== bootTimes[n]),

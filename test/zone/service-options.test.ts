@@ -140,7 +140,8 @@ suite('services and network policies in a default zone', { timeout: 2_400_000 },
   });
 
   test('an unhealthy instance leaves DNS, and leaves the routers only if its endpoint is dynamic', async () => {
-    const [web, api] = [await podsOf('web'), await podsOf('api')];
+    const web = await podsOf('web');
+    const api = await podsOf('api');
     for (const [pod = assert.fail()] of [web, api]) await shell(pod, 'rm healthy');
     await eventually('api to lose an instance', () => answering('api'), namesOf(api.slice(1)));
     const addresses = async () =>
@@ -175,7 +176,8 @@ suite('services and network policies in a default zone', { timeout: 2_400_000 },
   const BOTH = { open: ['open', 'open'], dropped: ['dropped', 'dropped'] };
 
   test('a default-deny policy blocks pods on either node and machines, but not DNS or routers', async () => {
-    const [web, [pod = assert.fail()]] = [await podsOf('web'), await podsOf('api')];
+    const web = await podsOf('web');
+    const [pod = assert.fail()] = await podsOf('api');
     assert.notEqual(web[0]?.node, web[1]?.node);
     const urls = [...urlsOf(web), ...machineUrls(pod)];
     assert.deepEqual(await reach(pod, urls), [...BOTH.open, ...BOTH.open]);
@@ -202,7 +204,8 @@ suite('services and network policies in a default zone', { timeout: 2_400_000 },
       }),
     );
     await good('service', 'restart', zone.name, 'api', '--yes', '--soak', '1s', '--on-failure', 'keep');
-    const [web, api] = [await podsOf('web'), await podsOf('api')];
+    const web = await podsOf('web');
+    const api = await podsOf('api');
     const pod = web[0] ?? assert.fail();
     const urls = [...urlsOf(api), ...machineUrls(pod)];
     await eventually('the policies', () => reach(pod, urls), [...BOTH.open, 'open', 'dropped']);

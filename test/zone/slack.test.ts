@@ -9,7 +9,8 @@ import type { Machine } from '../system/machines.ts';
 import { sharedZone, ZONE } from './shared-zone.ts';
 import { instances, removeAll, ROLL, versionFile } from './web-service.ts';
 
-const [ALICE, BOB] = ['U0ALICE', 'U0BOB'];
+const ALICE = 'U0ALICE';
+const BOB = 'U0BOB';
 
 suite('a service is operated from Slack', { timeout: 900_000 }, () => {
   let border: Machine;

@@ -20,7 +20,8 @@ after(() => removeAll(machines.get('border-0')));
 /** Limits a machine to a percentage of one core, or lifts the limit. */
 function limitCpu(name, percent) {
   const cgroup = `zonewright-${machines.get(name).id}`;
-  const [version1, quota] = [`/sys/fs/cgroup/cpu/${cgroup}/cpu.cfs_quota_us`, percent && percent * 1_000];
+  const version1 = `/sys/fs/cgroup/cpu/${cgroup}/cpu.cfs_quota_us`;
+  const quota = percent && percent * 1_000;
   if (existsSync(version1)) writeFileSync(version1, `${quota ?? -1}`);
   else {
     writeFileSync('/sys/fs/cgroup/cgroup.subtree_control', '+cpu');

@@ -19,7 +19,8 @@ const NODE = 'worker-7';
 const run = promisify(execFile);
 
 function installExample(home: string): string {
-  const [copy, modules] = [join(home, 'checkout'), join(home, 'project/node_modules')];
+  const copy = join(home, 'checkout');
+  const modules = join(home, 'project/node_modules');
   copyCheckout(copy);
   symlinkSync(join(CHECKOUT, 'node_modules'), join(copy, 'node_modules'));
   unpack(pack(copy, { PATH: process.env['PATH'], HOME: home }), join(modules, 'zonewright'), modules);
@@ -28,7 +29,8 @@ function installExample(home: string): string {
 
 /** Starts an etcd with these members, of which the first is the leader. */
 async function startDatabase(t: TestContext, home: string, names: readonly string[]) {
-  const [etcd, etcdctl] = [await obtainToolByName('etcd'), await obtainToolByName('etcdctl')];
+  const etcd = await obtainToolByName('etcd');
+  const etcdctl = await obtainToolByName('etcdctl');
   const freeUrl = async (): Promise<string> => `http://127.0.0.1:${await findFreeLocalPort()}`;
   const members = await Promise.all(
     names.map(async (name) => ({ name, client: await freeUrl(), peer: await freeUrl() })),

@@ -19,7 +19,8 @@ import { asYaml, deployment, service } from '../services/manifest-fixtures.ts';
 import { ingress } from '../ingress/fixture.ts';
 import { assertRequests } from '../request-loss.ts';
 
-const [OLD, NEW] = ['zone07', 'zone08'];
+const OLD = 'zone07';
+const NEW = 'zone08';
 const UPGRADE = `upgrade-${OLD}`;
 /** Never due during the test. */
 const CRON = '30 2 29 2 *';

@@ -26,12 +26,18 @@ No request was retried. Seed: ${seed}.
 | during the roll    | seconds | requests | failed | median ms | 99 % ms | slowest ms |
 | ------------------ | ------- | -------- | ------ | --------- | ------- | ---------- |
 `;
-const [MARGIN, TOP, STRIP, GAP] = [20, 84, 44, 14];
+const MARGIN = 20;
+const TOP = 84;
+const STRIP = 44;
+const GAP = 14;
 /** Widths of the label column and of the time axis to its right. */
-const [LABEL_WIDTH, AXIS_WIDTH] = [380, 620];
+const LABEL_WIDTH = 380;
+const AXIS_WIDTH = 620;
 const LEFT = MARGIN + LABEL_WIDTH;
 const WIDTH = LEFT + AXIS_WIDTH + MARGIN;
-const [ANSWERED, REGISTERED, LOST] = ['#c7d2de', '#3b7ddd', '#c9372c'];
+const ANSWERED = '#c7d2de';
+const REGISTERED = '#3b7ddd';
+const LOST = '#c9372c';
 
 /** Summarizes a recording in one line. */
 export const figuresOf = ({ report: { sent, failed, seconds, latency } }: Recorded): string =>

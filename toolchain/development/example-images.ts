@@ -28,7 +28,8 @@ const IMAGES = {
 } as const;
 
 async function makeRoot(folder: string, context: BuildContext): Promise<string> {
-  const [debian, root] = [join(folder, 'debian'), join(folder, 'root')];
+  const debian = join(folder, 'debian');
+  const root = join(folder, 'root');
   await unpackDebianPackages(PACKAGES, debian, context);
   const bin = join(root, 'bin');
   for (const program of PROGRAMS) {

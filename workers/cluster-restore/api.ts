@@ -23,7 +23,8 @@ export const withApi = <T>(signal: AbortSignal, body: (api: Api) => Promise<T>):
     config.loadFromFile(
       `${KUBERNETES}/${existsSync(`${KUBERNETES}/super-admin.conf`) ? 'super-' : ''}admin.conf`,
     );
-    const [cluster, user] = [config.getCurrentCluster(), config.getCurrentUser()];
+    const cluster = config.getCurrentCluster();
+    const user = config.getCurrentUser();
     const asFile = (name: string, data = ''): string => {
       writeFileSync(join(folder, name), Buffer.from(data, 'base64'), { mode: 0o600 });
       return join(folder, name);

@@ -55,7 +55,8 @@ export const checkCluster = (
     }
     const ofDns = await waitForClusterDns(api, waitsUntil(Date.now() + MINUTE, signal, report));
     const ofNodes = await wait('the list of nodes', async () => {
-      const [live, { items }] = [await liveNodes(api, journal), await api.core.listNode()];
+      const live = await liveNodes(api, journal);
+      const { items } = await api.core.listNode();
       const silent = items.map(({ metadata }) => metadata?.name ?? '').filter((name) => !live.includes(name));
       return silent.length === 0 ? [] : warningsOfSilentNodes(api, silent);
     });
@@ -183,7 +184,8 @@ class Probe {
   }
 
   async #deployment(nodes: readonly string[]): Promise<V1Deployment> {
-    const [name, labels] = [this.#name, this.#labels];
+    const name = this.#name;
+    const labels = this.#labels;
     const dns = await this.#api.apps
       .readNamespacedDeployment({ namespace, name: 'coredns' })
       .catch(unless(404));

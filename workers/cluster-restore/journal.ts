@@ -44,7 +44,8 @@ export const updateSharedRecord = <R extends RestoreRecord | undefined>(
   change: (record: RestoreRecord | undefined) => R,
 ): Promise<R> =>
   withAws(context, async (aws) => {
-    const [{ bucket }, key] = [context.store, clusterRestoreKey(cluster)];
+    const { bucket } = context.store;
+    const key = clusterRestoreKey(cluster);
     for (;;) {
       const stored = await readTextWithEtag(aws, bucket, key);
       const record = stored && parseStoredJsonText(restoreRecordSchema, stored.text, `"${key}"`);

@@ -106,7 +106,8 @@ async function readObject(etcd: Etcd3, key: string): Promise<Message | undefined
 async function readCluster(etcd: Etcd3): Promise<Omit<BackedUpCluster, 'revision' | 'etcdVersion'>> {
   const setting = async (configMap: string, key: string): Promise<string | undefined> =>
     (await readObject(etcd, `configmaps/${configMap}`))?.map(2)[key];
-  const [nodes, controlPlane] = [await readNodeNames(etcd), [] as BackedUpControlPlaneNode[]];
+  const nodes = await readNodeNames(etcd);
+  const controlPlane = [] as BackedUpControlPlaneNode[];
   for (const name of nodes) controlPlane.push(...(await readIfControlPlane(etcd, name)));
   const clusterConfiguration = await setting('kube-system/kubeadm-config', 'ClusterConfiguration');
   return {
@@ -145,7 +146,8 @@ function staticPodOf(spec: Message): StaticPod {
   const container = spec.message(2);
   const hostPaths = new Map(spec.messages(1).map((one) => [one.text(1), one.message(2).message(1)]));
   const mounts = container.messages(9).flatMap((mount) => {
-    const [name, source] = [mount.text(1), hostPaths.get(mount.text(1))];
+    const name = mount.text(1);
+    const source = hostPaths.get(mount.text(1));
     if (!source?.text(1)) return [];
     const readOnly = mount.number(2) === 1;
     return { name, hostPath: source.text(1), type: source.text(2), mountPath: mount.text(3), readOnly };

@@ -50,7 +50,8 @@ export class RestoreRun {
   readonly #steps: RestoreOnNode;
 
   constructor(progress: Progress, terminal: ClusterRestoreTerminal) {
-    const [{ blank, member, record }, { report }] = [progress.journal, terminal];
+    const { blank, member, record } = progress.journal;
+    const { report } = terminal;
     this.#progress = progress;
     this.#terminal = terminal;
     this.#data = dataOf(progress.journal, report);
@@ -141,7 +142,8 @@ export class RestoreRun {
   };
 
   async #check(): Promise<Outcome> {
-    const [{ report, abort }, { journal, update }] = [this.#terminal, this.#progress];
+    const { report, abort } = this.#terminal;
+    const { journal, update } = this.#progress;
     const { checkCluster } = await loadCheck();
     const ended = new AbortController();
     const signal = AbortSignal.any([abort, ended.signal]);

@@ -77,7 +77,8 @@ export function readSurvivingNode(cluster: string): SurvivingNode | undefined {
       `several manifests define the same static pod: ${competing.join(', ')}`,
       'one for each pod; move the copies to another folder',
     );
-  const [{ etcd }, member] = [pods, memberOfPod(pods.etcd)];
+  const { etcd } = pods;
+  const member = memberOfPod(pods.etcd);
   if (etcd === undefined || member === undefined)
     throw unsupported(`its etcd is external: ${flagOf(pods['kube-apiserver'], 'etcd-servers')}`, cluster);
   const dataDir = hostPathOf(etcd, flagOf(etcd, 'data-dir') ?? '');
@@ -163,7 +164,8 @@ export async function planForBlankMachine(
 
 /** The control-plane nodes can have been replaced since the backup. A load balancer alone completes no handshake. */
 export async function assertNoApiServer({ formerServer, pkiFolder }: BlankMachine): Promise<void> {
-  const [host, port] = [hostOfEndpoint(formerServer), Number(new URL(formerServer).port || 443)];
+  const host = hostOfEndpoint(formerServer);
+  const port = Number(new URL(formerServer).port || 443);
   const socket = connect({ host, port, ca: readFileSync(`${pkiFolder}/ca.crt`) });
   const answers = await once(socket, 'secureConnect', { signal: AbortSignal.timeout(3_000) }).then(
     () => true,

@@ -30,8 +30,10 @@ export interface AwsKey {
 export type AwsKeys = Partial<Record<Service, AwsKey | undefined>>;
 
 function readKey(env: Variables, prefix: string): AwsKey | undefined {
-  const [idName, secretName] = [`${prefix}AWS_ACCESS_KEY_ID`, `${prefix}AWS_SECRET_ACCESS_KEY`];
-  const [id, secret] = [env[idName], env[secretName]];
+  const idName = `${prefix}AWS_ACCESS_KEY_ID`;
+  const secretName = `${prefix}AWS_SECRET_ACCESS_KEY`;
+  const id = env[idName];
+  const secret = env[secretName];
   if (id && secret) return { id, secret, sessionToken: env[`${prefix}AWS_SESSION_TOKEN`] || undefined };
   if (!id && !secret) return undefined;
   throw new ClientError('usage', `Cannot use .env: ${id ? secretName : idName} is not set`, {

@@ -62,7 +62,8 @@ const forOwnTask = (message: {
   request(bytes, caller) {
     const { namespace, taskToken } = message.decode(bytes);
     const sealed = Buffer.from(taskToken ?? []);
-    const [seal, token] = [sealed.subarray(0, SEAL_BYTES), sealed.subarray(SEAL_BYTES)];
+    const seal = sealed.subarray(0, SEAL_BYTES);
+    const token = sealed.subarray(SEAL_BYTES);
     const hasValidSeal =
       seal.length === SEAL_BYTES &&
       caller.accepted.some((secret) => timingSafeEqual(seal, sealOf(token, { ...caller, secret })));

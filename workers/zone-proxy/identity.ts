@@ -15,7 +15,8 @@ export function readServerIdentity(
   const { address, caFile, caKeyFile } = files;
   if (address !== undefined && caFile !== undefined && caKeyFile !== undefined)
     ensureProxyCertificate({ ...files, address, caFile, caKeyFile });
-  const [cert, key] = [readFileSync(files.certFile), readFileSync(files.keyFile)];
+  const cert = readFileSync(files.certFile);
+  const key = readFileSync(files.keyFile);
   if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)))
     throw new Error(`"${files.keyFile}" is not the key of "${files.certFile}"`);
   // Throws if any certificate in the chain is invalid; the check above reads only the first.

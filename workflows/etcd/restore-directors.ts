@@ -91,7 +91,8 @@ async function displaceDirector(
   manifest: ManifestEditor,
 ): Promise<void> {
   const parts = await readParts(operation, place, machine);
-  const [current, former] = [etcdVolumeStep(machine), formerEtcdVolumeStep(machine)];
+  const current = etcdVolumeStep(machine);
+  const former = formerEtcdVolumeStep(machine);
   // After a restore that failed and was kept, the old data is already on the former volume.
   const volume = parts.find(({ step }) => step === former) ?? parts.find(({ step }) => step === current);
   const isKept = (part: ManifestEntry) => hasVolume && (part === volume || part.kind === 'network-interface');

@@ -156,7 +156,8 @@ async function register(
     .filter(({ instanceId }) => isExternalHostId(instanceId))
     .map(({ machine }) => machine);
   const what = `all nodes to be ready${hosts.length === 0 ? '' : `: restart the kubelet of ${hosts.join(', ')}`}`;
-  const [nodes, options] = [{ instanceIds: idsOf(all) }, { what, zone, summary: 'waiting for all nodes' }];
+  const nodes = { instanceIds: idsOf(all) };
+  const options = { what, zone, summary: 'waiting for all nodes' };
   if (hosts.length > 0) return operation.waitFor['nodes.ready'](nodes, options).then(() => all);
   const giveUpMs = unknown.length > 0 ? REBOOT_MS : RECONNECT_MS;
   const then = 'the restore continues with the nodes that are ready';

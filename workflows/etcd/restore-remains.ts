@@ -55,7 +55,8 @@ async function addOptionalMachines(
   report: Report,
 ): Promise<void> {
   for (const { machine, instanceId } of recovery?.optional ?? []) {
-    const [id, place] = [`restore-${machine}-${zone}`, { zone, bucket, machine }];
+    const id = `restore-${machine}-${zone}`;
+    const place = { zone, bucket, machine };
     const child: ChildOperation =
       roleOfMachine(machine) === 'director'
         ? { type: 'NodeJoin', id, what: `join ${machine}`, input: { ...place, role: 'director' } }

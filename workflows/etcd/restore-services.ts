@@ -90,7 +90,8 @@ async function recordBatch(
   source: BackupName,
   names: readonly string[],
 ): Promise<Readonly<Record<string, RecordedService | null>>> {
-  const [{ bucket, zone, backup }, at] = [source, new Date().toISOString()];
+  const { bucket, zone, backup } = source;
+  const at = new Date().toISOString();
   const found = await operation.read['services.look'](
     { services: names },
     'describing the restored services',

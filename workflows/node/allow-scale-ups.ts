@@ -30,7 +30,8 @@ export async function allowingScaleUps<T>(
   step: () => Promise<T>,
 ): Promise<T> {
   if (!mayAllowScaleUps(operation)) return step();
-  let [hasEnded, isAllowed] = [false, false];
+  let hasEnded = false;
+  let isAllowed = false;
   const allowWhenSlow = async (): Promise<void> => {
     const isOverOrAsks = (): boolean => hasEnded || operation.status.question !== undefined;
     if (afterMs === undefined) await condition(isOverOrAsks);

@@ -175,7 +175,8 @@ class Slot {
     join: JoinPlan,
     onceEmpty: (manifest: ManifestEditor) => Promise<void>,
   ): Promise<TemporalFailure | undefined> {
-    const [operation, steps] = [this.#operation, machineSteps(join)];
+    const operation = this.#operation;
+    const steps = machineSteps(join);
     this.made = undefined;
     // EC2 would answer a client token that it has seen with the terminated instance.
     this.#incarnation += INCARNATIONS_PER_LAUNCH;
@@ -243,7 +244,8 @@ class Slot {
   }
 
   async #startBorder(join: JoinPlan, made: StepOutputs, deadline: number): Promise<void> {
-    const [operation, place] = [this.#operation, this.#place];
+    const operation = this.#operation;
+    const place = this.#place;
     await this.#waitForTemporalWorker(Math.max(BORDER_CHECK_MS, deadline - Date.now()));
     const registered = await readManifestEntries(
       operation,

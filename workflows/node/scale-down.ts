@@ -20,7 +20,8 @@ export async function emptyUnderusedMachine(
   plan: RemovePlan,
   state: StateOfMachineToRemove,
 ): Promise<undefined> {
-  const [{ zone, machine }, { alive, seen }] = [plan, state];
+  const { zone, machine } = plan;
+  const { alive, seen } = state;
   const keep = (why: string) => createDeclinedFailure(`The node stays, because ${why}`);
   if (!alive || !seen?.ready || seen.cordoned) throw keep('it is not ready, or a user has cordoned it');
   const withoutSurge = seen.services.filter((service) => seen.withoutSurge?.includes(service));

@@ -62,7 +62,8 @@ async function backUp(
   operation: Operation,
   { zone, bucket }: InputOf<'RotateKeys'>,
 ): Promise<string | undefined> {
-  const [id, what] = [`${workflowInfo().workflowId}-backup`, 'back up the new keys'];
+  const id = `${workflowInfo().workflowId}-backup`;
+  const what = 'back up the new keys';
   try {
     const result = await runChildOperationOnce(operation, {
       type: 'EtcdBackupRestore',
@@ -151,7 +152,8 @@ async function prepareToDrop(
 async function updateMachines({ operation, plan }: Run, rotation: Rotation): Promise<void> {
   const { zone, directors, borders, workers } = plan;
   const update = (machines: readonly string[]) => {
-    const [first, more] = [machines[0], machines.length - 1];
+    const first = machines[0];
+    const more = machines.length - 1;
     const name = more === 0 ? `${first}` : `${first} and ${more} more`;
     const deliver = () =>
       operation.waitFor['pki.deliver'](

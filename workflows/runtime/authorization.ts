@@ -193,7 +193,8 @@ export class Authorization {
 
   /** A release that its starter has approved, such as an administrator's rollback, stays out of confined users' reach. */
   #mayAskConfinedApprover(policy: ApprovalPolicy): boolean {
-    const [{ type }, { zone = '', approvedPlan }] = [this.#scope, this.#input];
+    const { type } = this.#scope;
+    const { zone = '', approvedPlan } = this.#input;
     const isApproved = approvedPlan !== undefined && this.acceptsApprovalInInput;
     return RELEASE_TYPES.includes(type) && !isApproved && hasConfinedApprovers(policy, type, zone);
   }
@@ -227,7 +228,8 @@ export class Authorization {
   }
 
   #needsConfinedRule(policy: ApprovalPolicy): boolean {
-    const [{ type }, { actor, zone = '' }] = [this.#scope, this.#input];
+    const { type } = this.#scope;
+    const { actor, zone = '' } = this.#input;
     const rules = rulesFor(policy, actor, 'start', type, zone);
     return RELEASE_TYPES.includes(type) && rules.length > 0 && rules.every(isConfinedRule);
   }
@@ -245,7 +247,8 @@ export class Authorization {
    * @throws {ApplicationFailure} `Declined`
    */
   async checkRelease(input: ReleaseInput): Promise<void> {
-    const [policy, { actor }] = [this.#policyForUser, this.#input];
+    const policy = this.#policyForUser;
+    const { actor } = this.#input;
     if (policy === undefined) return;
     if (rulesOf(policy, actor).some(isConfinedRule)) {
       const before = this.release;

@@ -117,7 +117,8 @@ export class RunControl implements QuestionContext {
 
   /** Runs steps after a failure or an abort, without questions. */
   async despiteEnding<T>(body: () => Promise<T>): Promise<T> {
-    const [ending, onFailure] = [this.#ending, this.#onFailure];
+    const ending = this.#ending;
+    const onFailure = this.#onFailure;
     [this.#ending, this.#onFailure] = [undefined, 'keep'];
     try {
       return await body();

@@ -36,7 +36,8 @@ export async function updateServiceInPlace(
 ): Promise<RollResult> {
   operation.stepGiveUpMs = stepDeadlineMs(plan);
   const { service, runs, count } = plan;
-  const [toStart, toStop] = [addedInstances(plan), removedInstances(plan)];
+  const toStart = addedInstances(plan);
+  const toStop = removedInstances(plan);
   await recorder.beginAdjustment(plan);
   if (toStart.count > 0) {
     await start(operation, plan, toStart, registeredCount(found.generations));

@@ -88,7 +88,8 @@ async function changeServices(
     }
     if (checkpoint.done < items.length) await continueAsNewIfHistoryIsLong(operation, checkpoint);
   }
-  const [{ adjustments, unchanged, gone, left = [] }, { released }] = [outline, checkpoint];
+  const { adjustments, unchanged, gone, left = [] } = outline;
+  const { released } = checkpoint;
   return {
     zone: input.zone,
     adjusted: [...adjustments, ...(released?.adjusted ?? [])],

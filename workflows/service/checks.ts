@@ -70,7 +70,8 @@ export class RolloutChecks {
 
   /** Returns whether the roll continues. */
   #pause(canary: Canary): Promise<boolean> {
-    const [operation, watches] = [this.#operation, this.#workload.watches()];
+    const operation = this.#operation;
+    const watches = this.#workload.watches();
     const longest = Math.max(...canary.services.map(({ pauseSeconds = Infinity }) => pauseSeconds));
     const seconds = Number.isFinite(longest) ? longest : undefined;
     const ask = (): Promise<boolean> => askAboutCanary(operation, canary, seconds);

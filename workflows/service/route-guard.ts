@@ -56,10 +56,8 @@ export class RouteGuard {
     outages: readonly AnnouncedOutage[] = [],
     excused: readonly ExcusedService[] = [],
   ): Promise<void> {
-    const [what, doubted] = [
-      `the routes of ${this.#target.service} to answer`,
-      this.#verdicts.at(-1)?.doubted ?? [],
-    ];
+    const what = `the routes of ${this.#target.service} to answer`;
+    const doubted = this.#verdicts.at(-1)?.doubted ?? [];
     const { giveUpMs = 0, ...options } = serviceWaitOptions(this.#target, what, seconds * 1_000);
     const verdict = await this.#operation.waitOrThrow['routes.judge'](
       { ...this.watch, seconds, doubted, outages, excused },

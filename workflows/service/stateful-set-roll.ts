@@ -106,8 +106,11 @@ export class StatefulSetRoll implements Workload {
 
   /** Starts instances in batches until `to` of them are healthy, and pauses at each step of the canary. */
   async #startNewInstances(to: number, move: number | undefined, tryCanary: TryCanary): Promise<void> {
-    const [operation, plan, from] = [this.#operation, this.#plan, this.#started];
-    const [{ service, next }, [{ canary }]] = [plan, this.planned];
+    const operation = this.#operation;
+    const plan = this.#plan;
+    const from = this.#started;
+    const { service, next } = plan;
+    const [{ canary }] = this.planned;
     const more = { ...next, first: next.first + from, count: to - from };
     const text = formatServiceInstanceRange(service, more);
     const counts = new Set([...plan.batches, ...canary.map(({ count }) => count), to]);
@@ -160,7 +163,8 @@ export class StatefulSetRoll implements Workload {
 
   /** Stops old instances before the commit, to make room or because they must not linger. */
   async #stopOldInstances(going: readonly Generation[], move: number | undefined): Promise<void> {
-    const [plan, found] = [this.#plan, this.#generations];
+    const plan = this.#plan;
+    const found = this.#generations;
     if (this.#started > 0 && !plan.options.rollback) await this.checks.watchFor(() => 0);
     // From here on, the old instances could not serve the share that the canary has left them.
     if (plan.canary?.steps && this.#traffic.areOldComplete) await this.#shift(undefined);
@@ -191,7 +195,8 @@ export class StatefulSetRoll implements Workload {
 
   async drainOldPods(): Promise<void> {
     if (this.standby.length === 0) return;
-    const [operation, plan] = [this.#operation, this.#plan];
+    const operation = this.#operation;
+    const plan = this.#plan;
     const step = `withdraw and drain ${this.standby.map((one) => formatServiceInstanceRange(plan.service, one)).join(', ')}`;
     const drain = (): Promise<readonly string[]> => {
       const seconds = remainingDrainSeconds(plan.drainSeconds, this.#traffic.shiftedAt);
@@ -212,7 +217,8 @@ export class StatefulSetRoll implements Workload {
 
   /** With a `count` of 0, only the requests are watched. */
   watches(count = this.#started): Watch[] {
-    const [{ zone, service, next, shape }, [checks]] = [this.#plan, this.planned];
+    const { zone, service, next, shape } = this.#plan;
+    const [checks] = this.planned;
     if (count === 0 && checks.errorThreshold === undefined) return [];
     const { generation, first } = next;
     const input = { zone, service, generation, first, count, health: shape.health, ...this.#traffic.guard };

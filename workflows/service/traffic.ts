@@ -88,7 +88,8 @@ export class RollTraffic {
   async goBack(): Promise<void> {
     if (this.#state !== 'forward') return;
     this.#state = 'back';
-    const [operation, { service }] = [this.#operation, this.#plan];
+    const operation = this.#operation;
+    const { service } = this.#plan;
     const split = this.#nextSplit(this.areOldComplete ? 0 : undefined);
     const step = `return traffic to the old instances of ${service}${this.areOldComplete ? '' : ' that still run'}`;
     await returnTraffic(operation, this.#plan, step, async (limits) => {

@@ -51,7 +51,8 @@ export async function pollUntilHealthyFor(
   seconds: number,
   giveUpSeconds: number,
 ): Promise<void> {
-  const [ms, deadline] = [seconds * 1_000, Date.now() + (2 * seconds + giveUpSeconds) * 1_000];
+  const ms = seconds * 1_000;
+  const deadline = Date.now() + (2 * seconds + giveUpSeconds) * 1_000;
   for (let [until, disturbed] = [Date.now() + ms, 0]; ;) {
     const looks = await Promise.all(histories.map((history) => history.look()));
     if (looks.includes(false)) [until, disturbed] = [Date.now() + ms, disturbed + 1];

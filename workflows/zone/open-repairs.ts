@@ -98,7 +98,8 @@ const sendWithdrawal = (workflowId: string): Promise<unknown> =>
 
 function outcomeOf(failure: unknown, wasWithdrawn: boolean): RepairOutcome {
   if (!(failure instanceof TemporalFailure)) throw failure;
-  const [type, text] = [failureType(failure), reasonOf(failure)];
+  const type = failureType(failure);
+  const text = reasonOf(failure);
   const error = truncateMiddle(text.split('\n')[0] ?? '', 300);
   if (text.includes(WITHDRAWAL_REASON)) return { result: wasWithdrawn ? 'withdrawn' : 'not run' };
   if (text.includes(PREEMPTION_REASON)) return { result: 'not run' };

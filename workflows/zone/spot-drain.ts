@@ -72,7 +72,8 @@ async function cordon(place: SpotZone, node: InterruptedNode): Promise<DrainInpu
   ]);
   if (uid === undefined) return undefined;
   await mark(place, node, 'cordon');
-  const [operation, cordonedAt] = [workflowInfo().workflowId, new Date().toISOString()];
+  const operation = workflowInfo().workflowId;
+  const cordonedAt = new Date().toISOString();
   return { ...identityOf(node), uid, withoutSurge, terminatesAt, operation, cordonedAt };
 }
 

@@ -225,7 +225,8 @@ async function changeNextMachines(
   outline: ZoneUpdatePlanSummary,
   at: number,
 ): Promise<number> {
-  const [added, { join, remove }] = [addedAt(outline, at), outline.moves[at]!];
+  const added = addedAt(outline, at);
+  const { join, remove } = outline.moves[at]!;
   const run = () => runMove(operation, input, outline, at);
   if (added > 1) await addWorkerNodes(operation, input, outline, at, added);
   else if (roleOfMachine(join ?? remove) === 'worker') await run();

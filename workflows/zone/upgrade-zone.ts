@@ -278,7 +278,8 @@ async function checkHealthUntil(
   between: (until: number) => Promise<void> = async () => undefined,
 ): Promise<void> {
   const objects = await initialObjects(operation, facts);
-  let [until, wasHealthy] = [end, true];
+  let until = end;
+  let wasHealthy = true;
   const what = `watch ${zone}`;
   const pauseMs = Math.min(Math.max((until - Date.now()) / 10, MIN_PAUSE_MS), MAX_PAUSE_MS);
   const summary = `${zone} to be healthy${until > Date.now() ? ` until ${formatTime(new Date(until).toISOString())}` : ''}`;

@@ -204,7 +204,8 @@ class Watch {
 
   async #windowOpensAt({ window: text, retiring }: MachineStates): Promise<number | undefined> {
     if (text === undefined || retiring === undefined) return undefined;
-    const [known, at] = [this.#window, Date.now()];
+    const known = this.#window;
+    const at = Date.now();
     if (known?.text === text && (known.opensAt > at || (known.opensAt <= known.at && at - known.at < MINUTE)))
       return known.opensAt;
     const opensAt = await scheduleReadOnlyActivity['window.opens'](

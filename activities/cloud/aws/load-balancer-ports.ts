@@ -94,7 +94,8 @@ export class LoadBalancerPorts {
    * port that has a listener is fully configured.
    */
   async open(plan: Plan, tags: Readonly<Record<string, string>>): Promise<void> {
-    const [all, Tags] = [await this.list(), toAwsTagList(tags)];
+    const all = await this.list();
+    const Tags = toAwsTagList(tags);
     for (const Port of plan.ports) {
       const existing = all.find(({ port }) => port === Port);
       const TargetGroupArn = existing?.group ?? (await this.#group(plan, Port, Tags));

@@ -95,7 +95,8 @@ export async function authorizeRules(
   rules: readonly SecurityGroupRule[],
   signal: AbortSignal,
 ): Promise<void> {
-  const [ingress, egress] = [requestFor(GroupId, rules, 'ingress'), requestFor(GroupId, rules, 'egress')];
+  const ingress = requestFor(GroupId, rules, 'ingress');
+  const egress = requestFor(GroupId, rules, 'egress');
   if (ingress.IpPermissions.length > 0)
     await ec2.send(new AuthorizeSecurityGroupIngressCommand(ingress), { abortSignal: signal });
   if (egress.IpPermissions.length > 0)
@@ -109,7 +110,8 @@ export async function revokeRules(
   rules: readonly SecurityGroupRule[],
   signal: AbortSignal,
 ): Promise<void> {
-  const [ingress, egress] = [requestFor(GroupId, rules, 'ingress'), requestFor(GroupId, rules, 'egress')];
+  const ingress = requestFor(GroupId, rules, 'ingress');
+  const egress = requestFor(GroupId, rules, 'egress');
   if (ingress.IpPermissions.length > 0)
     await ec2.send(new RevokeSecurityGroupIngressCommand(ingress), { abortSignal: signal });
   if (egress.IpPermissions.length > 0)

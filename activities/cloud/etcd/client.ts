@@ -62,11 +62,9 @@ export function connectEtcd(
   endpoints: readonly string[],
   deadlineMs = DEADLINE_MS,
 ): Etcd3 {
-  const [rootCertificate, certChain, privateKey] = [
-    readFileSync(caFile),
-    readFileSync(certFile),
-    readFileSync(keyFile),
-  ];
+  const rootCertificate = readFileSync(caFile);
+  const certChain = readFileSync(certFile);
+  const privateKey = readFileSync(keyFile);
   return new Etcd3({
     hosts: [...endpoints],
     credentials: { rootCertificate, certChain, privateKey },

@@ -146,7 +146,9 @@ const pools = new Map<string, Pool>();
 export function apiServerConnectionPool(access: KubernetesAccess): Dispatcher {
   if ('dispatcher' in access) return access.dispatcher;
   const { server, caFile, certFile, keyFile } = access;
-  const [ca, cert, key] = [readFileSync(caFile), readFileSync(certFile), readFileSync(keyFile)];
+  const ca = readFileSync(caFile);
+  const cert = readFileSync(certFile);
+  const key = readFileSync(keyFile);
   const certificates = `${cert.toString()}${ca.toString()}`;
   const name = `${server} ${certFile}`;
   const known = pools.get(name);

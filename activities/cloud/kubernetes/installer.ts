@@ -86,7 +86,8 @@ export async function unreadyObjects(
   lastExits: Record<string, string> = {},
 ): Promise<string[]> {
   const signal = Context.current().cancellationSignal;
-  const [api, { core }] = [createKubernetesObjectClient(access, signal), connectKubernetes(access, signal)];
+  const api = createKubernetesObjectClient(access, signal);
+  const { core } = connectKubernetes(access, signal);
   const check = async ({ object, label, namespace }: InstalledObject): Promise<string[]> => {
     const ref = objectRefOf(object, namespace);
     const live = await undefinedIf404(api.read(ref));

@@ -18,7 +18,8 @@ const requestsOf = ({ resources }: V1Container): Resources =>
 
 /** https://kubernetes.io/docs/concepts/workloads/pods/sidecar-containers/#resource-sharing-within-containers */
 function effectiveRequests({ containers, initContainers = [], resources, overhead }: V1PodSpec): Resources {
-  let [sidecars, peak]: [Resources, Resources] = [{}, {}];
+  let sidecars: Resources = {};
+  let peak: Resources = {};
   for (const container of initContainers) {
     const running = sum(sidecars, requestsOf(container));
     peak = combineResources(peak, running, Math.max);

@@ -70,7 +70,8 @@ async function withStopSignals<T>(
   waitMs: number | undefined,
   body: (signals: Pick<ClusterRestoreTerminal, 'abort' | 'leave'>) => Promise<T>,
 ): Promise<T> {
-  const [abort, leave] = [new AbortController(), new AbortController()];
+  const abort = new AbortController();
+  const leave = new AbortController();
   let isTerminalGone = false;
   const noteTerminalGone = (): void => void (isTerminalGone = true);
   const stop = (): void => {

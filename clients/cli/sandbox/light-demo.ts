@@ -109,7 +109,8 @@ export async function lightChapters(demo: LightDemo): Promise<readonly Chapter[]
 
 /** Pods listen on loopback addresses, so a fixed port could clash with one of the user's servers. */
 async function writeServices(home: string): Promise<string> {
-  const [path, port] = [join(home, 'services.yml'), await findFreeLocalPort()];
+  const path = join(home, 'services.yml');
+  const port = await findFreeLocalPort();
   const service = {
     num_instances: INSTANCES,
     public_endpoints: [{ name: DEMO_SERVICE, port, scheme: 'http' }],

@@ -58,10 +58,8 @@ async function list(output: Output): Promise<void> {
   const { readSecrets, listSecretNames } = await import('../../../planning/secrets/store.ts');
   const { findSecretConsumers } = await import('../../secrets/users.ts');
   const context = loadContext();
-  const [stored, users] = [
-    await readSecrets(context, await listSecretNames(context), warnUnreadableDocument),
-    await findSecretConsumers(context, warnUnreadableDocument),
-  ];
+  const stored = await readSecrets(context, await listSecretNames(context), warnUnreadableDocument);
+  const users = await findSecretConsumers(context, warnUnreadableDocument);
   const secrets = Object.entries(stored).map(([name, { values }]) => ({
     name,
     versions: values.map(({ version, setAt, setBy }) => ({ version, setAt, setBy })),

@@ -36,7 +36,8 @@ export async function printClientPolicy(output: Output, options: ClientPolicyOpt
   const [repository, branch = 'main'] = parse(githubSchema.optional(), github, '--github')?.split(':') ?? [];
   const context = loadContext();
   const { accountId } = await withAws(context, getCallerIdentity);
-  const [{ region }, { bucket }] = [context.aws, context.store];
+  const { region } = context.aws;
+  const { bucket } = context.store;
   const place = { region, accountId, bucket, payloadKmsKeys: payloadKmsKeysOf(context) };
   const print = (name: string, policy: object): void =>
     output.result({ format: 'policies/1', policies: { [name]: policy } }, JSON.stringify(policy, null, 2));

@@ -59,7 +59,8 @@ export class DatabaseCopier {
 
   async #copyProgramIfOlder(): Promise<string | undefined> {
     const { id, folder, program } = this.temporal;
-    const [kept, newest] = [versionOf(join(folder, KEPT_PROGRAM)), versionOf(program)];
+    const kept = versionOf(join(folder, KEPT_PROGRAM));
+    const newest = versionOf(program);
     if (kept === undefined || kept === newest) return newest;
     await copyProgram(this.#store, folder, id);
     this.warnings = [

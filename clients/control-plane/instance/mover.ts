@@ -92,7 +92,9 @@ export class Mover {
       lastHealthy !== undefined && temporalIdOf(await this.#host.readSettings(lastHealthy)) === temporalId;
     let state = this.#state ?? { served: wanted, temporalId, schedules: [], left: [] };
     if (state.temporalId !== temporalId) {
-      const [from, isGoingBack, health] = [state, await isLastHealthy(), await this.#serve(state.served)];
+      const from = state;
+      const isGoingBack = await isLastHealthy();
+      const health = await this.#serve(state.served);
       const canTry = isGoingBack || this.#attempt.failures < MAX_FAILURES;
       const next = canTry
         ? await this.#leave(from, to, health, isGoingBack).catch(this.#fail)

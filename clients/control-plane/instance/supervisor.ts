@@ -145,7 +145,8 @@ export class Supervisor {
   }
 
   async #prepareDatabase(id: string): Promise<void> {
-    const [folder, program] = [dataFolder(contextNameOf(id)), await obtainToolByName('temporal')];
+    const folder = dataFolder(contextNameOf(id));
+    const program = await obtainToolByName('temporal');
     if (this.#copier?.temporal.id !== id)
       this.#copier = new DatabaseCopier(this.#store, { id, folder, program }, this.#log);
     if (await restoreDatabaseIfMissing(this.#store, folder, program, this.#log, id))

@@ -26,7 +26,8 @@ export function requestForBorder(plan: ReleasePlan): ReleaseRequest {
  * if zonewright starts no pod itself.
  */
 export function batchSizesOf(plan: Options, one: ReleasedService, change: DeploymentChange): number[] {
-  const [batch, { method, count, formerCount, trialSize }] = [batchOf(plan, one), change];
+  const batch = batchOf(plan, one);
+  const { method, count, formerCount, trialSize } = change;
   const [from, to] = method === 'trial' ? [0, trialSize] : [formerCount, count];
   if (batch === undefined || method === 'kubernetes' || method === 'none' || to <= from) return [];
   const size = Math.max(resolveInstanceCount(batch, count), Math.ceil((to - from) / MAX_BATCHES));

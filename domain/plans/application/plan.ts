@@ -89,10 +89,8 @@ export function planReleases(request: ReleasesRequest): ReleasePlan[] {
     .filter((entry): entry is Named => applicationOf(entry[1]) !== undefined)
     .toSorted(([a], [b]) => (a < b ? -1 : 1));
   const removed = (request.removed ?? []).filter((service) => applicationOf(recorded[service]?.spec));
-  const [wanted, going] = [
-    Map.groupBy(named, ([, spec]) => applicationOf(spec) ?? ''),
-    Map.groupBy(removed, (service) => applicationOf(recorded[service]?.spec) ?? ''),
-  ];
+  const wanted = Map.groupBy(named, ([, spec]) => applicationOf(spec) ?? '');
+  const going = Map.groupBy(removed, (service) => applicationOf(recorded[service]?.spec) ?? '');
   const applications = [...new Set([...wanted.keys(), ...going.keys()])].toSorted();
   return inStartOrder(applications, services).flatMap((application) => {
     // After "--only", the services of one application have different bundles. The latest bundle has the other objects.
@@ -153,10 +151,8 @@ function planRelease(
   );
   const { bundle, mapRegistry } = group[0]?.[1].from ?? {};
   const hasAllObjects = group.length === 0 || (scope === 'application' && !group[0]?.[1].from.isTemplateOnly);
-  const [deployments, only] = [
-    group.filter(([, spec]) => !hasNoDeployment(spec)),
-    group.find(([, spec]) => hasNoDeployment(spec)),
-  ];
+  const deployments = group.filter(([, spec]) => !hasNoDeployment(spec));
+  const only = group.find(([, spec]) => hasNoDeployment(spec));
   const services = deployments.map((entry) => releasedService(whole, entry));
   const staying = others.flatMap(([, { spec }]) => spec.from?.objects ?? []);
   const sharedObjects = objectsSharedWith(ground, covered);
@@ -266,7 +262,8 @@ function targetOf(
   scope: ReleaseRequest['scope'],
 ): DeploymentTarget {
   const { name, namespace, template, replicas, isTemplateOnly } = spec.from;
-  const [shape, before] = [servicePodSettingsOf(spec), ground.recorded[service]?.spec.from];
+  const shape = servicePodSettingsOf(spec);
+  const before = ground.recorded[service]?.spec.from;
   const onlyReplacesPods =
     before?.replicas === replicas && (restart || !isEqualJson(before?.template, template));
   return {
@@ -341,10 +338,8 @@ export function planServiceRelease(
   { service, spec, options, restart, together }: DesiredService,
 ): ServiceReleasePlan {
   if (restart) assertHasDeployment(service, spec, 'a restart');
-  const [services, isRollback] = [
-    { ...together, [service]: spec },
-    together !== undefined || options.rollback,
-  ];
+  const services = { ...together, [service]: spec };
+  const isRollback = together !== undefined || options.rollback;
   const releases = planReleases({ ground, services, options, restart, isRollback });
   return { releases, hash: sha256Hex(canonicalJson(releases)) };
 }

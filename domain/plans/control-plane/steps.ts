@@ -43,7 +43,8 @@ export const lastingSteps = (installation: Installation): PlannedStep[] => [
 function subnetSteps(installation: Installation): PlannedStep[] {
   const { availabilityZone } = installation;
   const index = 'abcdefghijklmnopqrstuvwxyz'.indexOf(availabilityZone.slice(-1));
-  const [subnet, table] = [subnetStep(installation), `route-table/${availabilityZone}`];
+  const subnet = subnetStep(installation);
+  const table = `route-table/${availabilityZone}`;
   return [
     {
       step: subnet,

@@ -83,7 +83,8 @@ export function planScaleUp(
     new ZonewrightError('Conflict', `Cannot add nodes to pool ${pool} of zone "${manifest.zone}": ${reason}`);
   const size = manifest.spec.workers[pool]!;
   if (!poolScales(size)) throw refuse('it has a fixed "count", and no "min" and "max"');
-  const [members, { max }] = [poolMembers(manifest)[pool] ?? [], poolBounds(size)];
+  const members = poolMembers(manifest)[pool] ?? [];
+  const { max } = poolBounds(size);
   if (members.length >= max) throw refuse(`it has reached its "max" of ${max}`);
   const names = spreadNames(
     manifest,

@@ -90,7 +90,8 @@ function affectedServices(
   const effects = Object.entries(recorded).flatMap(([service, { placement }]) => {
     if (placement === undefined) return [];
     const { group, nodes } = placement;
-    const [was, is] = [before.includes(group), after.includes(group)];
+    const was = before.includes(group);
+    const is = after.includes(group);
     if (was === is) return [];
     if (placement.anyNode) return [[service, `${is ? 'may start' : 'starts no more'} instances here`]];
     if (is)

@@ -84,7 +84,8 @@ export function planMachineReplacement(
   const parts = selectManifestEntries(recorded, selectorForMachineResources(machine));
   const own = { pool: pool ?? poolOf(recorded, machine), labels: nodeLabelsInManifest(machine, parts) };
   const proven = provenSettings && provenSettingsFor(recorded, { role, replaces: machine, pool: own.pool });
-  const [manifest, like] = [proven?.manifest ?? recorded, { ...own, settingsOf: proven?.settingsOf }];
+  const manifest = proven?.manifest ?? recorded;
+  const like = { ...own, settingsOf: proven?.settingsOf };
   if (role === 'worker' && hasResourcesToTakeOver(parts))
     assertDataVolumeReusable(manifest, machine, joining ?? machine, like.pool);
   if (hasResourcesToTakeOver(parts) && (joining ?? machine) === machine) {

@@ -267,7 +267,8 @@ export function serviceChangeText(change: ServiceChange, specified: ServiceSpec 
   }
   const { service, runs, minAvailable, spec, placement, definition, definedAs = definition } = change;
   const routing = routingText(service, definition);
-  const [more, fewer] = [addedInstances(change), removedInstances(change)];
+  const more = addedInstances(change);
+  const fewer = removedInstances(change);
   const stay = { ...runs, count: runs.count - fewer.count };
   return [
     `${service}: ${formatServiceInstanceRange(service, stay)} ${stay.count === 1 ? 'stays' : 'stay'} (${runs.version})`,

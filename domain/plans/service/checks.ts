@@ -42,7 +42,8 @@ const ROLLBACK = 'this is a rollback; --with-checks runs it';
 export function planChecks(change: CheckedChange): ServiceChecks {
   const { service, spec, options, count, room } = change;
   const { strategy = {} } = spec;
-  const [skipped, wanted] = [reasonsToSkip(change), canaryOf(strategy, count)];
+  const skipped = reasonsToSkip(change);
+  const wanted = canaryOf(strategy, count);
   const canary = wanted && !skipped.canary ? canaryStepsWithin(wanted, count, room) : undefined;
   const entry = (check: CheckName): PlannedCheck => ({
     service,

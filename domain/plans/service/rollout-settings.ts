@@ -274,7 +274,8 @@ export function planSurgeSteps(
     new InvalidInput(`the roll of "${service}"`, [{ path: 'strategy.surge', value: surge, expected }]);
   if (surge + missing === 0) throw refuse('at least 1 if max_unavailable is 0');
   const moves: SurgeStep[] = [];
-  let [staying, started] = [old, 0];
+  let staying = old;
+  let started = 0;
   for (let left = totalInstances(old); started < count || left > 0;) {
     const coming = Math.min(count - started, count + surge - left - started);
     if (coming > 0) moves.push({ start: (started += coming) });
@@ -295,7 +296,8 @@ export const totalInstances = (some: readonly Pick<Generation, 'count'>[]): numb
  * Splits off `many` instances, starting with the highest numbers of the oldest generation. Returns them and the rest.
  */
 function takenFrom(some: readonly Generation[], many: number): [Generation[], Generation[]] {
-  const [taken, rest]: [Generation[], Generation[]] = [[], []];
+  const taken: Generation[] = [];
+  const rest: Generation[] = [];
   let open = many;
   for (const one of some) {
     const count = Math.min(open, one.count);

@@ -25,13 +25,15 @@ export function diffBackups(
 
 /** The new cadence of the backup schedule: `null` if the schedule is deleted, `undefined` if it is unchanged. */
 export function changedCadence({ before, after, missing }: BackupsChange): Cadence | null | undefined {
-  const [was, is] = [before ? cadenceOf(before) : null, after ? cadenceOf(after) : null];
+  const was = before ? cadenceOf(before) : null;
+  const is = after ? cadenceOf(after) : null;
   return isEqualJson(was, is) && !missing?.includes('backup schedule') ? undefined : is;
 }
 
 /** The new settings of the drill schedule: `null` if the schedule is deleted, `undefined` if it is unchanged. */
 export function changedDrill({ before, after, missing }: BackupsChange): DrillSpec | null | undefined {
-  const [was, is] = [before?.drill ?? null, after?.drill ?? null];
+  const was = before?.drill ?? null;
+  const is = after?.drill ?? null;
   return isEqualJson(was, is) && !missing?.includes('drill schedule') ? undefined : is;
 }
 

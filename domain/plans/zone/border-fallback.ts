@@ -28,7 +28,8 @@ export function planBorderFallback(
 ): BorderFallback | undefined {
   const machine = (missingBorders ? moves[0] : moves.find(replacesOnlyBorder))?.remove?.machine;
   if (machine === undefined) return undefined;
-  const [{ imageId }, spec] = [request, withKubernetesDefaults(request.spec, manifest.spec.kubernetes)];
+  const { imageId } = request;
+  const spec = withKubernetesDefaults(request.spec, manifest.spec.kubernetes);
   const upgraded = withUpgradedKubernetes(manifest, {
     version: spec.kubernetes.version,
     image: spec.image,

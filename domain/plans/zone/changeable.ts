@@ -51,7 +51,9 @@ type Fields = Readonly<Record<string, unknown>>;
 /** Returns an issue for each key that differs between the two specs and cannot be changed. */
 export function unchangeableIssues(zone: string, before: Fields, wanted: Fields, above = ''): InputIssue[] {
   return [...new Set([...Object.keys(before), ...Object.keys(wanted)])].flatMap((name) => {
-    const [path, had, value] = [above + name, before[name], wanted[name]];
+    const path = above + name;
+    const had = before[name];
+    const value = wanted[name];
     if (CHANGEABLE.includes(path) || textOf(had) === textOf(value)) return [];
     if (had && value && CHANGEABLE.some((one) => one.startsWith(`${path}.`)))
       return unchangeableIssues(zone, had as Fields, value as Fields, `${path}.`);

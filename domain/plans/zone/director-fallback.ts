@@ -39,7 +39,8 @@ export function planDirectorFallback(
   userDataOf: RenderUserData,
 ): DirectorFallback | undefined {
   const move = moves.findIndex(({ join }) => join?.machine.role === 'director');
-  const [change, machine] = [moves[move], directorToGoBackTo(manifest, moves)];
+  const change = moves[move];
+  const machine = directorToGoBackTo(manifest, moves);
   if (change === undefined || machine === undefined) return undefined;
   const wanted = withKubernetesDefaults(request.spec, manifest.spec.kubernetes);
   const keepsVersion = wanted.kubernetes.version === manifest.spec.kubernetes.version;

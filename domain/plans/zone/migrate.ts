@@ -124,7 +124,9 @@ function planRelaunches(
 ): MigrationRelaunch[] | undefined {
   const previous = planProvenRelaunch(next, machine, userDataOf);
   if (previous === undefined) return undefined;
-  const [{ spec, imageId }, was, facts] = [before, before.facts!.temporal, next.facts!];
+  const { spec, imageId } = before;
+  const was = before.facts!.temporal;
+  const facts = next.facts!;
   const { made } = rules.reduce(
     (all, update) => withManifestEntry(all, { ...update, former: [] }, all.updatedAt),
     before,

@@ -93,7 +93,8 @@ export function scalingRangeOf(
   if (!hasScalingPool(spec)) return undefined;
   const costsTo = (bound: keyof PoolBounds): Costs =>
     monthlyCosts(stepsToBound(spec, bound), spec.region, prices);
-  const [less, more] = [costsTo('min'), costsTo('max')];
+  const less = costsTo('min');
+  const more = costsTo('max');
   return {
     pools: scalingPoolsOf(spec),
     monthly:

@@ -192,7 +192,8 @@ function pairAcrossPools(next: ZoneManifest, leaving: readonly string[], lacking
 
 /** Replaces a node only in its own pool, so that the changes to one pool do not depend on the size of another. */
 function pairWithinPools(next: ZoneManifest, leaving: readonly string[], lacking: readonly number[]): Pair[] {
-  const [pools, open] = [poolsByMachine(next), [...lacking]];
+  const pools = poolsByMachine(next);
+  const open = [...lacking];
   const pairs = leaving.map((old): Pair => {
     const at = open.indexOf(pools.get(old) ?? NO_POOL);
     return at < 0 ? { old } : { old, pool: open.splice(at, 1)[0] };
@@ -302,7 +303,8 @@ const havePoolLabelsChanged = (before: ZoneSpec, after: ZoneSpec): boolean =>
 function newPoolLabels(before: ZoneSpec, after: ZoneSpec, pool: number, indexes?: readonly number[]): Tags {
   const index = indexes?.[pool];
   if (index !== undefined) return index === NO_POOL ? poolLabels(before, pool) : poolLabels(after, index);
-  const [was, is] = [poolLabels(before, pool), poolLabels(after, pool)];
+  const was = poolLabels(before, pool);
+  const is = poolLabels(after, pool);
   const count = (spec: ZoneSpec, labels: Tags) =>
     spec.workers.filter((_, at) => isEqualJson(poolLabels(spec, at), labels)).length;
   const hasChanged = count(after, was) < count(before, was) && count(after, is) > count(before, is);

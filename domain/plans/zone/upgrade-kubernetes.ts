@@ -65,7 +65,8 @@ const CHANGEABLE_WITH_VERSION: readonly string[] = [
 
 /** Returns the reason why a zone cannot move to the Kubernetes version of `spec`, if there is one. */
 export function versionChangeIssues(manifest: ZoneManifest, spec: ZoneSpec): InputIssue[] {
-  const [from, value] = [manifest.spec.kubernetes.version, spec.kubernetes.version];
+  const from = manifest.spec.kubernetes.version;
+  const value = spec.kubernetes.version;
   if (from === value) return [];
   const expected =
     versionStepProblem(manifest, value) ?? skewProblem(manifest, value) ?? otherChangeProblem(manifest, spec);
@@ -140,7 +141,8 @@ export async function assertImageFitsUpdate(
 }
 
 function imageVersionProblem(tags: Tags, version: string, isZonesImage: boolean): string | undefined {
-  const [minor, patch] = [tags[KUBERNETES_TAG], tags[KUBERNETES_PATCH_TAG]];
+  const minor = tags[KUBERNETES_TAG];
+  const patch = tags[KUBERNETES_PATCH_TAG];
   const wanted = `an image with Kubernetes ${version}, to match the new "kubernetes.version"`;
   if (patch !== undefined) return patch === version ? undefined : `${wanted}: this image has ${patch}`;
   if (isZonesImage) return `${wanted}: this is the image that the zone already runs`;

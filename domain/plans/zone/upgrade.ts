@@ -122,7 +122,8 @@ function mustLoseNothing({ zone, made, facts }: ZoneManifest): void {
 
 /** @throws {ZonewrightError} `Conflict`, because RestoreObjects would refuse the backup once the new zone is up */
 function assertNotOlderKubernetes({ zone, spec }: ZoneManifest, next: ZoneSpec): void {
-  const [from, to] = [spec.kubernetes.version, next.kubernetes.version];
+  const from = spec.kubernetes.version;
+  const to = next.kubernetes.version;
   if (minorVersionOf(to) >= minorVersionOf(from)) return;
   throw new ZonewrightError(
     'Conflict',

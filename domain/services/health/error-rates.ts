@@ -19,7 +19,8 @@ export const rateOf = ({ requests, failed }: RequestCount): number =>
 
 /** An end of the Wilson score interval: the lowest (-1) or highest (1) true failure rate that fits the count. */
 function bound(count: RequestCount, side: -1 | 1): number {
-  const [n, rate] = [count.requests, rateOf(count)];
+  const n = count.requests;
+  const rate = rateOf(count);
   return (n * rate + Z ** 2 / 2 + side * Z * Math.sqrt(n * rate * (1 - rate) + Z ** 2 / 4)) / (n + Z ** 2);
 }
 
@@ -72,7 +73,8 @@ export function withRestartedPods(old: RequestCount, routers: readonly RollCount
 export function sideBySide(first: readonly RollCounts[], last: readonly RollCounts[]): RollCounts[] {
   const since = (version: 'old' | 'next'): RequestCount =>
     countSince(sumRollCounts(first)[version], sumRollCounts(last)[version]);
-  const [old, next] = [since('old'), since('next')];
+  const old = since('old');
+  const next = since('next');
   return old.requests < Math.max(MIN_FAILURES.earlier, next.requests / 4)
     ? []
     : [{ earlier: { requests: 0, failed: 0 }, old, next }];

@@ -33,10 +33,8 @@ export function compareInstances(
   });
   // An autoscaler adds and removes the pods of a Deployment, so its pods count as disturbed only if no pod serves.
   const isNumbered = ({ instance }: InstanceState): boolean => !isDeploymentNumber(instance);
-  const [numbered, serves] = [
-    now.filter(isNumbered),
-    ({ routed, healthy }: InstanceState): boolean => routed && healthy,
-  ];
+  const numbered = now.filter(isNumbered);
+  const serves = ({ routed, healthy }: InstanceState): boolean => routed && healthy;
   return {
     ...(failed && { failed: { ...failed, because: failed.because ?? 'it restarted' } }),
     isDisturbed:

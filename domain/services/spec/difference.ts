@@ -33,7 +33,8 @@ function compared({ from, ...spec }: ServiceSpec): Fields {
 
 function between(path: string, before: unknown, after: unknown): SpecDifference[] {
   if (isEqualJson(before, after)) return [];
-  const [one, other] = [fieldsOf(before), fieldsOf(after)];
+  const one = fieldsOf(before);
+  const other = fieldsOf(after);
   if (one === undefined || other === undefined)
     return [{ path, ...(before === undefined ? {} : { before }), ...(after === undefined ? {} : { after }) }];
   return [...new Set([...Object.keys(one), ...Object.keys(other)])].flatMap((name) =>
@@ -72,10 +73,12 @@ const MAX_SHOWN_LENGTH = 2_000;
 function differingParts(before: string, after: string): string[] {
   if (Math.max(before.length, after.length) <= MAX_VALUE_LENGTH) return [before, after];
   const shorter = Math.min(before.length, after.length);
-  let [sameStart, sameEnd] = [0, 0];
+  let sameStart = 0;
+  let sameEnd = 0;
   while (sameStart < shorter && before[sameStart] === after[sameStart]) sameStart++;
   while (sameStart + sameEnd < shorter && before.at(-1 - sameEnd) === after.at(-1 - sameEnd)) sameEnd++;
-  const [cutStart, cutEnd] = [Math.max(0, sameStart - CONTEXT_LENGTH), Math.max(0, sameEnd - CONTEXT_LENGTH)];
+  const cutStart = Math.max(0, sameStart - CONTEXT_LENGTH);
+  const cutEnd = Math.max(0, sameEnd - CONTEXT_LENGTH);
   return [before, after].map((text) => {
     const part = `${cutStart > 0 ? '…' : ''}${text.slice(cutStart, text.length - cutEnd)}${cutEnd > 0 ? '…' : ''}`;
     const hidden = part.length - MAX_SHOWN_LENGTH;

@@ -90,7 +90,8 @@ const env: Translation = (value, { written, container }) => {
 
 const user: Translation = (value, { written, container, settings }) => {
   const [uid, gid] = splitAt(value, /:/);
-  const [user, group] = [accountId(uid), gid === undefined ? undefined : accountId(gid)];
+  const user = accountId(uid);
+  const group = gid === undefined ? undefined : accountId(gid);
   notSetBy('user', [NOBODY_UID, user].includes(written.user) ? undefined : written.user);
   container.user = user;
   if (group !== undefined && group !== user) settings.group = group;
@@ -190,7 +191,8 @@ const mount: Translation = (value, draft) => {
     fields.delete(name ?? '');
     return found;
   };
-  const [type, target = ''] = [take('type'), take('target', 'destination', 'dst')];
+  const type = take('type');
+  const target = take('target', 'destination', 'dst') ?? '';
   need(type === 'bind' || type === 'tmpfs', 'expected type=bind or type=tmpfs: there are no named volumes');
   const [source = '', readOnly = 'false'] =
     type === 'bind' ? [take('source', 'src'), take('readonly', 'ro')] : [];

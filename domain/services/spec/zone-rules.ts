@@ -56,7 +56,8 @@ const POD_CAPABILITIES =
   SYS_CHROOT IPC_LOCK NET_ADMIN NET_RAW`.split(/\s+/);
 
 export function podNeedsOf(spec: PodSpec): PodNeeds {
-  const [containers, volumes] = [containersOf(spec), spec.volumes ?? []];
+  const containers = containersOf(spec);
+  const volumes = spec.volumes ?? [];
   const written = containers
     .flatMap(({ volumeMounts = [] }) => volumeMounts)
     .filter(({ readOnly }) => !readOnly);

@@ -111,7 +111,8 @@ function differingKeys({ spec, facts }: ZoneManifest, role: MachineRole, former:
     // The image determines the versions that a machine runs.
     return { ...config, ...cluster, versions: undefined };
   };
-  const [before, now] = [render(former), render({ spec, temporal: facts.temporal })];
+  const before = render(former);
+  const now = render({ spec, temporal: facts.temporal });
   const keys = Object.keys({ ...before, ...now }).filter(
     (key) => !isEqualJson(before[key] ?? null, now[key] ?? null),
   );

@@ -102,7 +102,8 @@ export function machineConfig(layout: ZoneLayout, machine: MachinePlan): Machine
 /** Returns `undefined` if the zone serves no Ingresses. */
 export function ingressSettingsOf(spec: ZoneSpec): IngressSettings | undefined {
   if (spec.ingress === undefined) return undefined;
-  const [{ classes = [], sharedHosts = [] }, domain] = [spec.ingress, zoneDomain(spec)];
+  const { classes = [], sharedHosts = [] } = spec.ingress;
+  const domain = zoneDomain(spec);
   return {
     classes,
     sharedHosts,

@@ -113,6 +113,7 @@ export function entriesWithPools(manifest: ZoneManifest, spec: ZoneSpec): Manife
  */
 export function withLiveSizes(spec: ZoneSpec, zone: ZoneManifest, ofNewPool?: number): ZoneSpec {
   if (!hasScalingPool(spec)) return spec;
-  const [indexes, members] = [newPoolIndexes(zone.spec, spec), poolMembers(zone)];
+  const indexes = newPoolIndexes(zone.spec, spec);
+  const members = poolMembers(zone);
   return withPoolSizes(spec, (pool) => members[indexes.indexOf(pool)]?.length ?? ofNewPool);
 }

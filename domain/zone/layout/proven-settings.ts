@@ -57,7 +57,8 @@ export function withProvenMachine(manifest: ZoneManifest, machine: string): Zone
 
 /** Like `withManifestEntry`, and follows a new machine from its launch until it works. */
 export function withNotedEntry(before: ZoneManifest, entry: ManifestEntry, at: string): ZoneManifest {
-  const [manifest, machine] = [withManifestEntry(before, entry, at), machineOf(entry.step)];
+  const manifest = withManifestEntry(before, entry, at);
+  const machine = machineOf(entry.step);
   const { step, kind, ref, former } = entry;
   if (manifest.state !== 'active' || machine === '') return manifest;
   // Both steps follow the health check: a node's admission, and the late registration of a border.

@@ -75,7 +75,8 @@ export function existingVpcProblems({ network, dns, hosts }: Fields): Problem[] 
   if (cidr === undefined)
     expect(['network', 'cidr'], `a free range of ${vpc.id}, /20 to /23, for the zone's subnets`);
   else if (vpc.spareCidr !== undefined) {
-    const [own, spare] = [parseCidr(cidr), parseCidr(vpc.spareCidr)];
+    const own = parseCidr(cidr);
+    const spare = parseCidr(vpc.spareCidr);
     if (own.prefix !== spare.prefix || cidrsOverlap(own, spare))
       expect(['network', 'vpc', 'spareCidr'], `a /${own.prefix} other than the zone's own ${cidr}`);
   }

@@ -36,10 +36,8 @@ export function ageNotes(
     if (date === undefined || Date.parse(date) - now > NOTICE_MS) return [];
     return [`security fixes for ${what} ${now < Date.parse(date) ? 'end' : 'ended'} on ${date}; ${cure}`];
   }
-  const [minor, next] = [
-    `1.${minorVersionOf(kubernetesVersion)}`,
-    `1.${minorVersionOf(kubernetesVersion) + 1}`,
-  ];
+  const minor = `1.${minorVersionOf(kubernetesVersion)}`;
+  const next = `1.${minorVersionOf(kubernetesVersion) + 1}`;
   const [, debian = ''] = /^debian-(\d+)-/.exec(sourceImageName) ?? [];
   const first = SUPPORTED_MINORS.includes(next) ? '' : 'upgrade zonewright, ';
   return [

@@ -43,7 +43,8 @@ export function describeUpdatedResource({ kind, step }: ResourceUpdate): string 
 /** One line for each added or removed rule, port, permission or record, e.g. `+ in tcp 6379 from 0.0.0.0/0 (public)`. */
 export function ruleDiffLines({ kind, plan, former }: ResourceUpdate): string[] {
   const linesOf = LINES_BY_KIND[kind] ?? securityGroupRuleLines;
-  const [now, before] = [linesOf(plan), former.map(linesOf)];
+  const now = linesOf(plan);
+  const before = former.map(linesOf);
   return [
     ...now.filter((line) => before.some((lines) => !lines.includes(line))).map((line) => `+ ${line}`),
     ...[...new Set(before.flat())].filter((line) => !now.includes(line)).map((line) => `− ${line}`),

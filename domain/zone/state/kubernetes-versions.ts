@@ -47,7 +47,8 @@ export function machineKubernetesVersions(manifest: Versioned): MachineKubernete
   const { made, spec, kubernetesUpgrade } = manifest;
   return made.flatMap(({ kind, step, plan }) => {
     if (kind !== 'instance' && kind !== 'host') return [];
-    const [machine, isHost] = [step.split('/')[1] ?? '', kind === 'host'];
+    const machine = step.split('/')[1] ?? '';
+    const isHost = kind === 'host';
     const source = isHost ? (plan as PlanOf<'host'>).id : (plan as PlanOf<'instance'>).imageId;
     const version = kubernetesUpgrade?.earlier[source] ?? spec.kubernetes.version;
     return { machine, role: roleOfMachine(machine), isHost, source, version };

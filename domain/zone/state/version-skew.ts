@@ -34,7 +34,8 @@ export function versionSkewProblem(
   for (const [machine, has] of Object.entries(running)) {
     const skew = SKEWS.find(({ joins, beside }) => joins === role && beside === roleOfMachine(machine));
     if (skew === undefined) continue;
-    const [from, to] = [minorVersionOf(has) + skew.least, minorVersionOf(has) + skew.most];
+    const from = minorVersionOf(has) + skew.least;
+    const to = minorVersionOf(has) + skew.most;
     if (minorVersionOf(version) < from || minorVersionOf(version) > to)
       return `Kubernetes 1.${from} to 1.${to}, not ${version}, since ${machine} has ${has}: ${skew.why}`;
   }

@@ -46,7 +46,8 @@ function attachmentSteps(
   if (transitGateway === undefined || spec.network.vpc) return [];
   const vpcId = output(VPC_STEP);
   const subnets = spec.availabilityZones.map((availabilityZone, at): PlannedStep => {
-    const [name, cidr] = [`transit-${AZ_LETTERS[at]}`, transitSubnetCidr(addresses, at)];
+    const name = `transit-${AZ_LETTERS[at]}`;
+    const cidr = transitSubnetCidr(addresses, at);
     return {
       step: `${STEP_ID_START}subnet-${name}`,
       kind: 'subnet',

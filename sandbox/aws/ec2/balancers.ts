@@ -45,10 +45,8 @@ export class SimulatedLoadBalancers {
 
   async add(created: XmlObject, SubnetId: string, groups: readonly string[]): Promise<void> {
     const world = this.#world;
-    const [arn, dnsName] = [
-      xmlTextOrEmpty(created, 'LoadBalancerArn'),
-      `${xmlTextOrEmpty(created, 'DNSName')}.`,
-    ];
+    const arn = xmlTextOrEmpty(created, 'LoadBalancerArn');
+    const dnsName = `${xmlTextOrEmpty(created, 'DNSName')}.`;
     const nic = await world.emulator.ec2('CreateNetworkInterface', {
       SubnetId,
       PrivateIpAddress: await pickAutoAssignedPrivateIp(world, SubnetId),
@@ -125,10 +123,8 @@ export class SimulatedLoadBalancers {
     for (const [LoadBalancerArn, { node }] of this.#all) {
       const listeners = await this.list('DescribeListeners', 'Listeners', { LoadBalancerArn });
       const ports = listeners.map((listener): BalancerListener => {
-        const [arn, port] = [
-          xmlTextOrEmpty(xmlItems(listener, 'DefaultActions')[0]!, 'TargetGroupArn'),
-          Number(listener['Port']),
-        ];
+        const arn = xmlTextOrEmpty(xmlItems(listener, 'DefaultActions')[0]!, 'TargetGroupArn');
+        const port = Number(listener['Port']);
         const group = groups.find((one) => one['TargetGroupArn'] === arn) ?? {};
         this.#served.set(arn, { node, port });
         return {

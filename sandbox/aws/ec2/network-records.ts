@@ -184,7 +184,8 @@ function routeTarget(route: XmlObject): RouteModel['target'] | undefined {
 function securityGroupModel(group: XmlObject): SecurityGroupModel {
   const rules = (name: string): SecurityRuleModel[] =>
     xmlItems(group, name).flatMap((each) => ruleModels(each));
-  const [ingress, egress] = [rules('ipPermissions'), rules('ipPermissionsEgress')];
+  const ingress = rules('ipPermissions');
+  const egress = rules('ipPermissionsEgress');
   return { id: xmlTextOrEmpty(group, 'groupId'), vpcId: xmlTextOrEmpty(group, 'vpcId'), ingress, egress };
 }
 
@@ -206,7 +207,8 @@ function ruleModels(permission: XmlObject): SecurityRuleModel[] {
     ...xmlItems(permission, 'ipRanges').map((range) => ({ cidr: xmlTextOrEmpty(range, 'cidrIp') })),
     ...xmlItems(permission, 'groups').map((group) => ({ securityGroupId: xmlTextOrEmpty(group, 'groupId') })),
   ];
-  const [from, to] = [xmlText(permission, 'fromPort'), xmlText(permission, 'toPort')];
+  const from = xmlText(permission, 'fromPort');
+  const to = xmlText(permission, 'toPort');
   const ports = {
     ...(from === undefined || protocol === '-1' ? {} : { fromPort: Number(from) }),
     ...(to === undefined || protocol === '-1' ? {} : { toPort: Number(to) }),
@@ -222,7 +224,8 @@ function aclOf(subnetId: string, acls: readonly XmlObject[]): Pick<SubnetModel, 
     (a, b) => Number(a['ruleNumber']) - Number(b['ruleNumber']),
   );
   const acl = entries.map((entry) => {
-    const [from, to] = [xmlText(entry, 'portRange', 'from'), xmlText(entry, 'portRange', 'to')];
+    const from = xmlText(entry, 'portRange', 'from');
+    const to = xmlText(entry, 'portRange', 'to');
     return {
       egress: entry['egress'] === 'true',
       allows: entry['ruleAction'] === 'allow',

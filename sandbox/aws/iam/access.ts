@@ -205,7 +205,8 @@ async function resourceTags(
   if (tags.length > 0 && !creates && !(await exists(read, kind, id))) return {};
   return Object.fromEntries(
     tags.flatMap((tag) => {
-      const [key, value] = [xmlText(tag, 'key') ?? '', xmlText(tag, 'value') ?? ''];
+      const key = xmlText(tag, 'key') ?? '';
+      const value = xmlText(tag, 'value') ?? '';
       return [
         [`aws:ResourceTag/${key}`, value],
         [`ec2:ResourceTag/${key}`, value],

@@ -91,7 +91,8 @@ function dependentPermissions(
 
 /** Returns the permissions for an ELB call. Tagging on creation requires `AddTags` as well as the create action. */
 function elbPermissions(call: AwsCall, account: EmulatedAccount): RequiredPermission[] {
-  const [resource, context] = [elbResourceArn(call, account), tagContext(call.params)];
+  const resource = elbResourceArn(call, account);
+  const context = tagContext(call.params);
   const own = { action: `elasticloadbalancing:${call.action}`, resource, context };
   if (!call.action.startsWith('Create') || !('aws:TagKeys' in context)) return [own];
   const creating = { ...context, 'elasticloadbalancing:CreateAction': call.action };

@@ -110,7 +110,8 @@ async function assertRoleTrusts(
   provider: string,
   context: Readonly<Record<string, string>>,
 ): Promise<void> {
-  const [action, resource] = ['sts:AssumeRoleWithWebIdentity', params.get('RoleArn') ?? ''];
+  const action = 'sts:AssumeRoleWithWebIdentity';
+  const resource = params.get('RoleArn') ?? '';
   const role = await emulator
     .query('iam', 'GetRole', { RoleName: resource.split('/').at(-1) ?? '' })
     .catch(() => ({}));

@@ -106,7 +106,8 @@ class CloudFormation {
 
   #createChangeSet({ params, identity }: AwsCall): XmlObject {
     const arn = `arn:aws:cloudformation:${this.#account.region}:${identity.arn.split(':')[4]}`;
-    const [stackName, name] = [params.get('StackName') ?? '', params.get('ChangeSetName') ?? ''];
+    const stackName = params.get('StackName') ?? '';
+    const name = params.get('ChangeSetName') ?? '';
     const stack =
       params.get('ChangeSetType') === 'CREATE' ? this.#stackInReview(stackName, arn) : this.#stack(stackName);
     if (stack.status === 'DELETE_COMPLETE')
@@ -177,17 +178,16 @@ class CloudFormation {
   }
 
   async #deploy(changeSet: ChangeSet, endpoint: string): Promise<void> {
-    const [{ stack }, template] = [changeSet, templateOf(changeSet)];
+    const { stack } = changeSet;
+    const template = templateOf(changeSet);
     const { region, credentials } = this.#account;
     // Pass a copy, because the SDK mutates the credentials object.
     const connection = { region, endpoint, credentials: { ...credentials } };
     const creation = new StackCreation(template, changeSet.parameters, connection, stack.created);
     const ofStack = stack.deployed ? 'UPDATE' : 'CREATE';
     for (const { Action, LogicalResourceId, ResourceType } of changesBetween(stack.deployed, changeSet)) {
-      const [event, verb] = [
-        { EventId: randomUUID(), LogicalResourceId, ResourceType },
-        Action === 'Add' ? 'CREATE' : 'UPDATE',
-      ];
+      const event = { EventId: randomUUID(), LogicalResourceId, ResourceType };
+      const verb = Action === 'Add' ? 'CREATE' : 'UPDATE';
       try {
         const { ref } = await creation.create(LogicalResourceId);
         if (Action === 'Add')
@@ -252,7 +252,8 @@ class CloudFormation {
 }
 
 function describeChangeSet(changeSet: ChangeSet): XmlObject {
-  const [StatusReason, ExecutionStatus] = [whyFailed(changeSet), executionStatusOf(changeSet)];
+  const StatusReason = whyFailed(changeSet);
+  const ExecutionStatus = executionStatusOf(changeSet);
   if (StatusReason !== undefined) return { Status: 'FAILED', StatusReason, ExecutionStatus };
   const member = changesBetween(changeSet.base, changeSet).map((change) => ({
     Type: 'Resource',
@@ -296,7 +297,8 @@ interface ResourceChange {
 }
 
 function changesBetween(deployed: ChangeSet | undefined, wanted: ChangeSet): ResourceChange[] {
-  const [before, after] = [deployed ? templateOf(deployed).Resources : {}, templateOf(wanted).Resources];
+  const before = deployed ? templateOf(deployed).Resources : {};
+  const after = templateOf(wanted).Resources;
   return Object.entries({ ...before, ...after })
     .filter(([name]) => !isEqualJson(before[name], after[name]))
     .map(([name, { Type }]) => ({

@@ -49,7 +49,8 @@ const CHECKS: Readonly<Record<string, Check>> = {
     throw new AwsError('InvalidParameterValue', `Network ${vpcId} already has an internet gateway attached`);
   },
   CreateRoute: async (world, { params }) => {
-    const [gatewayId, tableId] = [params.get('GatewayId') ?? '', params.get('RouteTableId') ?? ''];
+    const gatewayId = params.get('GatewayId') ?? '';
+    const tableId = params.get('RouteTableId') ?? '';
     if (!gatewayId.startsWith('igw-')) return;
     // An unknown gateway has its own error.
     await world.emulator.ec2('DescribeInternetGateways', { 'InternetGatewayId.1': gatewayId });

@@ -38,7 +38,8 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
 
   AttachVolume: async (world, busy, call, next) => {
-    const [id, instanceId] = [call.params.get('VolumeId') ?? '', call.params.get('InstanceId') ?? ''];
+    const id = call.params.get('VolumeId') ?? '';
+    const instanceId = call.params.get('InstanceId') ?? '';
     const record = requireInstance(world, instanceId);
     const found = await world.read('DescribeVolumes', { 'VolumeId.1': id });
     const volume = xmlItems(found, 'volumeSet')[0]!;

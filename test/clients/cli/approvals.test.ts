@@ -420,7 +420,8 @@ test('one approval covers the next run and the child, and the policy holds in th
 
 test("planning a restore from another zone's backup needs permission in both zones", async () => {
   const plan = async (by?: User): Promise<string> => {
-    const [type, workflowId] = ['PlanObjectRestore', randomUUID()];
+    const type = 'PlanObjectRestore';
+    const workflowId = randomUUID();
     const input = { bucket, zone: 'zone05', sourceZone: 'zone03', backup: 'backup-zone03.12345678' };
     const proof = by && (await sign(by, startSubject({ workflowId, type }, input)));
     const options = { workflowId, taskQueue: TASK_QUEUES.workflows, args: [{ ...input, proof }] };

@@ -151,12 +151,10 @@ test('setup prints aws.roles for the context only if --trust names a principal',
 
 test('setup allows the networks of existing zones once, and keeps those that were named', { skip }, () =>
   withAws({ name: 'prod', ...contextOf(place.bucket) }, async (aws) => {
-    const [RoleName, vpc, table, gateway] = [
-      'zonewright-worker-aws',
-      'vpc-11111111',
-      'rtb-22222222',
-      'tgw-33333333',
-    ];
+    const RoleName = 'zonewright-worker-aws';
+    const vpc = 'vpc-11111111';
+    const table = 'rtb-22222222';
+    const gateway = 'tgw-33333333';
     const allowedAfter = async (...options) => {
       const { code, output } = await setUp('--yes', ...options);
       assert.equal(code, 0, output);
@@ -230,7 +228,8 @@ test(
     const Resources = { Store: { Type: 'AWS::S3::Bucket', Properties: { BucketName: 'for-two' } } };
     const propose = () => createChangeSet(aws, 'for-two', { template: { Resources }, parameters: {} });
     try {
-      const [mine, theirs] = [await propose(), await propose()];
+      const mine = await propose();
+      const theirs = await propose();
       await executeChangeSet(aws, theirs, () => undefined);
       await discardChangeSet(aws, mine).catch(() => undefined);
       assert.equal((await waitForStableStack(aws, 'for-two'))?.StackStatus, 'CREATE_COMPLETE');

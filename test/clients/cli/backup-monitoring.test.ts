@@ -51,7 +51,8 @@ await put('attached/prod.json', {
 });
 
 async function putBackup(name, ageMs, verdict = 'proven') {
-  const [keys, startedAt] = [backupKeys(backupFolder('prod', name)), ago(ageMs)];
+  const keys = backupKeys(backupFolder('prod', name));
+  const startedAt = ago(ageMs);
   const { claim, snapshot } = backup(
     {},
     { zone: 'prod', backup: name, startedAt, zoneCreatedAt: attachedAt },
@@ -163,7 +164,9 @@ test('an overdue backup and a loss of content are each notified once', async (t)
 
 test('a backup becomes overdue while the bucket is down, also if it has been down from the start', async () => {
   await putBackup('fresh', MINUTE);
-  const [bucket, monitor, blind] = [flakyStore(), new BackupMonitor(context), new BackupMonitor(context)];
+  const bucket = flakyStore();
+  const monitor = new BackupMonitor(context);
+  const blind = new BackupMonitor(context);
   await monitor.refresh(bucket);
   bucket.isDown = true;
   await Promise.all([monitor.refresh(bucket), blind.refresh(bucket)]);

@@ -131,7 +131,8 @@ test('a worker that did not renew and one with a damaged document are found amon
     return { ...entry, step: `machines/worker-${slot}/certificates`, ref: { id } };
   };
   const workers = await pMap(Array(500).keys(), put, { concurrency: 16 });
-  const [began, cpu] = [performance.now(), process.cpuUsage()];
+  const began = performance.now();
+  const cpu = process.cpuUsage();
   const { earliest, unchecked } = await readZoneCertificates(context, { made: workers });
   t.diagnostic(
     `read in ${Math.round(performance.now() - began)} ms, CPU ${Math.round(process.cpuUsage(cpu).user / 1_000)} ms`,

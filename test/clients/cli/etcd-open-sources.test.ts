@@ -67,10 +67,8 @@ test('a cluster with its own prefix that encrypts everything needs the right key
       '"*.*"',
     );
   const etcd = await cluster(t, { encryption: everything(), flags: ['--etcd-prefix=/kubernetes.io'] });
-  const [snapshot, configuration] = [
-    await saveSnapshot(etcd, 'all.db'),
-    join(etcd.folder, 'encryption.json'),
-  ];
+  const snapshot = await saveSnapshot(etcd, 'all.db');
+  const configuration = join(etcd.folder, 'encryption.json');
   await expectOpen([snapshot], 2, /cannot start without.*specify --encryption-config/);
   await expectOpen([snapshot, '--encryption-config', configuration], 0, ALL_READABLE);
   writeFileSync(configuration, everything());
@@ -96,7 +94,8 @@ test('an encrypted backup opens by its URL without a context, and by its name wi
   const server = await startS3(folder, true);
   t.after(() => server.stop());
   const { s3 } = createAwsClients({ region: REGION, endpoint: server.url, credentials: server.root });
-  const [right, wrong] = [join(folder, 'right.key'), join(folder, 'wrong.key')];
+  const right = join(folder, 'right.key');
+  const wrong = join(folder, 'wrong.key');
   for (const file of [right, wrong]) writeFileSync(file, newKey());
   const input = { bucket: 'none', zone: 'zone03', backup: 'first', folder: backupFolder('zone03', 'first') };
   await s3.send(new CreateBucketCommand({ Bucket: input.bucket }));

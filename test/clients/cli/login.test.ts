@@ -174,11 +174,9 @@ test('logs in to an SSO profile with the AWS CLI, only when the session has ende
   }).listen(0, '127.0.0.1');
   t.after(() => portal.close());
   await once(portal, 'listening');
-  const [bin, cache, config] = [
-    join(folder, 'bin'),
-    join(folder, '.aws/sso/cache'),
-    join(folder, 'aws-config'),
-  ];
+  const bin = join(folder, 'bin');
+  const cache = join(folder, '.aws/sso/cache');
+  const config = join(folder, 'aws-config');
   for (const path of [bin, cache]) mkdirSync(path, { recursive: true });
   writeFileSync(
     config,

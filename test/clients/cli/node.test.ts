@@ -141,7 +141,8 @@ test('node join --plan needs no Temporal, is deterministic, and has one plan per
       plans: { machine: { name: string } }[];
     };
   };
-  const [one, other] = [await plan(), await plan()];
+  const one = await plan();
+  const other = await plan();
   assert.match(one.hash, /^[0-9a-f]{64}$/);
   assert.deepEqual(one, other);
   assert.equal(one.machine.name, 'worker-2');

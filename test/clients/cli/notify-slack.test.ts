@@ -46,7 +46,8 @@ test('a Slack notification has the text, the operation and its link, and escapes
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.after(() => server.close());
   const { port } = server.address() as AddressInfo;
-  const [settings, secret] = [join(folder, 'notify.yaml'), join(folder, 'url')];
+  const settings = join(folder, 'notify.yaml');
+  const secret = join(folder, 'url');
   writeFileSync(settings, 'receivers: { team: { slack: { secret: TEAM_SLACK_URL } } }');
   writeFileSync(secret, `http://127.0.0.1:${port}/services/T/B/hidden\n`);
 

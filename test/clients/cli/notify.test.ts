@@ -137,7 +137,8 @@ suite('notifications', () => {
   });
 
   test('a notification is held during quiet hours, and dropped if its condition clears', async (t) => {
-    const [team, pager] = [await WebhookReceiver.open(t), await WebhookReceiver.open(t)];
+    const team = await WebhookReceiver.open(t);
+    const pager = await WebhookReceiver.open(t);
     const answered = await startAsking('zone13');
     const open = await startAsking('zone13', 2);
     const zones = ['zone13'];

@@ -43,7 +43,8 @@ test('the API server reaches etcd, takes users and groups from certificates, and
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
     children.push(spawn(await obtainToolByName(tool), args, { cwd, stdio: 'ignore' }));
   };
-  const [etcd, port] = [`https://127.0.0.1:${await findFreeLocalPort()}`, await findFreeLocalPort()];
+  const etcd = `https://127.0.0.1:${await findFreeLocalPort()}`;
+  const port = await findFreeLocalPort();
   await start('etcd', {
     'listen-client-urls': etcd,
     'advertise-client-urls': etcd,

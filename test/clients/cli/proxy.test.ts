@@ -264,7 +264,8 @@ test('gRPC clients of Temporal and etcd ignore the proxy', async (t) => {
     await createSelfSignedCa(authorityProfile('etcd', DOMAIN), 1),
     ['etcd'],
   );
-  const [certFile, keyFile] = [`${path}.crt`, `${path}.key`];
+  const certFile = `${path}.crt`;
+  const keyFile = `${path}.key`;
   const etcd = connectEtcd(
     { endpoints: [], caFile: certFile, certFile, keyFile },
     [`https://127.0.0.1:${port}`],

@@ -119,7 +119,8 @@ async function startZone(number: number) {
     facts: {},
   };
   const keys = zoneStoreKeysOfMachine(`${machine.roleId}:${machine.instanceId}`);
-  const [machineKey, keyFile] = [await generateKey(), join(etcd.folder, 'operator.key')];
+  const machineKey = await generateKey();
+  const keyFile = join(etcd.folder, 'operator.key');
   writeFileSync(keyFile, machineKey);
   await put(keys.request('operator'), createSigningRequest(machineKey, 'operator'));
   const made: ManifestEntry[] = [

@@ -93,7 +93,8 @@ export class RunningZone {
   async #fillStore(): Promise<void> {
     const { zone, createdAt } = this.manifest;
     await this.put(manifestKey(zone), this.manifest);
-    const [spec, version] = [servicesOf({ web: 'example.com/web:1' })['web'], '8f1c2ab0'];
+    const spec = servicesOf({ web: 'example.com/web:1' })['web'];
+    const version = '8f1c2ab0';
     const web = {
       spec,
       version,

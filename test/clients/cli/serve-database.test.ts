@@ -23,7 +23,8 @@ await (await startTemporal({ dbFilename: template })).teardown();
 /** A data folder, and a program on PATH that reports the given version. */
 function setUp() {
   const folder = mkdtempSync(join(root, 'data-'));
-  const [onPath, database] = [`${folder}-temporal`, join(folder, 'temporal.db')];
+  const onPath = `${folder}-temporal`;
+  const database = join(folder, 'temporal.db');
   const log: string[] = [];
   return {
     folder,

@@ -93,7 +93,8 @@ const read = (path: string): string => readFileSync(path, 'utf8');
 test('the proxy renews its certificate and CA, and a zone that has the first CA certificate trusts them', async (t) => {
   const files = proxyFiles(t);
   ensureProxyCertificate(files, Date.now() - 4_000 * DAY);
-  const [ca, key] = [read(files.caFile), read(files.keyFile)];
+  const ca = read(files.caFile);
+  const key = read(files.keyFile);
   const { certificate, privateKey } = readServerIdentity(files);
   assert.notEqual(read(files.caFile), ca);
   assert.equal(read(files.keyFile), key);

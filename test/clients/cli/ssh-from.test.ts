@@ -31,7 +31,8 @@ for (const [form, text] of Object.entries({
   "Windows' line ends": EXAMPLE.replaceAll('\n', '\r\n'),
 }))
   test(`a file with ${form} gains the address once, and keeps its values and comments`, async () => {
-    const [expected, edited] = [parse(text), await admit(text, '203.0.113.10')];
+    const expected = parse(text);
+    const edited = await admit(text, '203.0.113.10');
     expected.border.sshFrom = [...(expected.border.sshFrom ?? []), '203.0.113.10/32'];
     assert.deepEqual(parse(edited), expected);
     assert.deepEqual(edited.match(/#[^\n]*/g), text.match(/#[^\n]*/g));
@@ -74,7 +75,8 @@ test('the file keeps its group', { skip: process.getuid?.() !== 0 && 'needs root
 const noLimit = spawnSync('prlimit', ['--version']).status !== 0 && 'needs "prlimit" from util-linux';
 
 test('a file with a hard link stays whole if there is no room for the change', { skip: noLimit }, () => {
-  const [file, link] = [join(folder, 'linked.yaml'), join(folder, 'link.yaml')];
+  const file = join(folder, 'linked.yaml');
+  const link = join(folder, 'link.yaml');
   writeFileSync(file, EXAMPLE);
   linkSync(file, link);
   const module = new URL('../../../clients/project/edit-file.ts', import.meta.url);
@@ -88,7 +90,8 @@ test('a file with a hard link stays whole if there is no room for the change', {
 });
 
 test('a file with a hard link can grow and shrink', () => {
-  const [file, link] = [join(folder, 'resized.yaml'), join(folder, 'resized-link.yaml')];
+  const file = join(folder, 'resized.yaml');
+  const link = join(folder, 'resized-link.yaml');
   writeFileSync(file, 'a: 1\n');
   linkSync(file, link);
   for (const value of [12_345, 2]) {

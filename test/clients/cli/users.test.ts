@@ -72,7 +72,8 @@ async function launch(user: string, command: string, ready: RegExp) {
 const launchProxy = () => launch('server', 'workers/zone-proxy.ts', /zone proxy ready/);
 
 before(async () => {
-  const [uiPort, port] = [await findFreeLocalPort(), await findFreeLocalPort()];
+  const uiPort = await findFreeLocalPort();
+  const port = await findFreeLocalPort();
   [cloud, temporal] = await Promise.all([startCloud(), realServer([], uiPort)]);
   await cloud.bucket(bucket);
   for (const user of ['server', 'alice', 'bob', 'vera']) sessions[user] = await signIn(cloud, user);

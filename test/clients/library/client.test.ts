@@ -171,7 +171,8 @@ test('applies that start at once get different ids, and a repeated request finds
 });
 
 test('with `ask`, the operation waits until another person approves it', async (t) => {
-  const [alice, bob] = [await open(t), await open(t, { actor: 'bob' })];
+  const alice = await open(t);
+  const bob = await open(t, { actor: 'bob' });
   const roll = await (await planRoll(alice, 'web:2')).start({ ask: true });
   const question = await nextQuestion(roll);
   assert.deepEqual([question.choices, runningImage()], [['approve', 'reject'], 'web:1']);

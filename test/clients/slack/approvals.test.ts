@@ -19,7 +19,10 @@ import { killBots, startBot } from './bot-process.ts';
 import { buttonOf, CHANNEL, labelsOf, SlackStandIn, type PostedMessage } from './stand-in.ts';
 import { untilValue } from '../../waiting.ts';
 
-const [ALICE, BOB, CAROL, DAVE] = ['U0ALICE', 'U0BOB', 'U0CAROL', 'U0DAVE'];
+const ALICE = 'U0ALICE';
+const BOB = 'U0BOB';
+const CAROL = 'U0CAROL';
+const DAVE = 'U0DAVE';
 const people = Object.fromEntries(
   ['alice', 'bob', 'bot'].map((name) => [name, { aws: sessionArn(name), may: 'view' }]),
 );

@@ -191,7 +191,8 @@ test('a plan under an approval question is shown whole, or else has no Approve b
   ] as const) {
     const plan = Array.from({ length: lines }, (_, n) => `+ create the resource with the number ${n}.`);
     const one = view({ question, youCan, plan: plan.join('\n') });
-    const [message, reply] = [renderOperationMessage(one), renderExplanation(one, [])];
+    const message = renderOperationMessage(one);
+    const reply = renderExplanation(one, []);
     assert.deepEqual([messageRefusal(message), responseRefusal(reply)], [undefined, undefined]);
     for (const [shown, fits] of [
       [message, fitsChannel],

@@ -137,7 +137,8 @@ test('a button aborts an operation, and a later decision is refused in a private
   const run = await lab.toy({ approval: true });
   await waitForQuestion(run);
   const message = await lab.message(run.workflowId, asksForApproval);
-  const [abort, approve] = [buttonOf(message, 'Abort'), buttonOf(message, 'Approve')];
+  const abort = buttonOf(message, 'Abort');
+  const approve = buttonOf(message, 'Approve');
   await lab.slack.click(abort);
   await untilValue(
     () => lab.slack.views.at(-1)?.private_metadata ?? '',

@@ -61,7 +61,8 @@ export class RealBot {
   async answer(id: string, label: string, reason: string, user: string): Promise<string> {
     const { slack } = this;
     const message = await this.channelMessage(id, (one) => labelsOf(one).includes(label));
-    const [views, replies] = [slack.views.length, slack.ephemeral.length];
+    const views = slack.views.length;
+    const replies = slack.ephemeral.length;
     await slack.click(buttonOf(message, label), { user });
     await this.#until('the form', () => slack.views.length > views || slack.ephemeral.length > replies);
     if (slack.views.length > views) await slack.submit(reason, { user });

@@ -7,7 +7,8 @@ import { SlackEnvironment } from './environment.ts';
 import { RealBot, sectionsText } from './real-bot.ts';
 import { labelsOf } from './stand-in.ts';
 
-const [ALICE, BOB] = ['U0ALICE', 'U0BOB'];
+const ALICE = 'U0ALICE';
+const BOB = 'U0BOB';
 
 let environment: SlackEnvironment;
 let bot: RealBot;

@@ -87,7 +87,8 @@ test('a click and a form that arrive on both connections take effect once', asyn
   const { slack } = lab;
   const run = await lab.toy({ approval: true });
   const button = await abortButton(run.workflowId);
-  const [forms, replies] = [slack.views.length, slack.ephemeral.length];
+  const forms = slack.views.length;
+  const replies = slack.ephemeral.length;
   await Promise.all([slack.click(button, { trigger: 'twice' }), slack.click(button, { trigger: 'twice' })]);
   await untilValue(() => slack.views.length > forms);
   await Promise.all([slack.submit('once'), slack.submit('once')]);

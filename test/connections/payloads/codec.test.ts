@@ -29,7 +29,8 @@ const file = {
   environment: { name: 'prod', domain: 'prod.example.com' },
 };
 const context: ZonewrightContext = { name: 'prod', ...file };
-const [OLD, NEW] = ['key-00000000000a', 'key-00000000000b'];
+const OLD = 'key-00000000000a';
+const NEW = 'key-00000000000b';
 const KEYS = new Map([
   [OLD, Buffer.alloc(32, 1)],
   [NEW, Buffer.alloc(32, 2)],

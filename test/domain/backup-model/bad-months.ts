@@ -159,7 +159,8 @@ const toSnapshots = (change) => (months) => {
 
 const EVENTS = {
   'objects are written'({ world, dice }) {
-    const [{ shop }, kind] = [world.cluster.objects, dice.oneOf(Object.keys(SHOP))];
+    const { shop } = world.cluster.objects;
+    const kind = dice.oneOf(Object.keys(SHOP));
     if (shop[kind] >= SHOP[kind]) shop.pods = dice.below(50);
   },
   async 'the applications are deployed again, and run for a while'(months) {
@@ -180,11 +181,9 @@ const EVENTS = {
   },
   async 'a kind is lost slowly'(months) {
     const { dice, world } = months;
-    const [{ shop }, kind, gap] = [
-      world.cluster.objects,
-      dice.oneOf(['secrets', 'configmaps']),
-      dice.oneOf([HOUR, DAY, 5 * DAY]),
-    ];
+    const { shop } = world.cluster.objects;
+    const kind = dice.oneOf(['secrets', 'configmaps']);
+    const gap = dice.oneOf([HOUR, DAY, 5 * DAY]);
     months.noteLoss(kind);
     while (shop[kind] > 0) {
       shop[kind] = Math.max(0, shop[kind] - 3);
@@ -288,7 +287,8 @@ const EVENTS = {
     months.world.bucket.refuses = undefined;
   },
   'a run is killed'({ world, dice, log }) {
-    const [one, stages] = [world.begin(), dice.below(3)];
+    const one = world.begin();
+    const stages = dice.below(3);
     log.push(`  ${one.name}, after ${stages} stages`);
     if (stages > 0) world.upload(one);
     if (stages > 1) world.prove(one);
@@ -324,7 +324,8 @@ const EVENTS = {
 
 const OF_ATTACHED_CLUSTERS = {
   async 'a runner has the settings from before the key'(months) {
-    const [{ world }, { keyFile }] = [months, months.world];
+    const { world } = months;
+    const { keyFile } = months.world;
     months.noteKeyChange();
     world.keyFile = [];
     const { problems } = await months.run();
@@ -401,7 +402,8 @@ const OF_ATTACHED_CLUSTERS = {
 const OF_ZONES = {
   async '"etcd restore" runs'(months) {
     const { world, dice } = months;
-    const [source, { life }] = [dice.oneOf(months.restorable()), world.cluster];
+    const source = dice.oneOf(months.restorable());
+    const { life } = world.cluster;
     if (source === undefined) return;
     months.log.push(`  from ${source.name}`);
     await world.restoreZone(source, { hasSafetyBackup: dice.oneOf([true, false]) });

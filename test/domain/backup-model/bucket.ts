@@ -12,7 +12,8 @@ export class ModelBucket {
   #versions = 0;
 
   put(key, document, bytes) {
-    const [text, versionId] = [JSON.stringify(document), `v${++this.#versions}`];
+    const text = JSON.stringify(document);
+    const versionId = `v${++this.#versions}`;
     const state = { isCurrent: true, isArchived: false, modifiedAt: new Date(this.now) };
     this.objects.set(key, { key, text, versionId, etag: versionId, bytes: bytes ?? text.length, ...state });
     return versionId;

@@ -120,7 +120,9 @@ export class World {
 
   upload(one, cluster = this.cluster) {
     const [keyId, ...otherKeyIds] = this.keyFile ?? [];
-    const [key, revision, { snapshot }] = [one.keys.snapshot('1'), String(cluster.revision), sample()];
+    const key = one.keys.snapshot('1');
+    const revision = String(cluster.revision);
+    const { snapshot } = sample();
     const record = {
       ...snapshot,
       backup: one.name,
@@ -148,7 +150,8 @@ export class World {
     const counter = new ContentCounter(new Map(Object.entries(one.cluster.namespaceTimes)), one.at);
     for (const key of keysOf(one.cluster)) counter.add(key);
     const contents = { ...counter.contents(), ...(this.isOldRelease && { kinds: undefined }) };
-    const [{ key, versionId, sha256, bytes }, time] = [one.record, iso(this.bucket.now)];
+    const { key, versionId, sha256, bytes } = one.record;
+    const time = iso(this.bucket.now);
     this.bucket.put(one.keys.proof('1'), {
       backup: one.name,
       operation: one.name,

@@ -113,7 +113,8 @@ export const findConcurrentMutations =
     const acting = attempts.filter(({ has }) => has === 'request');
     for (const one of acting)
       for (const other of acting) {
-        const [mine, theirs] = [requests[one.by] ?? {}, requests[other.by] ?? {}];
+        const mine = requests[one.by] ?? {};
+        const theirs = requests[other.by] ?? {};
         if (leaseOf(one) !== leaseOf(other) && scopesConflict(mine, theirs))
           return `${leaseOf(one)} and ${leaseOf(other)} mutate at the same time`;
       }

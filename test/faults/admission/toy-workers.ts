@@ -38,7 +38,8 @@ export class ToyWorkers {
 
   static async open(count: number): Promise<ToyWorkers> {
     const folder = mkdtempSync(join(tmpdir(), 'zonewright-admission-'));
-    const [code, log] = [join(folder, 'workflows.js'), join(folder, 'acts')];
+    const code = join(folder, 'workflows.js');
+    const log = join(folder, 'acts');
     const workflowsPath = join(import.meta.dirname, 'workflows.ts');
     const workflowInterceptorModules = [join(import.meta.dirname, '../harness/impatient.ts')];
     writeFileSync(

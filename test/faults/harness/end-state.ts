@@ -53,7 +53,8 @@ export function endState(
   own: readonly string[] = [],
 ): EndState {
   const byKey = (items: readonly InventoryItem[]) => new Map(items.map((item) => [keyOf(item), item]));
-  const [old, now] = [byKey(before), byKey(after)];
+  const old = byKey(before);
+  const now = byKey(after);
   const steps = new Map(after.map((item) => [item.id, stepOf(item)]));
   // Later runs overwrite documents, but each run writes its own operation records.
   const rewritten = ({ kind, id }: InventoryItem) =>

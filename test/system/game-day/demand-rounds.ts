@@ -44,10 +44,8 @@ async function demand(replicas) {
 
 async function assertPoolFollows(replicas) {
   const follows = async () => {
-    const [nodes, pods] = [
-      await objects('nodes', '-l', 'pool=batch'),
-      await objects('pods', '-l', 'app=report'),
-    ];
+    const nodes = await objects('nodes', '-l', 'pool=batch');
+    const pods = await objects('pods', '-l', 'app=report');
     assert.deepEqual(
       [nodes.length, pods.map(({ status }) => status.phase)],
       [replicas, Array(replicas).fill('Running')],

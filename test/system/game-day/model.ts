@@ -28,7 +28,8 @@ export class Model {
 
   /** Returns the function that puts the model back as a restore of a backup from now would. */
   snapshot() {
-    const [secrets, services] = [this.secrets, SERVICES.map((name) => [name, this.committed(name)])];
+    const secrets = this.secrets;
+    const services = SERVICES.map((name) => [name, this.committed(name)]);
     return () => {
       this.secrets = secrets;
       for (const [name, revision] of services) this.commit(name, revision);

@@ -84,7 +84,8 @@ const URGENT = {
     return async () => void (await complete(day, `etcd restore ${ZONE} ${backup} --namespace shop`));
   },
   'a restore': async (day) => {
-    const [backup, revert] = [await backUp(day), day.model.snapshot()];
+    const backup = await backUp(day);
+    const revert = day.model.snapshot();
     await day.writeSecret();
     await day.release('api');
     return async () => {

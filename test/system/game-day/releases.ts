@@ -78,7 +78,8 @@ const declared = (release) => ({
 });
 
 function manifestsOf(release) {
-  const [metadata, labels] = [{ name: release.service }, { app: release.service }];
+  const metadata = { name: release.service };
+  const labels = { app: release.service };
   const containers = containersOf(release).map(({ port, version, ...one }) => ({
     ...one,
     ports: [{ containerPort: port }],

@@ -50,7 +50,8 @@ export async function startVm(
     hasSlowDisk = false,
   } = {},
 ): Promise<VirtualMachine> {
-  const [log, monitor] = [join(folder, 'console'), join(folder, 'monitor')];
+  const log = join(folder, 'console');
+  const monitor = join(folder, 'monitor');
   const child: ChildProcess = spawn(
     'nsenter',
     [

@@ -100,7 +100,8 @@ async function createRoleProfile() {
     PolicyDocument: policy({ Action: '*', Resource: '*' }),
   });
   mkdirSync(join(scratch, 'aws'));
-  const [config, credentials] = [join(scratch, 'aws/config'), join(scratch, 'aws/credentials')];
+  const config = join(scratch, 'aws/config');
+  const credentials = join(scratch, 'aws/credentials');
   writeFileSync(config, `[profile prod]\nrole_arn = ${Role.Arn}\nsource_profile = default\n`);
   writeFileSync(
     credentials,

@@ -38,7 +38,8 @@ const WRONG_SERVICE = Object.entries(AWS_HOSTS).map(
 
 /** @param backends the `host:port` of each stand-in */
 export async function serveHosts(scratch, { addresses, awsEndpoint }, { acme, slack, downloads }) {
-  const [certificate, config] = [join(scratch, 'hosts.pem'), join(scratch, 'hosts.cfg')];
+  const certificate = join(scratch, 'hosts.pem');
+  const config = join(scratch, 'hosts.cfg');
   issueCertificate(certificate);
   writeFileSync(
     config,

@@ -12,7 +12,8 @@ const GATEWAY = '203.0.113.1';
 
 /** @param replacedFiles by path, the file that programs in the office find there */
 export async function openOffice(scratch, { addresses: { index } }, replacedFiles) {
-  const [office, internet] = [`${sandboxPrefix(index)}office`, internetNamespaceName(index)];
+  const office = `${sandboxPrefix(index)}office`;
+  const internet = internetNamespaceName(index);
   const commands = `ip netns add ${office}
     ip -n ${internet} link add office type veth peer name eth0 netns ${office}
     ip -n ${internet} address add ${GATEWAY}/24 dev office

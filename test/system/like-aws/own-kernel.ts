@@ -72,7 +72,8 @@ export function withOwnKernels(containers, { home, network }) {
     const name = await chosenName(home, instanceId);
     if (name === undefined) return containers.boot(spec);
     const hasSlowDisk = name.includes('control-plane');
-    const [folder, namespace] = [folderOf(instanceId), network.machineNamespace(interfaceId)];
+    const folder = folderOf(instanceId);
+    const namespace = network.machineNamespace(interfaceId);
     mkdirSync(folder, { recursive: true });
     // The lowest layer is the source image, with its changes for containers.
     const disk = await createDiskFromLayers(folder, layers.slice(0, -1), internetFiles());

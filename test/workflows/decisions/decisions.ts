@@ -137,7 +137,8 @@ async function assertOutcome<T extends OperationType>(
   const successor = beside.get(SUCCESSOR);
   assert.equal(successor?.manifest?.state, one.successor, 'successor');
   if (successor !== undefined) assertManifestMatches(successor, true);
-  const [was, is] = [stepsOf(before_), stepsOf(world)];
+  const was = stepsOf(before_);
+  const is = stepsOf(world);
   assert.deepEqual(without(is, was), one.left ?? [], 'left');
   const gone = without(was, is);
   if (one.gone === 'some') assert.notEqual(gone.length, 0, 'gone');

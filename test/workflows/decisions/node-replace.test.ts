@@ -289,7 +289,8 @@ decisionTable({ type: 'NodeRemove', world: monitored, input: { ...logStore, last
 ]);
 
 test('a repair restarts a director that hangs', async () => {
-  const [machine, instanceId] = ['director-0', world.idOf('machines/director-0/instance')];
+  const machine = 'director-0';
+  const instanceId = world.idOf('machines/director-0/instance');
   const untilRestart = ({ calls }) => (calls.includes('instance.switch-on') ? [] : [instanceId]);
   const repair = { afterMs: 60_000, isNeeded: true } as const;
   const run = await runToSuccess(

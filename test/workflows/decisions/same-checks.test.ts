@@ -49,14 +49,16 @@ const seenAsStopped = (world: World, machine: string, hasApi = true): Script => 
   'cluster.watch': () => ({ layers: hasApi ? [{ layer: 'kubelets', state: 'ok' }] : [], silent: {} }),
 });
 
-const [one, three] = [withDirectors(1), withDirectors(3)];
+const one = withDirectors(1);
+const three = withDirectors(3);
 const repair = { afterMs: 60_000 };
 /** An update has recorded an image that no machine has worked with, so a replacement can fall back. */
 const untried = one.copy();
 untried.manifest = withSettings(one.manifest!, { spec: one.manifest!.spec, imageId: IMAGE });
 
 const workers = [{ instanceType: 't3.medium', count: 1, dataVolume: {} }];
-const [plain, updated] = [activeZone(), withDirectors(1, { workers })];
+const plain = activeZone();
+const updated = withDirectors(1, { workers });
 const lostQuorum = withStopped(three, 'director-0', 'director-1', 'director-2');
 const temporal = { address: 'proxy.example.com:7234', namespace: 'dev' };
 

@@ -63,7 +63,8 @@ const kindOf = ({ call }) => call.replace(/ (?:machines\/([a-z]+))?.*/, ' $1');
  */
 const oneOfEachKind = (points) =>
   [...Map.groupBy(points, kindOf)].flatMap(([kind, same]) => {
-    const [firsts, repeated] = [same.filter(({ nth }) => nth === 1), same.findLast(({ nth }) => nth > 1)];
+    const firsts = same.filter(({ nth }) => nth === 1);
+    const repeated = same.findLast(({ nth }) => nth > 1);
     return [sampled(kind, firsts), repeated].filter(Boolean);
   });
 

@@ -15,7 +15,8 @@ const stepsOf = (id: string) =>
   ['', ...['a', 'b', 'c'].map((letter) => `-route-${letter}-10-30-0-0-16`)].map(
     (end) => `network/outside-${id}${end}`,
   );
-const [OLD, NEW] = ['tgw-11111111', 'tgw-22222222'];
+const OLD = 'tgw-11111111';
+const NEW = 'tgw-22222222';
 const world = activeZone(via(OLD));
 const input = { spec: zoneSpec(via(NEW)), imageId: world.manifest!.imageId };
 

@@ -287,7 +287,8 @@ async function updateBesideScaling(meanwhile, choices = {}) {
     ...withWorkers(3),
     workers: [{ instanceType: 't3.medium', count: 3, ...bounds }],
   });
-  let [isHealthy, isPausing] = [false, false];
+  let isHealthy = false;
+  let isPausing = false;
   const answers = {
     'update.assumptions': () => {
       isPausing = true;

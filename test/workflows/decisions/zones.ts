@@ -18,7 +18,8 @@ const AT = '2026-01-01T00:00:00.000Z';
 
 /** An active zone in which every planned resource exists. */
 export function activeZone(changes: Partial<ZoneSpecInput> = {}, known: Partial<ZoneFacts> = {}): World {
-  const [spec, facts] = [zoneSpec(changes), zoneFacts(known)];
+  const spec = zoneSpec(changes);
+  const facts = zoneFacts(known);
   const plan = planZone(spec, facts, nodeUserData);
   const world = new World();
   const refs = new Map<string, Ref>();

@@ -82,7 +82,8 @@ async function scalePool(client: Client, zone: OwnZone): Promise<void> {
 
 /** The pool's first machine has no network, so the watch leaves that join behind after five minutes. */
 async function scaleBesideQuestion(client: Client, zone: OwnZone): Promise<void> {
-  const [border, before] = [await zone.machine('border-0'), await machinesOf(zone.name)];
+  const border = await zone.machine('border-0');
+  const before = await machinesOf(zone.name);
   await applyOn(border, deploymentFor('batch', 'report'));
   const launched = async () => [...(await machinesOf(zone.name))].find(([name]) => !before.has(name));
   const [, broken] = await until('a new machine', 90, launched, 300);

@@ -151,7 +151,8 @@ async function recordEnds(client: Client): Promise<readonly string[]> {
 /** Records the first run of the lock manager, which continued as new, and the last one. */
 async function recordKeeper(client: Client, zone: string): Promise<void> {
   const runs = await runsOf(client, `WorkflowId = '${lockManagerWorkflowId(zone)}'`);
-  const [last, first] = [runs[0], runs.at(-1)];
+  const last = runs[0];
+  const first = runs.at(-1);
   if (last === undefined || first === undefined || runs.length < 2)
     throw new Error(`Cannot record the keeper of "${zone}": it had ${runs.length} runs, expected several`);
   console.log(await recordHistory('ZoneKeeper-continued', first));

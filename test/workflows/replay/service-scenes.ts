@@ -42,7 +42,8 @@ async function rollCanary(web) {
 }
 
 async function releaseApplication(lab) {
-  const [app, more] = [new TestApplication(lab, 'store'), published('store')];
+  const app = new TestApplication(lab, 'store');
+  const more = published('store');
   const spec = { strategy: { rollingUpdate: { maxSurge: '100%' } } };
   const version = (tag) => [
     ...application('store', { tag, spec }),

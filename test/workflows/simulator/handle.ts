@@ -29,13 +29,15 @@ export class Handle {
   }
 
   async query(queryType: string, ...args) {
-    const [run, queryId] = [this.#run(), randomUUID()];
+    const run = this.#run();
+    const queryId = randomUUID();
     run.query({ queryId, queryType, arguments: args.map(toPayload) });
     return this.#responseTo(run, queryId);
   }
 
   async executeUpdate(name: string, { args = [] } = {}) {
-    const [run, id] = [this.#openRun(), randomUUID()];
+    const run = this.#openRun();
+    const id = randomUUID();
     run.deliver({
       doUpdate: { id, protocolInstanceId: id, name, input: args.map(toPayload), runValidator: true },
     });

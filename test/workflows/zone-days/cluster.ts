@@ -60,7 +60,8 @@ export class Cluster {
     const mute = (all) => all.filter((one) => !ec2.answers(one)).map(({ id }) => id);
     const unready = (all, isUp = true) =>
       all.filter((one) => !isUp || !ec2.works(one)).map(({ machine }) => `${machine}: no answer`);
-    const [{ hasApi }, listed] = [this, directors.map(({ instanceId }) => ec2.instances.get(instanceId))];
+    const { hasApi } = this;
+    const listed = directors.map(({ instanceId }) => ec2.instances.get(instanceId));
     const routers = hasApi ? [...this.registered].filter((id) => !ec2.works(ec2.instances.get(id))) : [];
     return {
       layers: [
@@ -89,7 +90,9 @@ export class Cluster {
 
   /** Each entry replaces the default response, which it can call as `usual`. */
   activities() {
-    const [days, ec2, real] = [this.#days, this.#ec2, this.#real];
+    const days = this.#days;
+    const ec2 = this.#ec2;
+    const real = this.#real;
     const instance = ({ instanceId }) => ec2.instances.get(instanceId);
     const newest = (machine) => [...ec2.instances.values()].findLast((one) => one.machine === machine);
     const until = (holds, what) => {

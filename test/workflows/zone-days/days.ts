@@ -141,7 +141,9 @@ class Days {
   }
 
   #activities(s3) {
-    const [cloud, modelled, plans] = [new Cloud(this.world, {}), this.cluster.activities(), new Map()];
+    const cloud = new Cloud(this.world, {});
+    const modelled = this.cluster.activities();
+    const plans = new Map();
     const perform = async (name, input) => {
       const {
         taskQueue,

@@ -76,10 +76,8 @@ function temporalClient(simulator) {
 }
 
 export function lockActivities(s3, simulator) {
-  const [temporal, settings] = [
-    temporalClient(simulator),
-    { bucket: 'store', pollMs: 2_000, quietMs: 65_000 },
-  ];
+  const temporal = temporalClient(simulator);
+  const settings = { bucket: 'store', pollMs: 2_000, quietMs: 65_000 };
   return {
     ...lockManagerMutations({ s3 }, temporal, settings),
     ...lockRequestMutations({ s3 }, temporal, settings),

@@ -18,7 +18,8 @@ export const ADD_ON_ZONE_KEYS = {
   },
 };
 
-const [ISOLATED, OPEN] = ['add-ons-isolated', 'add-ons-open'];
+const ISOLATED = 'add-ons-isolated';
+const OPEN = 'add-ons-open';
 const CONTROLLER = 'add-ons-controller';
 const WEBHOOK_PORT = 9443;
 const RESOLVE = 'nslookup -type=a -timeout=3 -retry=1 kubernetes.default.svc.cluster.local.';
@@ -168,7 +169,8 @@ export function testAddOns(zone: OwnZone): void {
     });
 
     test('a director reaches that agent on a webhook port of the host network', async () => {
-      const [director, worker] = [await any('director'), await any('worker')];
+      const director = await any('director');
+      const worker = await any('worker');
       const call = () =>
         inside(
           director,

@@ -16,7 +16,8 @@ const pathInImage = (library) => (library.startsWith('/lib') ? library : join('/
 
 export async function importShopImage(zone) {
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-shop-'));
-  const [files, node] = [join(folder, 'root'), await obtainToolByName('node', { pinned: true })];
+  const files = join(folder, 'root');
+  const node = await obtainToolByName('node', { pinned: true });
   try {
     await build({
       entryPoints: [join(root, 'examples/shop/shop.ts')],

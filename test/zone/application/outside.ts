@@ -22,7 +22,8 @@ import { iamArnParamsForSandbox, setAllowedNetworks } from '../../../sandbox/wor
 import { readSandboxState } from '../../../sandbox/state.ts';
 
 /** Two addresses of the database in the sandbox's private network. The zone file leads only to the first. */
-const [HOST, OTHER_HOST] = ['10.254.0.10', '10.254.0.200'];
+const HOST = '10.254.0.10';
+const OTHER_HOST = '10.254.0.200';
 const PORT = 5432;
 /** PostgreSQL refuses to run as root. */
 const AS_NON_ROOT = ['--map-user=65534', '--map-group=65534'];
@@ -56,7 +57,9 @@ export async function startDatabase({
 } = {}) {
   const programs = dirname(realpathSync(await obtainToolByName('postgresql')));
   const folder = mkdtempSync(join(tmpdir(), 'zonewright-database-'));
-  const [data, user, password] = [join(folder, 'data'), 'shop', randomUUID()];
+  const data = join(folder, 'data');
+  const user = 'shop';
+  const password = randomUUID();
   writeFileSync(join(folder, 'password'), password);
   await runHostCommand('unshare', [
     ...AS_NON_ROOT,

@@ -53,7 +53,8 @@ export async function assertOutcomesAreTrue(runs): Promise<void> {
       const state = await readState();
       for (const run of runs) {
         const { type, outcome, operation, version } = run;
-        const [service, about] = [SERVICE_OF[type], `${operation}: ${outcome}`];
+        const service = SERVICE_OF[type];
+        const about = `${operation}: ${outcome}`;
         if (outcome === 'done') {
           if (service) assert.deepEqual(versionsOf(state, service), [`${service} ${version}`], about);
           else if (type === 'EtcdBackupRestore') assert.ok(state.proven.includes(operation), about);

@@ -68,7 +68,8 @@ async function boot(instanceId: string): Promise<HollowNode> {
     endpoint: sandbox().awsEndpoint,
     credentials: { accessKeyId, secretAccessKey, sessionToken },
   };
-  const [sts, s3] = [new STSClient(clientConfig), new S3Client({ ...clientConfig, forcePathStyle: true })];
+  const sts = new STSClient(clientConfig);
+  const s3 = new S3Client({ ...clientConfig, forcePathStyle: true });
   const { UserId = '' } = await sts.send(new GetCallerIdentityCommand({}));
   const keys = zoneStoreKeysOfMachine(UserId, config.storePrefix);
   const facts = { domain, role, slot, instanceId, privateIp, serviceCidr: cluster.serviceCidr };

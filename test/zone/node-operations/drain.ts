@@ -23,7 +23,8 @@ export function testDrain(zone: OwnZone): void {
   const names = async () => (await get('pods')).map(({ metadata }) => metadata.name).join(' ');
 
   test('with the default min_available, a node is replaced without a question or a failed request', async (t) => {
-    const [pods, before] = [await get('pods'), await names()];
+    const pods = await get('pods');
+    const before = await names();
     const text = readFileSync(join(root, 'examples/services.yml'), 'utf8')
       .replace('instances: 5', `instances: ${pods.length}`)
       .replace('  min_available: 4\n', '');

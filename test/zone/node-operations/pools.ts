@@ -40,7 +40,8 @@ export function testPools(zone: OwnZone): void {
     };
     const withPool = (changes: object) => ({ workers: [...workers, { ...pool, ...changes }] });
     zone.file({ 'network.securityGroups': { database: { egress: [{ cidr: '10.20.0.0/16', port: 5432 }] } } });
-    const [{ length: instances }, load] = [await pods(), zone.load()];
+    const { length: instances } = await pods();
+    const load = zone.load();
     t.after(() => Promise.all([load.stop(), awsProxy().exhaust([])]));
 
     await awsProxy().exhaust([{ instanceType: 't3.medium', market: 'spot' }]);

@@ -120,7 +120,8 @@ export class AnyNodeMayJoin extends Join {
   }
 
   commit(): NodeJoinResult {
-    const [machines, { shortfalls, names }] = [this.names(), this.#progress];
+    const machines = this.names();
+    const { shortfalls, names } = this.#progress;
     this.operation.commit(`${machines.join(', ')} joined`);
     if (shortfalls.length === 0) return { ...this.result(), machines };
     const shortfall = shortfalls.join('; ');

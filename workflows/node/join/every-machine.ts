@@ -39,10 +39,8 @@ export class EveryMachineMustJoin extends Join {
     location: ZoneLocation,
     plans: readonly JoinPlan[],
   ): EveryMachineMustJoin {
-    const [steps, refs] = [
-      plans.flatMap((one) => one.steps),
-      plans.flatMap(({ uses }) => Object.entries(uses)),
-    ];
+    const steps = plans.flatMap((one) => one.steps);
+    const refs = plans.flatMap(({ uses }) => Object.entries(uses));
     return new EveryMachineMustJoin(operation, location, { machines: plans, steps, refs });
   }
 

@@ -54,7 +54,8 @@ export async function findFailedNodes(
     await tasks;
     throw abort;
   }
-  const [slow, ended] = [[...running], [...errors]];
+  const slow = [...running];
+  const ended = [...errors];
   const hasNodePassed = ended.length + slow.length < joins.length;
   const lateness = latenessFailure(hasNodePassed ? undefined : giveUpMs);
   if (slow.length > 0) scope.cancel();

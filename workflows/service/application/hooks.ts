@@ -37,10 +37,8 @@ export async function runHooks(
 ): Promise<void> {
   if (stages === 0) return;
   warnOfMigrations(operation, release);
-  const [name, run] = [
-    `${event} hooks of ${release.application}`,
-    operation.waitOrThrow['application.hooks'],
-  ];
+  const name = `${event} hooks of ${release.application}`;
+  const run = operation.waitOrThrow['application.hooks'];
   await operation.asStep(name, async () => {
     for (let stage = 0; stage < stages; stage++) {
       const step = { release, event, stage };

@@ -56,7 +56,8 @@ export interface ReleaseResult {
 
 /** Changes nothing in the cluster, and so needs no approval. */
 export async function compareWithCluster(operation: Operation, plan: ReleasePlan): Promise<LivePlan> {
-  const [{ zone, options }, request] = [plan, requestForBorder(plan)];
+  const { zone, options } = plan;
+  const request = requestForBorder(plan);
   const { application, bundle } = request;
   if (operation.input.applications?.includes(application) === false)
     throw ApplicationFailure.nonRetryable(
@@ -98,7 +99,8 @@ export async function withRelease(
   bucket: string,
   rollOut: (rollout: DeploymentRollout) => Promise<CheckResult[]>,
 ): Promise<ReleaseResult> {
-  const [{ zone, request, options }, services] = [plan, recordedServicesOf(plan)];
+  const { zone, request, options } = plan;
+  const services = recordedServicesOf(plan);
   if (!changesCluster(live) && (isIncomplete(live) || !changesRecord(plan)))
     return { services: resultOf(plan, live, {}), checks: [], ...warningsOf(plan, live) };
   const release: Release = {
@@ -201,7 +203,8 @@ async function possibleNewNodes(
 }
 
 function releaseStep(plan: ReleasePlan, live: LivePlan): PlannedStep {
-  const [{ zone }, { application, deployments, namespace }] = [plan, plan.request];
+  const { zone } = plan;
+  const { application, deployments, namespace } = plan.request;
   // The step creates the namespace of each entry, and undoes only the entries with a hash.
   const names =
     namespace === undefined ? deployments : [{ service: application, name: application, namespace }];

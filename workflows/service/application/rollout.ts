@@ -70,7 +70,8 @@ export class DeploymentRollout implements Workload {
   }
 
   async run<T>(steps: () => Promise<T>): Promise<T> {
-    const [operation, { before }] = [this.#operation, this.#live.hooks];
+    const operation = this.#operation;
+    const { before } = this.#live.hooks;
     if (this.#routes.isGuarded) await this.#routes.measure();
     await operation.askOnFailure(`${before.event} hooks of ${this.name}`, () =>
       runHooks(operation, this.#plan, this.#release, before),
@@ -196,7 +197,8 @@ export class DeploymentRollout implements Workload {
   /** With a `count` of 0, only the requests are watched. */
   #watchOf(one: RolledDeployment, count = this.#trials[one.service] ?? one.change.count): Watch {
     const { service, spec, change, checks } = one;
-    const [{ hash, formerCount, ingress }, { health }] = [change, servicePodSettingsOf(spec)];
+    const { hash, formerCount, ingress } = change;
+    const { health } = servicePodSettingsOf(spec);
     const target = this.#plan.request.deployments.find((other) => other.service === service);
     // During the soak of a trial, the Deployment still has its old template.
     const hasNewTemplate = !change.keeps?.length && (!(service in this.#trials) || this.#soaksLater(one));

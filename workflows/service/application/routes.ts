@@ -127,7 +127,8 @@ export class ReleaseRoutes {
 
   /** @param areOldPodsAlone whether the new pods are still starting */
   watches(areOldPodsAlone = false): Watch[] {
-    const [guard, checks] = [this.#guard, this.#checks];
+    const guard = this.#guard;
+    const checks = this.#checks;
     if (!guard || !checks) return [];
     const mayFail =
       this.#outages.length > 0 || (guard.mayBreakOldPods && (areOldPodsAlone || guard.waitsForHandOver));

@@ -111,9 +111,11 @@ export class ReleaseTraffic {
   }
 
   async #drain({ service, spec }: RolledDeployment): Promise<void> {
-    const [operation, scope] = [this.#operation, new CancellationScope()];
+    const operation = this.#operation;
+    const scope = new CancellationScope();
     const seconds = remainingDrainSeconds(spec.drain_seconds, this.#shiftedAt);
-    const [target, numbers] = [{ ...this.#plan, service }, this.standby.get(service) ?? []];
+    const target = { ...this.#plan, service };
+    const numbers = this.standby.get(service) ?? [];
     this.#drains.set(service, scope);
     try {
       this.cut[service] = await scope.run(() =>
@@ -128,7 +130,8 @@ export class ReleaseTraffic {
   /** Runs despite a pause or an abort. @param stopsTrials also saves the logs of the trials, and stops their pods */
   /** @param withdrawn further Deployments whose pods get requests again */
   goBack(stopsTrials: boolean, withdrawn: readonly Versioned[] = []): Promise<void> {
-    const [operation, { application }] = [this.#operation, this.#release];
+    const operation = this.#operation;
+    const { application } = this.#release;
     this.#sequence += 1;
     const versions = this.#rolled
       .filter(({ change }) => startsNewPods(change))
