@@ -209,8 +209,19 @@ interface CreatedWorkers {
 
 /** Creates a worker for each task queue, without running it. The Temporal runtime must be installed. */
 export async function createWorkers(config: WorkerProcessOptions): Promise<CreatedWorkers> {
-  if (config.hosts.includes('aws')) assertPingUrlsValid();
-  const tracing = await createWorkerTracing();
+  return createWorkersWith(await applyEnvironmentSettings(config), config);
+}
+
+/** Checks the URLs of the outside monitors, and starts tracing if it is configured. */
+async function applyEnvironmentSettings({ hosts }: WorkerProcessOptions): Promise<WorkerTracing> {
+  if (hosts.includes('aws')) assertPingUrlsValid();
+  return createWorkerTracing();
+}
+
+async function createWorkersWith(
+  tracing: WorkerTracing,
+  config: WorkerProcessOptions,
+): Promise<CreatedWorkers> {
   const codec = await loadPayloadCodec(config.context, config.hosts[0]);
   const connection = await connectNatively(config.context, codec);
   const common = {
@@ -234,10 +245,12 @@ export async function createWorkers(config: WorkerProcessOptions): Promise<Creat
 
 /** Runs workers until the process is signalled to stop. Running activities then have ten seconds to finish. */
 export async function runWorkers(config: WorkerProcessOptions): Promise<void> {
-  // First, because Temporal's runtime catches the signals that must end this wait.
+  // A mistake in these settings must show at once, and not when the wait has ended.
+  const tracing = await applyEnvironmentSettings(config);
+  // Before Temporal's runtime is installed, because that catches the signals that must end this wait.
   await waitUntilReleaseMayServe(config);
   installTemporalRuntime(config.metrics);
-  const { workers, connection, bundle, tracing } = await createWorkers(config);
+  const { workers, connection, bundle } = await createWorkersWith(tracing, config);
   const ended = new AbortController();
   // Before any worker polls, so that no operation of a restored database continues without asking.
   const detector = config.hosts.includes('keeper') && (await startRestoreDetector(config, ended.signal));
