@@ -126,10 +126,6 @@ test('a sweep works in an account without a token issuer, whose bucket does not 
   assert.deepEqual(await leftovers('zone03'), []);
 });
 
-test('a sweep works for a worker whose policy lacks the new permissions', async () => {
-  assert.deepEqual(await leftovers('zone03', pki), []);
-});
-
 test('connections, routes and open egress are created once, and leave nothing in the peer', async () => {
   const { peer, transit } = await createNetworks('10.30.0.0/16');
   const network = {

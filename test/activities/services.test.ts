@@ -534,6 +534,10 @@ suite('services on a real API server and etcd', () => {
       [],
       ['hasTrafficSplit', 'hasPausedAutoscaler', 'hasDeregisteredInstances'],
     ]);
+    await handlerRunner('disruption-budget', disruptionBudgetHandler(plane.access)).create({
+      owner: uniqueOwner('services/left/budget'),
+      plan: { service: 'left', minAvailable: 1 },
+    });
     await inActivity(() => mutations()['service.settle']({ service: 'left', stopped: [], minAvailable: 1 }));
     assert.equal((await look())[0], 1);
   });

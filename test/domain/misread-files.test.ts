@@ -147,8 +147,8 @@ suite('docker_options', () => {
     test(`${JSON.stringify(written)} is refused`, () =>
       refused(() => container('docker_options', written), message));
 
-  test('an option that 0.1.0 ignored, and an entry with two readings, give warnings', async () => {
-    assert.match(await warningsOf(() => container('docker_options', '--blkio-weight 10')), /no effect/);
+  test('an option without a counterpart is refused, and an entry with two readings gives a warning', async () => {
+    await refused(() => container('docker_options', '--blkio-weight 10'), /no counterpart/);
     assert.match(
       await warningsOf(() => container('docker_options', '[--env=A=1 --read-only]')),
       /as one option/,

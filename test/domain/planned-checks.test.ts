@@ -30,7 +30,7 @@ for (const [change, skipped, reason] of [
   [{ definition: { scheme: 'tcp' } }, ['error guard'], /not published/],
   [{ definition: { scheme: 'tcp', hostPort: 5432 } }, ['error guard'], /over TCP/],
   [{ strategy: { ...ALL, error_threshold: 'off' } }, ['error guard'], /is off/],
-  [{ obstacles: { canary: 'given', 'error guard': 'given' } }, ['canary', 'error guard'], /given/],
+  [{ obstacles: { canary: 'given' } }, ['canary'], /given/],
 ] as const)
   test(`exactly the listed checks run with ${JSON.stringify(change)}`, () => {
     const { listed, canary, errorThreshold, soakSeconds, gate } = planned(change);

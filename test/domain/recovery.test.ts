@@ -36,7 +36,7 @@ import {
 import { activeZone, planOf, zoneFacts, zoneSpec } from './zone-fixtures.ts';
 import { GENESIS, HOSTS } from './genesis-fixtures.ts';
 import { annotated, deployment, object, read } from '../services/manifest-fixtures.ts';
-import { storedServices } from '../services/stateful-set-services.ts';
+import { storedServices } from '../services/stored-services.ts';
 import { PREVIOUS_RELEASE, ZONEWRIGHT_VERSION } from '../../domain/release.ts';
 
 const OLD = 'a'.repeat(12);

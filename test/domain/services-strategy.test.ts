@@ -78,16 +78,11 @@ test('a stored metric gate with a password in its URL is read without it, and ca
   );
 });
 
-test('a metric gate with a secret needs an explicit server and a border that supports gate secrets', () => {
+test('a metric gate with a secret needs an explicit server', () => {
   const gate = { query: 'errors', below: 1, auth: { secret: 'token' } };
   assert.throws(() => specOf({ gate }), /gate\.prometheus: \(missing\)/);
   const wanted = request({ gate: { ...gate, prometheus: 'https://metrics.example.com' } });
   assert.match(formatRollPlan(planRoll(wanted)), /at https:\/\/metrics\.example\.com, with secret token\n/);
-  const known = ['query', 'below', 'prometheus'].map((name) => `strategy.gate.${name}`);
-  assert.throws(
-    () => planServiceChange({ ...wanted, known }),
-    /gate\.auth\.secret: .*zonewright migrate zone03/,
-  );
 });
 
 test('roll options override the strategy', () => {

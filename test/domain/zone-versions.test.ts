@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { zoneManifestSchema } from '../../domain/zone/state/zone-manifest.ts';
 import { zoneSpecSchema } from '../../domain/zone/spec/spec.ts';
+import { planZone } from '../../domain/plans/zone/create.ts';
 import { planUpdate } from '../../domain/plans/zone/update.ts';
 import { nodeUserData } from '../../machine/node-user-data.ts';
 import { activeZone, zoneSpec } from './zone-fixtures.ts';
@@ -17,7 +18,12 @@ test('a new zone can have any patch of 1.33 to 1.36', () => {
 });
 
 test('a zone whose version is no longer supported can still be read and changed', () => {
-  const manifest = zoneManifestSchema.parse({ ...activeZone(), spec: specWith('1.29.4') });
+  const zone = activeZone();
+  const plans = new Map(
+    planZone(zone.spec, zone.facts, nodeUserData).steps.map(({ step, plan }) => [step, plan]),
+  );
+  const made = zone.made.map((entry) => ({ ...entry, plan: plans.get(entry.step) }));
+  const manifest = zoneManifestSchema.parse({ ...zone, made, spec: specWith('1.29.4') });
   assert.equal(manifest.spec.kubernetes.version, '1.29.4');
   const workers = manifest.spec.workers.map((pool) => ({ ...pool, count: pool.count + 1 }));
   const wanted = { spec: { ...manifest.spec, workers }, imageId: manifest.imageId };

@@ -14,7 +14,7 @@ import {
 import { hookOf } from '../../domain/zone/kubernetes/helm-hooks.ts';
 import { someWorkers } from '../domain/workers.ts';
 import { deployment, hook, job, object, read } from '../services/manifest-fixtures.ts';
-import { storedServices } from '../services/stateful-set-services.ts';
+import { storedServices } from '../services/stored-services.ts';
 
 const { recorded, specs } = storedServices('pair');
 const api = specs['pair-api']!;

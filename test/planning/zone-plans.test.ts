@@ -26,6 +26,7 @@ import { ADMIN, REGION } from '../sandbox/aws-proxy-fixture.ts';
 import { startRefusingResolver, startResettingServer } from './refusing-servers.ts';
 import { drawPlan } from '../../clients/pictures/plan.ts';
 import { PREVIOUS_RELEASE } from '../../domain/release.ts';
+import { untilValue } from '../waiting.ts';
 
 const bucket = 'plans-store';
 const NOTHING: ClusterResources = { volumes: 0, loadBalancers: 0 };
@@ -184,6 +185,10 @@ test('an upgrade needs an image of this release, because the new zone starts ser
   );
   const Tags = [{ Key: RELEASE_TAG, Value: PREVIOUS_RELEASE }];
   await ec2.send(new CreateTagsCommand({ Resources: [image], Tags }));
+  await untilValue(
+    () => ec2.send(new DescribeImagesCommand({ ImageIds: [image] })),
+    ({ Images }) => Images[0].State === 'available',
+  );
   await assert.rejects(planOperation(sourcesWith(NOTHING), 'UpgradeZone', { zone: 'zone03', image }), {
     message: new RegExp(`${image} was baked by ${PREVIOUS_RELEASE}. Name a recipe`),
   });

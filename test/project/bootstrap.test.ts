@@ -1,7 +1,6 @@
 /** The `zonewright` command and the npm scripts' launcher in `bin/`, in a small imitation of a checkout with a fake npm. */
 import assert from 'node:assert/strict';
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
-import { once } from 'node:events';
 import {
   cpSync,
   existsSync,

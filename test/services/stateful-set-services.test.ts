@@ -11,7 +11,8 @@ import { abort, published, TestApplication } from './applications.ts';
 import { ServiceHarness } from './harness.ts';
 import { untilSoaking } from './hollow-service.ts';
 import { application, autoscaler } from './manifest-fixtures.ts';
-import { runStoredServices, storedServices } from './stateful-set-services.ts';
+import { runStoredServices } from './stateful-set-services.ts';
+import { storedServices } from './stored-services.ts';
 
 let lab: ServiceHarness<HollowZone>;
 before(async () => {

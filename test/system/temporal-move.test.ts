@@ -65,7 +65,7 @@ async function runningInCluster() {
   const workflows = client.workflow.list({ query: "ExecutionStatus = 'Running'" });
   const ids = await Array.fromAsync(client.schedule.list(), ({ scheduleId }) => scheduleId);
   return {
-    schedules: ids.filter((id) => id !== RESTORE_MARKER_SCHEDULE).toSorted(),
+    schedules: ids.filter((id) => id !== RESTORE_MARKER_SCHEDULE).toSorted((a, b) => a.localeCompare(b)),
     workflows: await Array.fromAsync(workflows, ({ workflowId }) => workflowId),
   };
 }

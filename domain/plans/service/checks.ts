@@ -22,7 +22,7 @@ export interface CheckedChange {
   /** How many new pods may run beside all old ones. */
   readonly room: number;
   /** By check, why this workload or its zone cannot run it. */
-  readonly obstacles?: Partial<Record<CheckName, string | undefined>>;
+  readonly obstacles?: { readonly canary: string | undefined };
 }
 
 /** A setting is absent, empty or zero if its check does not run. */
@@ -91,12 +91,12 @@ export const routesOnly = (application: string, { rollback }: CheckedChange['opt
   listed: [{ service: application, check: 'routes', ...(rollback && { skipped: ROLLBACK }) }],
 });
 
-function reasonsToSkip(change: CheckedChange): NonNullable<CheckedChange['obstacles']> {
-  const { options, isFirst, obstacles = {} } = change;
+function reasonsToSkip(change: CheckedChange): Partial<Record<CheckName, string | undefined>> {
+  const { options, isFirst, obstacles } = change;
   if (options.rollback) return { canary: ROLLBACK, 'error guard': ROLLBACK, 'metric gate': ROLLBACK };
   const first = isFirst ? 'there is no old version to compare with' : undefined;
   return {
-    canary: first ?? obstacles.canary,
+    canary: first ?? obstacles?.canary,
     'error guard': whyNoRequestIsChecked(change) ?? first,
     'metric gate': options.skipGate && 'the zone has no traffic yet',
   };

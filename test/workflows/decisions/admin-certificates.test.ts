@@ -119,7 +119,7 @@ decisionTable(
       answers: hardened,
       aborted: 'application.ready',
       then: 'Aborted',
-      message: /everything was undone/,
+      message: /its objects were put back/,
     },
   ],
 );

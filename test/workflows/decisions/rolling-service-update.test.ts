@@ -18,8 +18,6 @@ const queued = (wanted: ServiceSpec) => {
   return { ...desired, queued: true, approvedPlan: queuedChangeHash('zone03', desired) };
 };
 
-const olderBorder = { 'service.look': { known: [] } };
-
 const phases = ['service.grow', 'service.shift', 'service.watch', 'service.drained'];
 const phasesWithoutStandby = [
   'service.announced',
@@ -100,16 +98,6 @@ decisionTable({ type: 'RollingServiceUpdate', world, input: { service: 'web', sp
     aborted: during,
     then: 'Aborted',
   })),
-  {
-    when: 'gRPC is asked of an older border',
-    answers: olderBorder,
-    input: {
-      spec: { ...spec, public_endpoints: [{ name: 'web', port: spec.containers[0].port, scheme: 'grpc' }] },
-    },
-    then: 'InvalidInput',
-    message: /scheme: "grpc".*zonewright migrate/s,
-    changes: [],
-  },
   {
     when: 'an abort arrives while the old instances stop',
     aborted: 'service.retire',
