@@ -140,6 +140,7 @@ test('a line break in a name adds no line to a plan', async () => {
     deletions,
     spared,
     stays: [],
+    workloads: [],
   });
   assert.doesNotMatch(lines.join(), /\n/);
   assert.match(lines.join('\n'), /delete +ClusterRole reader\\n\\nweb: no change$/m);
