@@ -293,7 +293,7 @@ test('the example pipeline deploys an image once, and rolls back when a step fai
   assert.match(await deploy('web:6', 0), /^deployed: web@\d+ serving$/m);
   assert.match(await deploy('web:6', 0), /^web of zone03 already runs version \w+$/m);
   lab.beforeActivity = async (activity) => {
-    if (activity === 'service-withdrawal.create') throw ApplicationFailure.nonRetryable('no luck', 'Broken');
+    if (activity === 'service.drained') throw ApplicationFailure.nonRetryable('no luck', 'Broken');
   };
   assert.match(await deploy('web:7', 1), /^question: .*no luck[^]*^failed: .*everything was undone/m);
   assert.equal(runningImage(), 'web:6');
